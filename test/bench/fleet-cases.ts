@@ -7,7 +7,7 @@ import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { compareFailover, measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
 import { type FleetFigure, median } from "./fleet-figures.ts";
-import { type IdleCase, type IdleCost, measureStatusRequests, measureGrowth, measureIdle } from "./fleet-idle.ts";
+import { type IdleCase, type IdleCost, measureGrowth, measureIdle, measureStatusRequests } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
 
 /** The cumulative results of a case. Passed between processes as JSON. */

@@ -73,7 +73,9 @@ export class IdleHost {
     connection: Connection,
   ) {
     this.#stateDir = stateDir;
-    this.#launcher = deadMan ? installPrivateCopy(join(stateDir, "installed")) : join(checkout, "packages/cli/bin/berth.js");
+    this.#launcher = deadMan
+      ? installPrivateCopy(join(stateDir, "installed"))
+      : join(checkout, "packages/cli/bin/berth.js");
     this.#policy = join(stateDir, "promises.cf");
     this.socketPath = join(runDir, "agent.sock");
     this.#heartbeat = new DeadManDouble(runDir);

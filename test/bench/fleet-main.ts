@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Target } from "./figures.ts";
-import { type CaseResult, type FleetCase, fleetCases, targetSize, longCases } from "./fleet-cases.ts";
+import { type CaseResult, type FleetCase, fleetCases, longCases, targetSize } from "./fleet-cases.ts";
 import { type FleetFigure, median, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
 import { markdown } from "./markdown.ts";

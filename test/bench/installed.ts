@@ -37,7 +37,9 @@ export async function measureInstalled(
   const environment = { BERTH_CONFIG: join(release, "deploy/config.yaml"), BERTH_RUN_DIR: runDir };
   try {
     const programs = [repeated(node, [emptyScript]), ...commands.map(([, , args]) => repeated(launcher, args))];
-    const samples = await measureInterleaved(programs.map((program) => ({ program: { ...program, environment }, runs })));
+    const samples = await measureInterleaved(
+      programs.map((program) => ({ program: { ...program, environment }, runs })),
+    );
     const names = ["node, an empty file", ...commands.map(([name]) => name)];
     const figures = samples.map((sample, index) => ({
       program: names[index] ?? "",

@@ -15,7 +15,7 @@ import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
-import { type GuestState, type Fleet, startFleet, writePolicy } from "./fleet.ts";
+import { type Fleet, type GuestState, startFleet, writePolicy } from "./fleet.ts";
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
 import { measureInstalled } from "./installed.ts";

@@ -31,7 +31,13 @@ const settings: readonly Setting[] = [
   { title: "256 MiB, no limit but the processors", mib: 256, judged: false },
   { title: "1 MiB, no limit: the hand-over alone", mib: 1, judged: false },
   { title: "256 MiB, no limit, default beside virsh --tls", mib: 256, judged: true, likeForLike: "tls", speedMin: 1 },
-  { title: "256 MiB, no limit, direct beside plain virsh", mib: 256, judged: true, likeForLike: "direct", speedMin: 0.9 },
+  {
+    title: "256 MiB, no limit, direct beside plain virsh",
+    mib: 256,
+    judged: true,
+    likeForLike: "direct",
+    speedMin: 0.9,
+  },
 ];
 
 const pauseMax = 1.3;
@@ -60,7 +66,8 @@ export async function benchMove(rounds: number, onlyLikeForLike: boolean): Promi
       rows.push([setting.title, what, one.toFixed(0), other.toFixed(0), (one / other).toFixed(2), verdict]);
       isMet &&= !setting.judged || holds(one / other);
     };
-    if (setting.likeForLike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMax}`, (ratio) => ratio <= pauseMax);
+    if (setting.likeForLike === undefined)
+      row("pause, ms", "pauseMs", `at most ${pauseMax}`, (ratio) => ratio <= pauseMax);
     if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedMin}`, (ratio) => ratio >= speedMin);
   }
   process.stdout.write(

@@ -15,13 +15,13 @@ import {
   type RunRecord,
   timeToExactlyOne,
 } from "../support/fleet/run-record.ts";
+import { whileGuestsMove } from "./concurrent-migrations.ts";
 import { Conditions } from "./conditions.ts";
 import { controlOf } from "./control-guests.ts";
 import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultContext } from "./fault.ts";
 import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
-import { whileGuestsMove } from "./concurrent-migrations.ts";
 import { type Outage, outagesOf } from "./outages.ts";
 
 export interface EpisodeReport {
@@ -69,7 +69,14 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const manualActions: ManualAction[] = [];
   const contextOf = ({ host }: PlannedFault): FaultContext => {
     const pastHook = (guest: string) => manualActions.push({ guest, host: host.name, atMs: nowMs() });
-    return { fleet, host, choice, note, recordHookBypass: pastHook, restartAgent: (each) => conditions.restartAgent(each) };
+    return {
+      fleet,
+      host,
+      choice,
+      note,
+      recordHookBypass: pastHook,
+      restartAgent: (each) => conditions.restartAgent(each),
+    };
   };
   const faults = Promise.all(
     plan.map((each) => collectError(problems, () => injectFault(each, contextOf(each), powerCuts, conditions))),
@@ -213,6 +220,11 @@ interface EpisodeObservation {
  */
 function isManual({ guest, hosts, fromMs, ms }: Overlap, { manualActions, stopMs }: EpisodeObservation): boolean {
   return manualActions.some((action) => {
-    return action.guest === guest && hosts.includes(action.host) && fromMs >= action.atMs && fromMs + ms <= action.atMs + stopMs;
+    return (
+      action.guest === guest &&
+      hosts.includes(action.host) &&
+      fromMs >= action.atMs &&
+      fromMs + ms <= action.atMs + stopMs
+    );
   });
 }

@@ -79,7 +79,9 @@ async function resumeOnWrongHost({ fleet, host, note, recordHookBypass: pastHook
     return copies.length > 0;
   };
   // A timeout is tolerated, because concurrent faults can delay or prevent the failover.
-  await fleet.until("a copy is left behind", isLeftBehind, { withinMs: failoverTimeoutMs, sinceMs: nowMs() }).catch(() => {});
+  await fleet
+    .until("a copy is left behind", isLeftBehind, { withinMs: failoverTimeoutMs, sinceMs: nowMs() })
+    .catch(() => {});
   const [guest] = copies;
   if (guest === undefined) return note(`${host.name} has no copy of a guest that is elsewhere: none to resume by hand`);
   pastHook(guest);

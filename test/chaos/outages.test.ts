@@ -16,7 +16,14 @@ interface Scenario {
   readonly gap?: readonly [fromMs: number, toMs: number];
 }
 
-function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}), gap = [0, 0] }: Scenario) {
+function causes({
+  runs,
+  control = [[0, nowMs]],
+  processes,
+  events = [],
+  condition = () => ({}),
+  gap = [0, 0],
+}: Scenario) {
   const spansOf = (guest: string, each: Scenario["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
   const record = {

@@ -119,7 +119,11 @@ function causeOfKill(input: OutageInput, host: string, lastMs: number, closeMs: 
     wasEverTrue(input, host, lastMs - toleranceMs, closeMs, ({ faults }) => faults.includes(part));
   const stoppedMs = closeMs - lastMs;
   // Without libvirtd the guest could not be suspended, so it ran until it was frozen.
-  if (had("libvirtd") && input.fenced.includes(host) && stoppedMs >= grantMs(profile) - profile.fenceMs - profile.killMs)
+  if (
+    had("libvirtd") &&
+    input.fenced.includes(host) &&
+    stoppedMs >= grantMs(profile) - profile.fenceMs - profile.killMs
+  )
     return "fenced host";
   if (!mayHaveLostLease(input, host, closeMs - profile.stopMs, closeMs)) return undefined;
   // A QEMU that was stopped externally could be continued while the host has no lease, so it must be killed.
@@ -134,12 +138,17 @@ function causeOfKill(input: OutageInput, host: string, lastMs: number, closeMs: 
  */
 function causeOfUnusedCopy(input: OutageInput, lifetime: ProcessLife, closeMs: number): string | undefined {
   const source = input.record.processes.find(
-    (p) => p.guest === lifetime.guest && p.host !== lifetime.host && isMigratedAway(input.record, p, lifetime.openMs, closeMs),
+    (p) =>
+      p.guest === lifetime.guest &&
+      p.host !== lifetime.host &&
+      isMigratedAway(input.record, p, lifetime.openMs, closeMs),
   );
   if (source === undefined) return "never executed";
   const isImpaired = ({ hasQuorum, faults }: HostCondition) =>
     !hasQuorum || faults.some((part) => ["agent", "libvirtd", "power"].includes(part));
-  const wasImpaired = [source.host, lifetime.host].some((host) => wasEverTrue(input, host, lifetime.openMs, closeMs, isImpaired));
+  const wasImpaired = [source.host, lifetime.host].some((host) =>
+    wasEverTrue(input, host, lifetime.openMs, closeMs, isImpaired),
+  );
   return wasImpaired ? "interrupted handover" : undefined;
 }
 
@@ -207,7 +216,10 @@ function hasMigrated(record: RunRecord, lifetime: ProcessLife, closeMs: number):
   const last = record.spans.findLast((span) => isSpanOf(span, lifetime));
   if (isMigratedAway(record, lifetime, lifetime.openMs, closeMs)) return true;
   return record.processes.some((destination) => {
-    const wasWaiting = destination.guest === lifetime.guest && destination.openMs > lifetime.openMs && destination.openMs <= (last?.toMs ?? 0);
+    const wasWaiting =
+      destination.guest === lifetime.guest &&
+      destination.openMs > lifetime.openMs &&
+      destination.openMs <= (last?.toMs ?? 0);
     return wasWaiting && record.spans.some((span) => isSpanOf(span, destination));
   });
 }
@@ -236,7 +248,11 @@ function isSame(a: Located, b: Located): boolean {
 }
 
 function isSpanOf(span: Span, lifetime: ProcessLife): boolean {
-  return isSame(span, lifetime) && span.fromMs >= lifetime.openMs && span.fromMs <= (lifetime.closeMs ?? Number.POSITIVE_INFINITY);
+  return (
+    isSame(span, lifetime) &&
+    span.fromMs >= lifetime.openMs &&
+    span.fromMs <= (lifetime.closeMs ?? Number.POSITIVE_INFINITY)
+  );
 }
 
 function isNear(aMs: number, bMs: number): boolean {

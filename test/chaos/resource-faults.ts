@@ -62,13 +62,18 @@ export function resourceFaults({ long }: Durations): readonly Fault[] {
       },
       end: async ({ host }) => setDiskDelay(host, 0),
     },
-    undoable({ name: "mount of the policy hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (context) =>
-      hangMount(context, policyMount),
+    undoable(
+      { name: "mount of the policy hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts },
+      (context) => hangMount(context, policyMount),
     ),
-    undoable({ name: "mount of the disks hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (context) =>
-      hangMount(context, context.fleet.storage),
+    undoable(
+      { name: "mount of the disks hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts },
+      (context) => hangMount(context, context.fleet.storage),
     ),
-    undoable({ name: "CPU pressure", weight: weightWith("/sys/fs/cgroup/cpu"), touches: "load", lasts }, applyCpuPressure),
+    undoable(
+      { name: "CPU pressure", weight: weightWith("/sys/fs/cgroup/cpu"), touches: "load", lasts },
+      applyCpuPressure,
+    ),
     undoable(
       { name: "memory pressure", weight: weightWith("/sys/fs/cgroup/memory"), touches: "load", lasts },
       applyMemoryPressure,

@@ -6,7 +6,9 @@ import { cephDiskXml, startCeph } from "./ceph-cluster.ts";
 
 const within = { timeout: 120_000, interval: 2_000 };
 
-it("a guest on Ceph keeps its memory through an outage of the network that carries both votes and storage", { timeout: 600_000 }, async () => {
+it("a guest on Ceph keeps its memory through an outage of the network that carries both votes and storage", {
+  timeout: 600_000,
+}, async () => {
   const edit = (xml: string) => xml.replace(/<disk .*<\/disk>/, cephDiskXml(addressOf(3)));
   const guests = [{ name: "db", host: "h1|h2", disk: "locked", edit }] as const;
   await using fleet = await Fleet.start({ profile: "lan", guests, berth: false });

@@ -9,7 +9,8 @@ import type { Testbed } from "./scenarios/testbed.ts";
 import { dataFaults, guestName, type Host, hostNames } from "./scenarios/writing-guest.ts";
 
 describeFailover(drbd, {
-  "keeps the guest off if its host dies after replication was cut, and starts it when that host returns": cutLinkThenPowerCut,
+  "keeps the guest off if its host dies after replication was cut, and starts it when that host returns":
+    cutLinkThenPowerCut,
   "loses no write through faults during a resync": faultsDuringResync,
   "drains by live migration, and disallows two primaries afterward": drain,
   "doctor reports an unsafe setting, but none of those that the manual recommends": doctor,

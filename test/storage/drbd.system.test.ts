@@ -58,7 +58,8 @@ const stateOf = async ({ replica }: Pick<Node, "replica">) => {
   const status = await replica.status();
   return `${status.role}/${status.peerRole}: ${summarize(status)}`;
 };
-const setHandlerExit = ({ machine }: Node, exitCode: 1 | 4) => machine.run(`echo ${exitCode} >/run/answer; : >/run/calls`);
+const setHandlerExit = ({ machine }: Node, exitCode: 1 | 4) =>
+  machine.run(`echo ${exitCode} >/run/answer; : >/run/calls`);
 const write = ({ machine }: Node, text: string) =>
   machine.run(`echo ${text} | dd of=/dev/drbd1 bs=512 conv=sync,fsync`);
 const backingText = ({ machine }: Node) => machine.run("dd if=/dev/ubdb bs=512 count=1 iflag=direct | head -n 1");

@@ -110,17 +110,21 @@ it("fence_redfish forces a host off", async () => {
   execFileSync("openssl", [...request, "-keyout", pem, "-out", `${pem}.crt`], { stdio: "pipe" });
   const resets: string[] = [];
   const authorization = `Basic ${btoa(`${bmcLogin.username}:${bmcLogin.password}`)}`;
-  const server = createServer({ key: readFileSync(pem), cert: readFileSync(`${pem}.crt`) }, async (incoming, response) => {
-    if (incoming.headers.authorization !== authorization) return void response.writeHead(401).end("{}");
-    if (incoming.method === "POST" && incoming.url === "/reset") resets.push(JSON.parse(await text(incoming)).ResetType);
-    const Actions = { "#ComputerSystem.Reset": { target: "/reset" } };
-    const resources: Record<string, object> = {
-      "/redfish/v1": { Systems: { "@odata.id": "/systems" } },
-      "/systems": { Members: [{ "@odata.id": "/systems/1" }] },
-      "/systems/1": { PowerState: resets.at(-1) === "ForceOff" ? "Off" : "On", Actions },
-    };
-    response.end(JSON.stringify(resources[incoming.url ?? ""] ?? {}));
-  }).listen(0, "127.0.0.1");
+  const server = createServer(
+    { key: readFileSync(pem), cert: readFileSync(`${pem}.crt`) },
+    async (incoming, response) => {
+      if (incoming.headers.authorization !== authorization) return void response.writeHead(401).end("{}");
+      if (incoming.method === "POST" && incoming.url === "/reset")
+        resets.push(JSON.parse(await text(incoming)).ResetType);
+      const Actions = { "#ComputerSystem.Reset": { target: "/reset" } };
+      const resources: Record<string, object> = {
+        "/redfish/v1": { Systems: { "@odata.id": "/systems" } },
+        "/systems": { Members: [{ "@odata.id": "/systems/1" }] },
+        "/systems/1": { PowerState: resets.at(-1) === "ForceOff" ? "Off" : "On", Actions },
+      };
+      response.end(JSON.stringify(resources[incoming.url ?? ""] ?? {}));
+    },
+  ).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
   const hosts = { h1: { ipport: (server.address() as AddressInfo).port } };

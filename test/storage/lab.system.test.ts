@@ -4,7 +4,9 @@ import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "./la
 import { Lab } from "./lab/lab.ts";
 import { mountNfs, startNfsServer } from "./lab/nfs.ts";
 
-it("lab machines share storage, can have a single port cut, and keep their disks across a power cut", { timeout: 400_000 }, async () => {
+it("lab machines share storage, can have a single port cut, and keep their disks across a power cut", {
+  timeout: 400_000,
+}, async () => {
   await using lab = await Lab.start();
   const [nas, h1, h2] = await Promise.all([lab.boot("nas", { disksMiB: [64, 32] }), lab.boot("h1"), lab.boot("h2")]);
   await Promise.all([startNfsServer(nas), startIscsiTarget(nas), enableLvm(h1), enableLvm(h2)]);

@@ -3,9 +3,9 @@
 export { collectSteps } from "./collection/collect-messages.ts";
 export { defaultRetentionMs } from "./collection/retention.ts";
 export { createHost } from "./create-host.ts";
-export type * from "./dead-man/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
+export type * from "./dead-man/types.ts";
 export type * from "./events.ts";
 export { type Copy, compareCopies, survivor } from "./guests/survivor-order.ts";
 export {
@@ -20,7 +20,7 @@ export type * from "./host.ts";
 export * from "./lease-extender/types.ts";
 export { commonWake } from "./loop/common-wake.ts";
 export { DeadManLoop, type DeadManPorts, type FreezerPort } from "./loop/dead-man-loop.ts";
-export { GossipBatcher, type BatchTimer } from "./loop/gossip-batcher.ts";
+export { type BatchTimer, GossipBatcher } from "./loop/gossip-batcher.ts";
 export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
 export { ObservationOrder } from "./loop/observation-order.ts";
 export * from "./messages.ts";

@@ -14,10 +14,7 @@ export class Membership {
   #config: Configuration;
   readonly #sealedBy = new Map<HostId, Configuration>();
 
-  constructor(
-    deps: { readonly outbox: Outbox },
-    init: { readonly fleet: string; readonly config: Configuration },
-  ) {
+  constructor(deps: { readonly outbox: Outbox }, init: { readonly fleet: string; readonly config: Configuration }) {
     this.#outbox = deps.outbox;
     this.fleet = init.fleet;
     this.#config = init.config;

@@ -19,10 +19,17 @@ export interface MessageDependencies {
  * Handles a message whose sender the transport has authenticated. Drops messages of other fleets and replies to earlier
  * agent runs.
  */
-export function onMessage(deps: MessageDependencies, agentRun: AgentRun, from: HostId, message: Message, now: Now): void {
+export function onMessage(
+  deps: MessageDependencies,
+  agentRun: AgentRun,
+  from: HostId,
+  message: Message,
+  now: Now,
+): void {
   if (message.fleet !== agentRun.membership.fleet) return;
   // Merge the stop orders first, so that a new voter has them on disk when it becomes active.
-  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind)) agentRun.holds.stops.merge(message.stops ?? [], now);
+  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind))
+    agentRun.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
     onNotice(agentRun, from, message.config, message.sealed, now);
     return;
@@ -40,7 +47,10 @@ export function onMessage(deps: MessageDependencies, agentRun: AgentRun, from: H
       agentRun.guests.onConfirmedOff(message.host, message.inc);
     // A migrated guest stays paused while it is claimed. Knowing the ballot of its release saves that claim a round
     // trip.
-    if (message.kind === "accept" && message.values.some(({ guest }) => agentRun.guests.context.all.get(guest)?.arrival))
+    if (
+      message.kind === "accept" &&
+      message.values.some(({ guest }) => agentRun.guests.context.all.get(guest)?.arrival)
+    )
       agentRun.claimant.sawBallot(message.ballot);
     const before = agentRun.membership.config.number;
     agentRun.voter?.handle(from, message, now);

@@ -19,7 +19,12 @@ function steady() {
 }
 
 /** Changes the domain's state from outside Berth. */
-function setDomainState(fleet: SmallFleet, host: string, state: "running" | "paused", cause?: GuestObservation["cause"]): void {
+function setDomainState(
+  fleet: SmallFleet,
+  host: string,
+  state: "running" | "paused",
+  cause?: GuestObservation["cause"],
+): void {
   const { domains } = fleet.machine(host);
   const { cause: _, ...domain } = domains.get("g") ?? { guest: "g", uuid: "uuid-g", state };
   domains.set("g", { ...domain, state, ...(cause === undefined ? {} : { cause }) });
@@ -161,7 +166,10 @@ test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
   [
     "is held",
     (fleet, owner) => {
-      fleet.deliver(owner, { kind: "operator", command: { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 } });
+      fleet.deliver(owner, {
+        kind: "operator",
+        command: { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 },
+      });
       fleet.advance(3_000);
     },
   ],

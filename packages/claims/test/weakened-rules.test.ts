@@ -30,35 +30,43 @@ function withAndWithoutRule(name: string, rules: Partial<Rules>, unsafe: (rules:
   });
 }
 
-withAndWithoutRule("accepting replies to an earlier agent run", { acceptsReply: () => true, nextLife: (life) => life }, (rules) => {
-  const { fleet, owner } = settled(rules);
-  const held: { readonly from: string; readonly message: Message }[] = [];
-  fleet.stopAgent(owner);
-  fleet.drop = (from, to, message) => {
-    if (to !== owner || message.kind !== "renew-reply") return false;
-    held.push({ from, message });
-    return true;
-  };
-  fleet.startAgent(owner);
-  fleet.advance(100);
-  fleet.stopAgent(owner);
-  fleet.advance(20_000);
-  // Replies to attempt 1 of the earlier agent run arrive while attempt 1 of this run is in progress.
-  fleet.startAgent(owner);
-  for (const { from, message } of held.splice(0)) fleet.deliver(owner, { kind: "message", from, message });
-  return (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0;
-});
+withAndWithoutRule(
+  "accepting replies to an earlier agent run",
+  { acceptsReply: () => true, nextLife: (life) => life },
+  (rules) => {
+    const { fleet, owner } = settled(rules);
+    const held: { readonly from: string; readonly message: Message }[] = [];
+    fleet.stopAgent(owner);
+    fleet.drop = (from, to, message) => {
+      if (to !== owner || message.kind !== "renew-reply") return false;
+      held.push({ from, message });
+      return true;
+    };
+    fleet.startAgent(owner);
+    fleet.advance(100);
+    fleet.stopAgent(owner);
+    fleet.advance(20_000);
+    // Replies to attempt 1 of the earlier agent run arrive while attempt 1 of this run is in progress.
+    fleet.startAgent(owner);
+    for (const { from, message } of held.splice(0)) fleet.deliver(owner, { kind: "message", from, message });
+    return (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0;
+  },
+);
 
-withAndWithoutRule("beginning a new incarnation before the old one's guests are confirmed off", { mayReincarnate: () => true }, (rules) => {
-  const { fleet, owner } = settled(rules);
-  const m = fleet.machine(owner);
-  m.isPartitioned = true;
-  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
-  m.hanging.add("destroy");
-  m.isPartitioned = false;
-  fleet.advance(4_000);
-  return (fleet.view(owner)?.inc ?? 0) > 1 && fleet.state(owner, "g") !== "off";
-});
+withAndWithoutRule(
+  "beginning a new incarnation before the old one's guests are confirmed off",
+  { mayReincarnate: () => true },
+  (rules) => {
+    const { fleet, owner } = settled(rules);
+    const m = fleet.machine(owner);
+    m.isPartitioned = true;
+    fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
+    m.hanging.add("destroy");
+    m.isPartitioned = false;
+    fleet.advance(4_000);
+    return (fleet.view(owner)?.inc ?? 0) > 1 && fleet.state(owner, "g") !== "off";
+  },
+);
 
 test("a voter clock that is 40 % fast, with D_A computed for 0.1 %, allows a fence before the host has stopped its guests", () => {
   const { lan } = profiles;
@@ -137,21 +145,25 @@ withAndWithoutRule("failing over without fencing the owner's incarnation", { nee
   return unsafe;
 });
 
-withAndWithoutRule("resuming a found copy after another host has run the guest", { keepsFoundCopy: () => true }, (rules) => {
-  const { fleet, owner } = settled(rules);
-  const other = hosts.find((h) => h !== owner) ?? "";
-  // A stale paused copy on a host that is partitioned for a while.
-  fleet.machine(other).isPartitioned = true;
-  fleet.place(other, "g", "paused", 1);
-  const old = fleet.machine(other).domains.get("g")?.process?.pid;
-  fleet.advance(2_000);
-  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other } });
-  fleet.advance(1_000);
-  fleet.machine(other).isPartitioned = false;
-  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
-  const [now = ""] = fleet.running("g");
-  return fleet.machine(now).domains.get("g")?.process?.pid === old;
-});
+withAndWithoutRule(
+  "resuming a found copy after another host has run the guest",
+  { keepsFoundCopy: () => true },
+  (rules) => {
+    const { fleet, owner } = settled(rules);
+    const other = hosts.find((h) => h !== owner) ?? "";
+    // A stale paused copy on a host that is partitioned for a while.
+    fleet.machine(other).isPartitioned = true;
+    fleet.place(other, "g", "paused", 1);
+    const old = fleet.machine(other).domains.get("g")?.process?.pid;
+    fleet.advance(2_000);
+    fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other } });
+    fleet.advance(1_000);
+    fleet.machine(other).isPartitioned = false;
+    fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+    const [now = ""] = fleet.running("g");
+    return fleet.machine(now).domains.get("g")?.process?.pid === old;
+  },
+);
 
 withAndWithoutRule("mistaking a pause by the dead-man for a manual pause", { isPausedByHand: () => true }, (rules) => {
   const { fleet } = settled(rules);
@@ -180,13 +192,18 @@ withAndWithoutRule(
   },
 );
 
-withAndWithoutRule("restoring memory that was saved before another host had the guest", { restoresSaved: () => true }, (rules) => {
-  const { fleet, owner } = settled(rules);
-  fleet.powerOff(owner);
-  const starts = () => hosts.map((host) => fleet.lastAction(host)).filter((action) => action?.kind === "start-paused");
-  fleet.advanceUntil(() => starts().length > 0, 20_000);
-  return starts().some((action) => action !== undefined && "restores" in action && action.restores === true);
-});
+withAndWithoutRule(
+  "restoring memory that was saved before another host had the guest",
+  { restoresSaved: () => true },
+  (rules) => {
+    const { fleet, owner } = settled(rules);
+    fleet.powerOff(owner);
+    const starts = () =>
+      hosts.map((host) => fleet.lastAction(host)).filter((action) => action?.kind === "start-paused");
+    fleet.advanceUntil(() => starts().length > 0, 20_000);
+    return starts().some((action) => action !== undefined && "restores" in action && action.restores === true);
+  },
+);
 
 withAndWithoutRule(
   "no hold-down, so that the first host to reconnect after an outage fences the others",

@@ -5,8 +5,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
 import { type FakeAgent, startFakeFleet } from "./support/fake-agent.ts";
+import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
 import { type Run, type RunInit, run } from "./support/terminal-double.ts";
 
 let directory = "";
@@ -99,7 +99,9 @@ describe("a fleet with an unreachable host", () => {
       const { heardAgeMs: _, ...rest } = peer;
       return rest;
     });
-    agent.setSnapshot(fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((entry) => ({ ...entry, ageMs: 10 })) }));
+    agent.setSnapshot(
+      fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((entry) => ({ ...entry, ageMs: 10 })) }),
+    );
     expect((await berth("get guests web3 --no-headers")).stdout).toMatch(
       /^web3 +h3 +unknown \(h3 never reached\) +running +h3 +5s\n$/,
     );
@@ -227,7 +229,9 @@ describe("a host that reaches no other host", () => {
     const { stdout } = await berth("status");
     expect(stdout).toContain("no other host is reachable: h1 is partitioned, the hosts have new addresses");
     expect(stdout).toContain("set `peer_addresses` on each host");
-    agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })), upMs: 3_000 }));
+    agent.setSnapshot(
+      fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })), upMs: 3_000 }),
+    );
     expect((await berth("status")).stdout).not.toContain("no other host is reachable");
   });
 });

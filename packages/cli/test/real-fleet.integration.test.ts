@@ -131,7 +131,9 @@ describe("a real fleet", () => {
     expect((await guestsOn("h3")).filter(({ here }) => here?.owned === true)).toEqual([]);
     await vi.waitFor(async () => {
       expect((await berth("h1", "get hosts h3")).stdout).toContain("up (draining)");
-      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[12]$/.test(location))).toEqual([]);
+      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[12]$/.test(location))).toEqual(
+        [],
+      );
     }, waitOptions);
     expect((await berth("h3", "undrain")).exitCode).toBe(0);
     expect((await statusOn("h3")).draining).toBe(false);
@@ -149,7 +151,9 @@ describe("a real fleet", () => {
     const { policy } = await statusOn("h3");
     expect(policy.files[0]).toMatch(/pushed-policy.*site\.cf$/);
     expect(await berth("h1", "policy rollback --wait --operator ann")).toMatchObject({ exitCode: 0 });
-    await expect.poll(async () => (await berth("h3", "policy status --detailed-exitcode")).exitCode, waitOptions).toBe(0);
+    await expect
+      .poll(async () => (await berth("h3", "policy status --detailed-exitcode")).exitCode, waitOptions)
+      .toBe(0);
     expect((await berth("h2", "policy push --operator ann")).exitCode).toBe(5);
   });
 
@@ -161,7 +165,9 @@ describe("a real fleet", () => {
       expect(hosts.stdout).toMatch(/unknown \(h2 unreachable \d+s\)/);
     }, waitOptions);
     await vi.waitFor(async () => {
-      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[13]$/.test(location))).toEqual([]);
+      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[13]$/.test(location))).toEqual(
+        [],
+      );
     }, waitOptions);
     expect((await berth("h1", "peers h2 --no-headers")).stdout).toMatch(/^h2 +voter +unheard/);
     sim("start", "h2");

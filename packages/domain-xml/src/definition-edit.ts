@@ -11,17 +11,17 @@ import {
   type Difference,
   type EditScope,
   type EditVersions,
-  withoutStaleCpu,
   listOf,
   type PartChange,
   sameValue,
   withContainers,
+  withoutStaleCpu,
 } from "./edit-versions.ts";
-import { labelOf, type Pairing, pairViaPrevious, pairChildren } from "./element-identity.ts";
+import { labelOf, type Pairing, pairChildren, pairViaPrevious } from "./element-identity.ts";
 import { type ElementKind, formOf, isNumbered, kindOf, type LiveCall, sameText } from "./element-kinds.ts";
 import { isEqual } from "./element-outline.ts";
 import { displayAttribute, displayText, summaryOf } from "./element-summary.ts";
-import { type Insertion, nextOfKind, withNamespaces, withInsertions } from "./new-elements.ts";
+import { type Insertion, nextOfKind, withInsertions, withNamespaces } from "./new-elements.ts";
 import {
   attributeOf,
   childNamed,
@@ -64,7 +64,11 @@ class Edit {
   /** Merges one element. `path` selects the rules for its kind, and `label` names this particular element in output. */
   element(path: string, label: string, versions: EditVersions): XmlElement {
     let edited = versions.onto;
-    for (const name of new Set([...versions.to.attributes.keys(), ...(versions.from?.attributes.keys() ?? []), "current"])) {
+    for (const name of new Set([
+      ...versions.to.attributes.keys(),
+      ...(versions.from?.attributes.keys() ?? []),
+      "current",
+    ])) {
       if (this.#takesAttribute(path, name, versions)) edited = this.#withAttribute(label, name, versions, edited);
     }
     if (this.#takesText(versions)) {
@@ -118,7 +122,9 @@ class Edit {
     const { from, to, onto, stated, statedBefore } = versions;
     const pairsViaPrevious = this.#detectsForeignDevices && path === "domain/devices" && from !== undefined;
     const current = pairsViaPrevious ? pairViaPrevious(path, from, to, onto) : pairChildren(path, to, onto);
-    const [before, inPolicy, inPreviousPolicy] = [from, stated, statedBefore].map((tree) => pairChildren(path, to, tree));
+    const [before, inPolicy, inPreviousPolicy] = [from, stated, statedBefore].map((tree) =>
+      pairChildren(path, to, tree),
+    );
     const replaced = new Map<XmlNode, XmlElement>();
     const added: Insertion[] = [];
     for (const [index, { wanted, observed }] of current.pairs.entries()) {

@@ -27,7 +27,8 @@ export interface Pairing {
 export function pairChildren(path: string, wanted: XmlElement, observed: XmlElement | undefined): Pairing {
   const unmatched = new Set(observed === undefined ? [] : elementsOf(observed));
   const children = elementsOf(wanted);
-  if (unmatched.size === 0) return { pairs: children.map((child) => ({ wanted: child, observed: undefined })), extra: [] };
+  if (unmatched.size === 0)
+    return { pairs: children.map((child) => ({ wanted: child, observed: undefined })), extra: [] };
   const byIdentity = new Map<XmlElement, XmlElement>();
   const outlines = new Map<string, XmlElement[]>();
   for (const candidate of unmatched) {
@@ -53,7 +54,8 @@ export function pairChildren(path: string, wanted: XmlElement, observed: XmlElem
     }
   }
   const pairs = children.map((child) => {
-    const found = byIdentity.get(child) ?? (hasStrictIdentity(path, child) ? undefined : firstOf(path, unmatched, child));
+    const found =
+      byIdentity.get(child) ?? (hasStrictIdentity(path, child) ? undefined : firstOf(path, unmatched, child));
     if (found !== undefined) unmatched.delete(found);
     return { wanted: child, observed: found };
   });

@@ -93,8 +93,7 @@ function rootErrors(promise: EnvironmentPromise, root: XmlElement): readonly Spe
     return [error("SPEC_WRONG_ROOT", message, root, `<${wanted}>`)];
   }
   const common = [...nameErrors(promise.name, root), ...uuidErrors(root)];
-  if (promise.kind === "network")
-    return promise.type === "esx_net" ? [...common, ...readSwitch(root).errors] : common;
+  if (promise.kind === "network") return promise.type === "esx_net" ? [...common, ...readSwitch(root).errors] : common;
   const general = [...common, ...typeErrors(promise.type, root), ...memoryErrors(root), ...vcpuErrors(root)];
   return promise.type === "esx" && general.length === 0
     ? readMachine(root).errors

@@ -162,7 +162,9 @@ class TreeWalk {
       return decode(raw);
     } catch (error) {
       if (!(error instanceof XmlError)) throw error;
-      const starts = delimiters.map((delimiter) => this.#text.indexOf(delimiter + raw + delimiter.replace(">", "<"), from) + 1);
+      const starts = delimiters.map(
+        (delimiter) => this.#text.indexOf(delimiter + raw + delimiter.replace(">", "<"), from) + 1,
+      );
       const start = starts.find((at) => at > 0) ?? from;
       throw new XmlError(error.code, error.message, start + error.offset);
     }

@@ -108,7 +108,9 @@ function shapeOf(element: XmlElement, occurrences: number[]): ShapeElement {
     name: element.name,
     attributeNames: [...element.attributes.keys()],
     attributeSlots: [...element.attributes.values()].map((value) => slotOf(value, occurrences)),
-    children: element.children.map((node) => (typeof node === "string" ? slotOf(node, occurrences) : shapeOf(node, occurrences))),
+    children: element.children.map((node) =>
+      typeof node === "string" ? slotOf(node, occurrences) : shapeOf(node, occurrences),
+    ),
   };
 }
 

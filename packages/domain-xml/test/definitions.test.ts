@@ -63,18 +63,16 @@ describe("a network disk", () => {
 
   test("gets the error policy stop, which pauses the guest on an I/O error", () => {
     const policy = "error_policy='stop' rerror_policy='stop'";
-    expect(withErrorPolicy(networkDisk("<driver name='qemu' type='raw'/>"))).toContain(`<driver name='qemu' type='raw' ${policy}/>`);
+    expect(withErrorPolicy(networkDisk("<driver name='qemu' type='raw'/>"))).toContain(
+      `<driver name='qemu' type='raw' ${policy}/>`,
+    );
     expect(withErrorPolicy(networkDisk(""))).toContain(`<driver name='qemu' ${policy}/>`);
   });
 
   test.each([
     ["policy states an error policy", networkDisk("<driver name='qemu' error_policy='report'/>"), "kvm"],
     ["its type is block instead", networkDisk("<driver name='qemu'/>", "type='block'"), "kvm"],
-    [
-      "it is a passed-through LUN",
-      networkDisk("<driver name='qemu'/>", "type='network' device='lun'"),
-      "kvm",
-    ],
+    ["it is a passed-through LUN", networkDisk("<driver name='qemu'/>", "type='network' device='lun'"), "kvm"],
     ["the hypervisor is not QEMU", networkDisk("<driver name='qemu'/>"), "xen"],
   ])("is left unchanged if %s", (_title, disk, of) => {
     expect(withErrorPolicy(disk, of)).not.toContain("'stop'");
@@ -140,7 +138,9 @@ test("the comparison cache reuses a result for the same inputs, and recomputes f
   const cache = new ComparisonCache();
   let computed = 0;
   const lookUp = (...texts: string[]) => cache.memoize("domain g", texts, () => ++computed);
-  expect([lookUp("a", "b"), lookUp("a", "b"), lookUp("a", "c"), lookUp("a", "b"), lookUp("a")]).toEqual([1, 1, 2, 3, 4]);
+  expect([lookUp("a", "b"), lookUp("a", "b"), lookUp("a", "c"), lookUp("a", "b"), lookUp("a")]).toEqual([
+    1, 1, 2, 3, 4,
+  ]);
   cache.retain((key) => key !== "domain g");
   expect(cache.size).toBe(0);
 });

@@ -87,15 +87,15 @@ describe("an error in the XML", () => {
     ["an invalid UUID", promise(domain("<uuid>12-34</uuid>")), ["SPEC_UUID_INVALID"]],
     ["no memory", promise("<domain type='kvm'><name>g</name></domain>"), ["SPEC_MEMORY_MISSING"]],
     ["an unknown unit", promise(domain("<currentMemory unit='MegaByte'>1</currentMemory>")), ["SPEC_MEMORY_UNIT"]],
-    ["a memory size that is not a number", promise(domain("<currentMemory>512M</currentMemory>")), ["SPEC_MEMORY_SIZE"]],
+    [
+      "a memory size that is not a number",
+      promise(domain("<currentMemory>512M</currentMemory>")),
+      ["SPEC_MEMORY_SIZE"],
+    ],
     ["512 KiB, meant as MiB", promise(domain("<currentMemory>512</currentMemory>")), ["SPEC_MEMORY_LOW"]],
     ["zero vCPUs", promise(domain("<vcpu>0</vcpu>")), ["SPEC_VCPU_COUNT"]],
     ["more current vCPUs than the maximum", promise(domain("<vcpu current='4'>2</vcpu>")), ["SPEC_VCPU_COUNT"]],
-    [
-      "the name ..",
-      promise(domain("").replace("g<", "..<"), { name: ".." }),
-      ["PROMISER_NAME_UNUSABLE"],
-    ],
+    ["the name ..", promise(domain("").replace("g<", "..<"), { name: ".." }), ["PROMISER_NAME_UNUSABLE"]],
   ])("is found: %s", (_title, one, expected) => {
     expect(codes(one)).toEqual(expected);
   });

@@ -29,7 +29,11 @@ export class CombinedFenceDriver implements FenceDriver {
     // A driver that cannot list its guests might be running any guest, so "off" is not certain.
     const isComplete = this.#others.every(({ up }) => up);
     const observations = (await Promise.all(polls)).flat();
-    return isComplete ? observations : observations.map((observation) => (observation.state === "off" ? { ...observation, state: "unknown" } : observation));
+    return isComplete
+      ? observations
+      : observations.map((observation) =>
+          observation.state === "off" ? { ...observation, state: "unknown" } : observation,
+        );
   }
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {

@@ -9,8 +9,8 @@ import type { CallOptions } from "./call-options.ts";
 import { decodeWhole, int32, nullable, struct, text, uuid } from "./codec.ts";
 import { clientError, errorFromLibvirt, LibvirtError } from "./errors.ts";
 import { encodeFrame, type FrameHeader, messageStatus, messageType, programVersion, setSerial } from "./frame.ts";
-import { onTimeoutOrAbort } from "./wait-limits.ts";
 import type { AnyProcedure, Procedure } from "./procedure.ts";
+import { onTimeoutOrAbort } from "./wait-limits.ts";
 import type { XdrReader } from "./xdr.ts";
 
 /** Maximum number of calls in flight. The daemon's `max_client_requests` is 5, and one slot is left for keepalive. */
@@ -92,7 +92,9 @@ export class CallQueue {
         },
       };
       if (signal?.aborted) throw cancellationError("ABORTED", call, signal);
-      const disarm = onTimeoutOrAbort({ signal, deadlineMs }, (code) => call.settle({ error: cancellationError(code, call, signal) }));
+      const disarm = onTimeoutOrAbort({ signal, deadlineMs }, (code) =>
+        call.settle({ error: cancellationError(code, call, signal) }),
+      );
       this.#waiting.add(call);
       this.#sendNext();
     });

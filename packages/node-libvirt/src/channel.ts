@@ -18,10 +18,10 @@ import {
   qemuProgram,
   remoteProgram,
 } from "./frame.ts";
-import { type Patience, onTimeoutOrAbort } from "./wait-limits.ts";
 import { KeepAlive, type KeepAliveInit } from "./keepalive.ts";
 import type { Caller, Procedure } from "./procedure.ts";
 import { CallStream } from "./stream.ts";
+import { onTimeoutOrAbort, type Patience } from "./wait-limits.ts";
 import { XdrReader } from "./xdr.ts";
 
 /**

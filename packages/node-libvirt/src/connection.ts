@@ -108,7 +108,11 @@ async function openChannel(
   const channel = new Channel(await dial(socketPath, waitOptions()), deadlineMs);
   try {
     await authenticate(channel, socketPath, waitOptions());
-    const supportsKeepAlive = await channel.call(connectionProcedures.supportsFeature, [featureKeepAlive], waitOptions());
+    const supportsKeepAlive = await channel.call(
+      connectionProcedures.supportsFeature,
+      [featureKeepAlive],
+      waitOptions(),
+    );
     await channel.call(connectionProcedures.open, [target.name, { readOnly }], waitOptions());
     if (supportsKeepAlive && keepAlive !== false) channel.startKeepAlive(keepAlive);
   } catch (error) {

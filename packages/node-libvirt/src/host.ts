@@ -5,12 +5,12 @@ import {
   enumeration,
   flags,
   int32,
+  intBoolean,
   mapped,
   nothing,
   nullable,
   struct,
   text,
-  intBoolean,
   uint64,
 } from "./codec.ts";
 import { withoutFlags } from "./handle.ts";

@@ -7,7 +7,6 @@ export type { DomainState, DomainStateReason, LifecycleEventName } from "./domai
 export type { DomainStats, TypedValue } from "./domain-stats.ts";
 export { type ClientErrorCode, LibvirtError, type LibvirtErrorInit, type LibvirtErrorNumbers } from "./errors.ts";
 export type { Subscription } from "./events.ts";
-export type { Patience } from "./wait-limits.ts";
 export type { Domain, Network, StoragePool, StorageVolume } from "./handle.ts";
 export type { DomainCapabilitiesRequest } from "./host.ts";
 export { type ConnectionKeeper, type KeepConnectedOptions, keepConnected } from "./keep-connected.ts";
@@ -17,3 +16,4 @@ export type { NetworkLifecycleEvent } from "./network.ts";
 export type { Networks } from "./network-driver.ts";
 export type { QemuMonitor } from "./qemu.ts";
 export type { Secret } from "./secret.ts";
+export type { Patience } from "./wait-limits.ts";

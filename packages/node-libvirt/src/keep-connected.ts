@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Connection, type ConnectOptions, connect, targetOf } from "./connection.ts";
 import { clientError, LibvirtError } from "./errors.ts";
-import { type Patience, onTimeoutOrAbort } from "./wait-limits.ts";
+import { onTimeoutOrAbort, type Patience } from "./wait-limits.ts";
 
 export interface KeepConnectedOptions extends Omit<ConnectOptions, "signal"> {
   /** Called for each new connection before waiting callers receive it. Use it to resubscribe to events. */

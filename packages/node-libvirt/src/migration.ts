@@ -3,7 +3,19 @@
  * destination. Each phase returns a cookie for the next. The caller carries the cookies, so the two daemons need no
  * connection to each other. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`.
  */
-import { bit, type Codec, flags, mapped, nothing, nullable, struct, text, intBoolean, uint64, type Value } from "./codec.ts";
+import {
+  bit,
+  type Codec,
+  flags,
+  intBoolean,
+  mapped,
+  nothing,
+  nullable,
+  struct,
+  text,
+  uint64,
+  type Value,
+} from "./codec.ts";
 import { repeatedParameters, type TypedValue } from "./domain-stats.ts";
 import { domainHandle as domain, withoutFlags } from "./handle.ts";
 import { procedure } from "./procedure.ts";

@@ -1,5 +1,5 @@
 /** Virtual network procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, flags, int32, nothing, struct, text, intBoolean, uuid, type Value } from "./codec.ts";
+import { bit, enumeration, flags, int32, intBoolean, nothing, struct, text, uuid, type Value } from "./codec.ts";
 import { deregistration } from "./events.ts";
 import { listed, listFilter, type Network, networkHandle as network, nullableNetwork } from "./handle.ts";
 import { procedure } from "./procedure.ts";

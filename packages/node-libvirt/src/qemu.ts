@@ -60,6 +60,7 @@ function resultOf(command: string, response: string): unknown {
   } catch (cause) {
     throw clientError("DECODE", `${command}: QEMU's response is not JSON`, { ...errorContext, cause });
   }
-  if (reply?.error !== undefined) throw clientError("QEMU_REFUSED", `${command}: ${String(reply.error.desc)}`, errorContext);
+  if (reply?.error !== undefined)
+    throw clientError("QEMU_REFUSED", `${command}: ${String(reply.error.desc)}`, errorContext);
   return reply?.return;
 }

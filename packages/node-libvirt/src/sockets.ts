@@ -92,7 +92,8 @@ function candidates(
   deps: SocketDependencies,
 ): readonly [string, ...string[]] {
   const session = deps.uid !== 0 && (path === "/session" || (driver === "test" && transport !== undefined));
-  const socketFor = (prefix: string) => (session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps));
+  const socketFor = (prefix: string) =>
+    session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps);
   const direct = socketFor(`virt${driver.toLowerCase()}d`);
   const legacy = socketFor("libvirt");
   switch (mode) {

@@ -1,5 +1,5 @@
 /** Storage pool and volume procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, flags, int32, mapped, nothing, struct, text, intBoolean, uint64, uuid } from "./codec.ts";
+import { bit, enumeration, flags, int32, intBoolean, mapped, nothing, struct, text, uint64, uuid } from "./codec.ts";
 import {
   listed,
   listFilter,

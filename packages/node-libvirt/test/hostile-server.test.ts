@@ -65,14 +65,14 @@ describe("an invalid reply", () => {
       /another procedure/,
     ],
     ["an unknown protocol version", (call, peer) => peer.socket.write(corrupted(call, 8, 2)), "PROTOCOL", /version 2/],
-    ["another procedure", (call, peer) => peer.socket.write(corrupted(call, 12, 7)), "PROTOCOL", /another procedure, 7/],
-    ["a stream that was not opened", (call, peer) => peer.socket.write(corrupted(call, 16, 3)), "PROTOCOL", /type 3/],
     [
-      "an unexpected serial",
-      (call, peer) => peer.socket.write(corrupted(call, 20, 4711)),
+      "another procedure",
+      (call, peer) => peer.socket.write(corrupted(call, 12, 7)),
       "PROTOCOL",
-      /call 4711/,
+      /another procedure, 7/,
     ],
+    ["a stream that was not opened", (call, peer) => peer.socket.write(corrupted(call, 16, 3)), "PROTOCOL", /type 3/],
+    ["an unexpected serial", (call, peer) => peer.socket.write(corrupted(call, 20, 4711)), "PROTOCOL", /call 4711/],
     ["an unknown status", (call, peer) => peer.socket.write(corrupted(call, 24, 9)), "PROTOCOL", /status 9/],
     ["an unknown keepalive message", (_, peer) => peer.keepAlive(3), "PROTOCOL", /keepalive message 3/],
     [
@@ -100,12 +100,7 @@ describe("an invalid reply", () => {
       /middle of a frame/,
     ],
     ["only an end of stream", (_, peer) => peer.socket.end(), "CONNECTION_LOST", /closed the connection$/],
-    [
-      "a malformed error",
-      (call, peer) => peer.socket.write(corrupted(call, 24, 1)),
-      "DECODE",
-      /cannot be read/,
-    ],
+    ["a malformed error", (call, peer) => peer.socket.write(corrupted(call, 24, 1)), "DECODE", /cannot be read/],
   ];
   it.each(cases)("fails the call for %s", async (_title, script, code, message) => {
     const outcome = await outcomeOf(script);

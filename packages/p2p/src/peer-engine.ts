@@ -18,7 +18,7 @@ import type { MemberList } from "./identity/member-list.ts";
 import { reopenStream } from "./patches/gossipsub.ts";
 import { PeerPaths } from "./paths/peer-paths.ts";
 import type { PeerInternals } from "./peer-internals.ts";
-import { timeoutScale, dialMs, helloTimeoutMs, negotiationMs } from "./peer-limits.ts";
+import { dialMs, helloTimeoutMs, negotiationMs, timeoutScale } from "./peer-limits.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { AgentNotice } from "../src/agent-notice.ts";
 import { noticePartChars } from "../src/schemas/frame-schema.ts";
-import { splitText, isNoticeAllowed, NoticeAssembly } from "../src/transport/notice-parts.ts";
+import { isNoticeAllowed, NoticeAssembly, splitText } from "../src/transport/notice-parts.ts";
 
 const notice = (xml: string): AgentNotice => ({ kind: "definition", guest: "web1", uuid: "u", epoch: 3, xml });
 const frames = (id: number, text: string, chars?: number) =>
@@ -43,7 +43,11 @@ describe("NoticeAssembly", () => {
   });
 
   it.each<[string, (all: ReturnType<typeof frames>) => ReturnType<typeof frames>, string[]]>([
-    ["treats a notice that is sent twice as replayed", (all) => [...all, ...all], ["waiting", "ok", "replayed", "replayed"]],
+    [
+      "treats a notice that is sent twice as replayed",
+      (all) => [...all, ...all],
+      ["waiting", "ok", "replayed", "replayed"],
+    ],
     ["ignores a notice without its first chunk", (all) => all.slice(1), ["waiting"]],
     [
       "treats a duplicate chunk as replayed",

@@ -104,7 +104,13 @@ function changedSince(
   const [readBefore, readNow] = [read(reading?.before, request), read(reading?.now, request)];
   const now = inPolicy(wanted);
   const from = readBefore === undefined ? before : inEarlier(readBefore);
-  const carried = mergePolicyChange(from, readNow === undefined ? now : inPolicy(readNow), restored.definition, now, before);
+  const carried = mergePolicyChange(
+    from,
+    readNow === undefined ? now : inPolicy(readNow),
+    restored.definition,
+    now,
+    before,
+  );
   return { ...carried, differences: [...restored.differences, ...carried.differences] };
 }
 

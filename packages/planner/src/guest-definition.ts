@@ -11,7 +11,13 @@ import type { ObservedDomain } from "@berth/model";
 import { guestWord } from "@berth/model";
 import type { AppliedDefinition } from "./applied-definition.ts";
 import { describeDifference } from "./difference-text.ts";
-import { compareGuest, type GuestComparison, type GuestDefinitions, definitionUnavailable, statedText } from "./guest-comparison.ts";
+import {
+  compareGuest,
+  definitionUnavailable,
+  type GuestComparison,
+  type GuestDefinitions,
+  statedText,
+} from "./guest-comparison.ts";
 import { comparesDefinition, type GuestIntent, volumePath } from "./guest-intent.ts";
 import { type RunningWork, runningWork } from "./guest-running.ts";
 import type { FetchedXml, PendingChange, PlanFailure, PlannerSettings, PolicyDrift } from "./plan-types.ts";
@@ -51,7 +57,8 @@ export function definitionWork(
   const texts = definitionsOf(name, context.xml);
   const refused = context.xml.domains.refused?.get(name);
   const compares = comparesDefinition(intent);
-  if (refused !== undefined && (compares || start.transient)) return { ...noWork, failure: definitionUnavailable(name, refused) };
+  if (refused !== undefined && (compares || start.transient))
+    return { ...noWork, failure: definitionUnavailable(name, refused) };
   if (!compares) return start.transient ? persistTransient(intent, texts) : noWork;
   const volume = volumePath(intent.promise, context.settings);
   const compared = compareGuest(intent.promise, domain, texts, volume, context.cache);
@@ -76,7 +83,11 @@ const notNormalizedWarning =
  * Whether un-normalized policy XML was compared with the hypervisor's, as in a dry run. The hypervisor omits defaults
  * and unknown elements, so some differences may be spurious.
  */
-function isNotNormalized({ promise }: GuestIntent, { applied, reading }: GuestDefinitions, { mergedXml }: Compared): boolean {
+function isNotNormalized(
+  { promise }: GuestIntent,
+  { applied, reading }: GuestDefinitions,
+  { mergedXml }: Compared,
+): boolean {
   return promise.resources.spec !== undefined && applied === undefined && reading === undefined && mergedXml !== "";
 }
 

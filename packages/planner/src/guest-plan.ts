@@ -33,7 +33,7 @@ import {
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
 import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
-import { instanceWork, stopsBeforeTermination, describeRemainingCosts, withCosts } from "./instance-plan.ts";
+import { describeRemainingCosts, instanceWork, stopsBeforeTermination, withCosts } from "./instance-plan.ts";
 import type { FetchedXml, PlanFailure, PlannerSettings, PromisePlan } from "./plan-types.ts";
 import { powerSteps, startsGuest } from "./power-steps.ts";
 import { describeStart, type StartState, startState } from "./start-state.ts";
@@ -89,7 +89,12 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
     const { failure } = prepared;
     return { ...base, stage: 2, steps: [], pending: [], failure, outcomeWithoutSteps: "failed", warnings: [] };
   }
-  const kept = intent.goal !== "deleted" ? "" : isCloud ? describeRemainingCosts(inactive) : describeRemainingFiles(inactive, start);
+  const kept =
+    intent.goal !== "deleted"
+      ? ""
+      : isCloud
+        ? describeRemainingCosts(inactive)
+        : describeRemainingFiles(inactive, start);
   const ordered = orderedSteps(intent, start, prepared.steps, power, kept);
   const stage = intent.goal === "deleted" ? 1 : base.stage;
   return { ...base, stage, steps: ordered, outcomeWithoutSteps: "kept", warnings: prepared.warnings };

@@ -9,10 +9,10 @@ import { definitionUnavailable } from "./guest-comparison.ts";
 import type { GuestIntent } from "./guest-intent.ts";
 import { instanceDifferences } from "./instance-differences.ts";
 import {
-  type RequestedSize,
   canStop,
   type InstanceRequest,
   instanceRequest,
+  type RequestedSize,
   sizeOf,
   sizeTag,
   tagOf,

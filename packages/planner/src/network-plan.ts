@@ -268,7 +268,11 @@ interface NetworkDefinitions {
   readonly reading: NormalizedDefinition | undefined;
 }
 
-function compareDefinitions(promise: NetworkPromise, uuid: string, texts: NetworkDefinitions): NetworkComparison | PlanFailure {
+function compareDefinitions(
+  promise: NetworkPromise,
+  uuid: string,
+  texts: NetworkDefinitions,
+): NetworkComparison | PlanFailure {
   const { inactive, active, applied, reading } = texts;
   const spec = specRoot(promise);
   if ("code" in spec) return spec;

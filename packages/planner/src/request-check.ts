@@ -1,7 +1,7 @@
 /** Validates the JSON of a cloud guest without the cloud. EC2 would report errors one at a time, and only at launch. */
 import { positionInSpec, type SourceLookup } from "@berth/domain-xml";
 import type { Diagnostic, GuestPromise } from "@berth/model";
-import { reservedKeys, requestKeys } from "./request-keys.ts";
+import { requestKeys, reservedKeys } from "./request-keys.ts";
 
 interface RequestError {
   readonly severity?: "warning";

@@ -59,17 +59,20 @@ function endOf(model: LibvirtModel): string {
 }
 
 describe("a network", () => {
-  test.each(cells)("promised %s (class defined: %s) from %s gets the steps %s, and ends %s", (state, hostHolds, start, expected, end) => {
-    const model = hostWith(start);
-    const pass = { promises: [network("n", { state, hostHolds, ...withSpec })], ownership: new Map() };
-    const made = planPass(model, pass);
-    expect(steps(made.items[0])).toBe(expected);
-    expect(checkPlan(made, { ...pass, observation: model.observe() })).toEqual([]);
-    performPlan(model, made);
-    expect(endOf(model)).toBe(end);
-    const second = planPass(model, pass);
-    expect(second.items[0]?.steps).toEqual([]);
-  });
+  test.each(cells)(
+    "promised %s (class defined: %s) from %s gets the steps %s, and ends %s",
+    (state, hostHolds, start, expected, end) => {
+      const model = hostWith(start);
+      const pass = { promises: [network("n", { state, hostHolds, ...withSpec })], ownership: new Map() };
+      const made = planPass(model, pass);
+      expect(steps(made.items[0])).toBe(expected);
+      expect(checkPlan(made, { ...pass, observation: model.observe() })).toEqual([]);
+      performPlan(model, made);
+      expect(endOf(model)).toBe(end);
+      const second = planPass(model, pass);
+      expect(second.items[0]?.steps).toEqual([]);
+    },
+  );
 
   test("that is absent and has no definition fails, unless it is promised down or deleted", () => {
     const code = (state: EnvironmentState) =>

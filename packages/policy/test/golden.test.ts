@@ -13,9 +13,12 @@ function cases(directory: string): readonly { readonly name: string; readonly te
 }
 
 describe("seed policies", () => {
-  it.each(cases("../../../test/fixtures/seed"))("the diagnostics for $name match its golden file", async ({ name, text }) => {
-    await expect(report(text, name)).toMatchFileSnapshot(`golden/seed/${name.replace(/\.cf$/, ".txt")}`);
-  });
+  it.each(cases("../../../test/fixtures/seed"))(
+    "the diagnostics for $name match its golden file",
+    async ({ name, text }) => {
+      await expect(report(text, name)).toMatchFileSnapshot(`golden/seed/${name.replace(/\.cf$/, ".txt")}`);
+    },
+  );
 });
 
 describe("policies with common mistakes", () => {

@@ -153,7 +153,14 @@ async function seeds(count: number): Promise<number> {
     const leftS = ((soFar.realMs / soFar.ran) * (count - soFar.ran)) / 1000;
     process.stderr.write(`${soFar.ran} of ${count} fleets, ${speed(soFar)}, about ${duration(leftS)} left\n`);
   };
-  const totals = await runManySeeds({ first, count, generatorOptions: generatorOptions(), keepGoing, onProgress, ...jobs });
+  const totals = await runManySeeds({
+    first,
+    count,
+    generatorOptions: generatorOptions(),
+    keepGoing,
+    onProgress,
+    ...jobs,
+  });
   const { failures } = totals;
   if (failures[0] !== undefined && !keepGoing) {
     process.stderr.write(`seed ${failures[0].seed} failed; looking for the shortest trace\n`);
@@ -170,7 +177,10 @@ async function seeds(count: number): Promise<number> {
   const causes = Object.entries(totals.causes).map(([cause, times]) => `  ${cause}: ${times}`);
   print(["causes of pauses and ends:", ...causes.sort()].join("\n"), 0);
   if (failures.length === 0) return 0;
-  return print([...failures.map(failureText), `replay: npm run sim -- --seed SEED${replayFlags()} --shorten`].join("\n"), 1);
+  return print(
+    [...failures.map(failureText), `replay: npm run sim -- --seed SEED${replayFlags()} --shorten`].join("\n"),
+    1,
+  );
 }
 
 function failureText({ seed, violation }: SeedTotals["failures"][number]): string {

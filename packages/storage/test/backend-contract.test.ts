@@ -160,7 +160,9 @@ describe.each(storageBackends)("$name", (backend) => {
   });
 });
 
-const activeBackends = storageBackends.filter(({ acquire, release, probe, advise }) => acquire ?? release ?? probe ?? advise);
+const activeBackends = storageBackends.filter(
+  ({ acquire, release, probe, advise }) => acquire ?? release ?? probe ?? advise,
+);
 
 test("the contract covers every back end that acts on its storage", () => {
   expect(activeBackends.map(({ name }) => name)).toEqual(Object.keys(drivenStorage));

@@ -25,7 +25,8 @@ let fleet: DaemonFleet;
 const socketOf = (host: string) => fleet.host(host).agentConfig.socketPath;
 const argsFor = (host: string, line: string) => [...line.split(" "), "--socket", socketOf(host)];
 const berth = (host: string, line: string) => run(argsFor(host, line));
-const attach = (host: string, line: string) => startClient(process.execPath, launcher, "console", ...argsFor(host, line));
+const attach = (host: string, line: string) =>
+  startClient(process.execPath, launcher, "console", ...argsFor(host, line));
 const audit = (host: string) =>
   readAudit(fleet.host(host).home.stateDir).map(({ operator, act, reason }) => `${operator}: ${act}, ${reason}`);
 const failure = (exitCode: number, text: string) => ({ exitCode, stdout: "", stderr: expect.stringContaining(text) });

@@ -19,7 +19,9 @@ const holdLock = `
   <STDIN>;
 `;
 
-it("waits for a dead host's disk lock, reports that on every host, and counts no crash", { timeout: 300_000 }, async () => {
+it("waits for a dead host's disk lock, reports that on every host, and counts no crash", {
+  timeout: 300_000,
+}, async () => {
   await using fleet = await Fleet.start({ profile: "lan", guests: [{ name: "db", disk: "locked" }] });
   const lost = await fleet.knownOwnerOf("db");
   await fleet.calm(["db"]);

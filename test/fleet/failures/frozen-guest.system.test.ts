@@ -63,7 +63,9 @@ it("a frozen guest keeps its memory through an outage of peers and storage, and 
   expect(log()).not.toContain("KILLED");
 });
 
-it("a frozen guest is killed and fails over if libvirtd hangs and the guest holds locks on working storage", { timeout }, async () => {
+it("a frozen guest is killed and fails over if libvirtd hangs and the guest holds locks on working storage", {
+  timeout,
+}, async () => {
   await fleet.calm(["db"]);
   const owner = await fleet.ownerOf("db");
   const log = logOf(owner);

@@ -116,7 +116,8 @@ it("a guest stays on exactly one host while its dead-man is stopped, and the sta
   const incident = await Incident.begin(fleet, `dead-man of ${owner.name} SIGSTOP`, ["wired"]);
   owner.daemon("dead-man").signal("SIGSTOP");
   incident.fault();
-  const isReported = async () => /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
+  const isReported = async () =>
+    /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
   await fleet.until("the status says so", isReported, { withinMs: 20_000 });
   await fleet.pass(grantMs(fleet.profile) + 2_000);
   owner.daemon("dead-man").signal("SIGCONT");

@@ -153,7 +153,9 @@ it("upgrades a fleet from the released version host by host, moves guests in bot
       if (guestHosts(host).get(guest) === to) continue;
       const isLive = [guestHosts(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
       const move = (...more: string[]) => berth(host, "move", guest, "--to", to, ...more);
-      await expect.poll(() => move("--dry-run"), waitOptions).toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
+      await expect
+        .poll(() => move("--dry-run"), waitOptions)
+        .toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
       move("--boot", "--timeout", "2m");
       await expect.poll(() => guestHosts(host).get(guest), waitOptions).toBe(to);
     }

@@ -54,10 +54,13 @@ it("`berth check` resolves a pool volume to its file", async () => {
   expect(await checkCodes(guests)).toEqual(["GUEST_DISK_TWICE"]);
 });
 
-it.each(["idle", "missing"])("`berth check` reports all disk hazards for a volume in the %s pool, which it cannot resolve", async (pool) => {
-  const codes = await checkCodes([{ name: "a", devices: byVolume(pool, "unsafe") }]);
-  expect(codes).toEqual(["DISK_NO_FENCE", "DISK_UNSAFE_CACHE"]);
-});
+it.each(["idle", "missing"])(
+  "`berth check` reports all disk hazards for a volume in the %s pool, which it cannot resolve",
+  async (pool) => {
+    const codes = await checkCodes([{ name: "a", devices: byVolume(pool, "unsafe") }]);
+    expect(codes).toEqual(["DISK_NO_FENCE", "DISK_UNSAFE_CACHE"]);
+  },
+);
 
 it("the hook refuses another guest on the volume of a guest that another host owns", async () => {
   const owner = await fleet.knownOwnerOf("db");

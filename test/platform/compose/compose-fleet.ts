@@ -110,7 +110,9 @@ export class ComposeFleet {
   ): Promise<void> {
     await this.until(`every guest runs on exactly one of ${among.join(", ")}`, 90_000, async () => {
       const all = await Promise.all(among.map((node) => this.states(node)));
-      return this.guests.every((guest) => all.filter((states) => states.get(guest) === "running").length === 1) && also(all);
+      return (
+        this.guests.every((guest) => all.filter((states) => states.get(guest) === "running").length === 1) && also(all)
+      );
     });
   }
 

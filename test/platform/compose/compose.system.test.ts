@@ -116,7 +116,12 @@ describe("the nodes' image", () => {
   const build = (file: string) =>
     promisify(execFile)(script, ["build"], { env: { ...environment, BERTH_IMAGE: image, BERTH_PACKAGE: file } });
   const runIn = (name: string, program: string, ...args: readonly string[]) => {
-    const isolation = ["--rm", "--network=none", "--security-opt=seccomp=unconfined", "--security-opt=apparmor=unconfined"];
+    const isolation = [
+      "--rm",
+      "--network=none",
+      "--security-opt=seccomp=unconfined",
+      "--security-opt=apparmor=unconfined",
+    ];
     return run("docker", "run", ...isolation, `--entrypoint=${program}`, name, ...args);
   };
 
@@ -211,7 +216,16 @@ async function accelerator(fleet: ComposeFleet, node: string): Promise<string | 
 
 /** Returns the CPU registers of `web1`. A halted CPU shows that the guest executed its ROM to the end. */
 function registers(fleet: ComposeFleet, node: string): Promise<string> {
-  const commandLine = ["virsh", "-q", "-c", "qemu:///system", "qemu-monitor-command", "web1", "--hmp", "info registers"];
+  const commandLine = [
+    "virsh",
+    "-q",
+    "-c",
+    "qemu:///system",
+    "qemu-monitor-command",
+    "web1",
+    "--hmp",
+    "info registers",
+  ];
   return fleet.compose("exec", node, ...commandLine);
 }
 

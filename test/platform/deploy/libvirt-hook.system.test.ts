@@ -41,7 +41,12 @@ describe("libvirt's hook script", () => {
 
   test("allows a start that the agent is making itself, matching the exact guest name", () => {
     ownStarts(process.pid, "web1");
-    expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([0, stubExitCode, stubExitCode, stubExitCode]);
+    expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([
+      0,
+      stubExitCode,
+      stubExitCode,
+      stubExitCode,
+    ]);
   });
 
   test("ignores the agent's list of its own starts if that agent has exited", () => {

@@ -132,7 +132,9 @@ it("probes are not logged as failed connections", () => {
 
 it("a blocked lease port is reported", async () => {
   using _firewall = filter(h1, "udp dport 7946 drop");
-  await expect.poll(() => outputOf(h2, "status"), soon).toMatch(/7946\/udp \(lease\) of h1 .*firewall.*ufw allow berth/);
+  await expect
+    .poll(() => outputOf(h2, "status"), soon)
+    .toMatch(/7946\/udp \(lease\) of h1 .*firewall.*ufw allow berth/);
   expect(doctor(h1, "port")).toMatch(/^warning: from h2: port 7946\/udp/);
 });
 

@@ -127,7 +127,10 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     const before = host.events.length;
     const atMs = performance.now();
     await host.must(`kill -STOP ${await show("berth-agent", "MainPID")} ${await show("berth-dead-man", "MainPID")}`);
-    await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("WATCHDOG"), waitOptions);
+    await vi.waitFor(
+      () => expect(host.events.slice(before).map(({ event }) => event)).toContain("WATCHDOG"),
+      waitOptions,
+    );
     const event = host.events.slice(before).find((one) => one.event === "WATCHDOG");
     console.log(`reset ${(((event?.atMs ?? 0) - atMs) / 1000).toFixed(1)} s after the two were stopped`);
     await host.booted();

@@ -30,7 +30,14 @@ export class Lab {
     mkdirSync(directory);
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     const number = this.#machines.length + 1;
-    const options = { name, number, image, folder: directory, load: join(this.directory, "load.tar"), wire: this.#multicastPort };
+    const options = {
+      name,
+      number,
+      image,
+      folder: directory,
+      load: join(this.directory, "load.tar"),
+      wire: this.#multicastPort,
+    };
     const machine = new Machine({ watchdog: false, guests: this.guests, ...options, ...more });
     this.#machines.push(machine);
     await machine.powerOn();

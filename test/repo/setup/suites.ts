@@ -94,7 +94,10 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   package: {
     description: "installation, upgrade, rollback and removal of the Debian package under systemd",
-    files: ["test/platform/deploy/package-lifecycle.system.test.ts", "test/platform/deploy/shutdown-order.system.test.ts"],
+    files: [
+      "test/platform/deploy/package-lifecycle.system.test.ts",
+      "test/platform/deploy/shutdown-order.system.test.ts",
+    ],
     needs: ["libvirt", "systemd-host", "released-package"],
   },
   placement: {

@@ -35,9 +35,27 @@ const lines = (count: number): string => "  x();\n".repeat(count);
 describe("tidy rules on violating code", () => {
   it.each<[string, (files: SourceFile[]) => Finding[], string, string, string]>([
     ["an import from a higher layer", checkDirection, pure, 'import "@berth/agent";', "policy imports agent"],
-    ["a type import from a higher layer", checkDirection, pure, 'type A = import("@berth/agent").A;', "policy imports agent"],
-    ["an import() from a higher layer", checkDirection, pure, 'await import("@berth/agent/x");', "policy imports agent"],
-    ["a re-export from a higher layer", checkDirection, pure, 'export * from "node-libvirt";', "policy imports node-libvirt"],
+    [
+      "a type import from a higher layer",
+      checkDirection,
+      pure,
+      'type A = import("@berth/agent").A;',
+      "policy imports agent",
+    ],
+    [
+      "an import() from a higher layer",
+      checkDirection,
+      pure,
+      'await import("@berth/agent/x");',
+      "policy imports agent",
+    ],
+    [
+      "a re-export from a higher layer",
+      checkDirection,
+      pure,
+      'export * from "node-libvirt";',
+      "policy imports node-libvirt",
+    ],
     [
       "a relative import that leaves the package",
       checkDirection,
@@ -45,7 +63,13 @@ describe("tidy rules on violating code", () => {
       'import "../../model/src/a.ts";',
       "../../model/src/a.ts leaves",
     ],
-    ["an import from a higher layer of the agent", checkAgentLayers, store, 'import "../api/a.ts";', "store imports api"],
+    [
+      "an import from a higher layer of the agent",
+      checkAgentLayers,
+      store,
+      'import "../api/a.ts";',
+      "store imports api",
+    ],
     ["a directory in no layer", checkAgentLayers, "packages/agent/src/new/a.ts", "", "new is in no layer"],
     ["an undeclared package", (files) => checkDeclared(files, manifests, root), pure, 'import "zod";', "zod is not"],
     ["a clock", checkPurity, pure, "const now = Date.now();", "Date in"],
@@ -69,7 +93,13 @@ describe("tidy rules on violating code", () => {
       "a test that sleeps",
     ],
     ["a call of sleep()", checkSleeps, "packages/a/test/a.test.ts", "await sleep(5);", "a test that sleeps"],
-    ["a sleep in a block body", checkSleeps, "test/a.ts", "new Promise((r) => { setTimeout(r, 5); });", "a test that sleeps"],
+    [
+      "a sleep in a block body",
+      checkSleeps,
+      "test/a.ts",
+      "new Promise((r) => { setTimeout(r, 5); });",
+      "a test that sleeps",
+    ],
     ["a skipped test", checkSkips, "test/a.test.ts", 'it.skip("x", () => {});', "a test with .skip"],
     ["a test marked .only", checkSkips, "test/a.test.ts", 'test.only("x", () => {});', "a test with .only"],
   ])("report %s", (_what, check, path, text, problem) => {
@@ -156,9 +186,24 @@ describe("tidy rules on conforming code", () => {
     ],
     ["an error with a code", checkErrors, pure, 'throw new AgentError("X", "y");'],
     ["a bare error in a test", checkErrors, "test/a.ts", 'throw new Error("x");'],
-    ["a sleep in a polling loop", checkSleeps, "test/a.ts", "while (!ready()) await new Promise((done) => setTimeout(done, 5));"],
-    ["a timeout that rejects", checkSleeps, "test/a.ts", "new Promise((_, reject) => setTimeout(() => reject(late), 5));"],
-    ["an import from a lower layer of the agent", checkAgentLayers, "packages/agent/src/api/a.ts", 'import "../store/a.ts";'],
+    [
+      "a sleep in a polling loop",
+      checkSleeps,
+      "test/a.ts",
+      "while (!ready()) await new Promise((done) => setTimeout(done, 5));",
+    ],
+    [
+      "a timeout that rejects",
+      checkSleeps,
+      "test/a.ts",
+      "new Promise((_, reject) => setTimeout(() => reject(late), 5));",
+    ],
+    [
+      "an import from a lower layer of the agent",
+      checkAgentLayers,
+      "packages/agent/src/api/a.ts",
+      'import "../store/a.ts";',
+    ],
     ["a conditional test", checkSkips, "test/a.test.ts", 'describe.skipIf(!ready)("x", () => {});'],
     ["a table of tests", checkSkips, "test/a.test.ts", 'it.each([1])("x", () => {});'],
   ])("accept %s", (_what, check, path, text) => {

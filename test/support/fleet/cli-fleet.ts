@@ -45,7 +45,10 @@ export async function typingFleet(init: DaemonFleetInit) {
       };
       await fleet.until(() => up.filter(isFit), up);
       const running = async () => (await items(host, "get guests")).filter(({ state }) => state === "running");
-      await fleet.until(async () => new Map((await running()).map((one) => [one.name, one.host])), new Map(hostOfGuest));
+      await fleet.until(
+        async () => new Map((await running()).map((one) => [one.name, one.host])),
+        new Map(hostOfGuest),
+      );
     }
     return hostOfGuest;
   };

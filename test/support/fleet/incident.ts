@@ -102,7 +102,11 @@ export class Incident {
   }
 
   /** Checks that the expected processes exited, and that no others did except on fenced or rebooted hosts. */
-  #checkEnds(ended: readonly string[], fenced: readonly string[], { ended: required = [], mayEnd = [] }: Outcome): void {
+  #checkEnds(
+    ended: readonly string[],
+    fenced: readonly string[],
+    { ended: required = [], mayEnd = [] }: Outcome,
+  ): void {
     expect(ended, `${this.#title}: hypervisor processes that ended`).toEqual(expect.arrayContaining([...required]));
     const needless = ended.filter((text) => {
       const host = text.split(" ").at(-1) ?? "";

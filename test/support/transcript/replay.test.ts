@@ -25,14 +25,14 @@ describe("replay of a manual page", () => {
     await expect(play(block("h1# exit 6 # exit code 6", "h1# exit 6"))).rejects.toThrow(/^page.md:3: /);
   });
 
-  it("retries only commands that are marked \"soon\"", async () => {
+  it('retries only commands that are marked "soon"', async () => {
     let count = 0;
     const counting = { run: () => ({ status: 0, output: String(++count) }) };
     await play(block("h1# count # soon", "2"), counting);
     await expect(play(block("h1# count", "4"), counting)).rejects.toThrow("printed\n3");
   });
 
-  it("fails on a \"meanwhile\" event that has no handler", async () => {
+  it('fails on a "meanwhile" event that has no handler', async () => {
     await expect(play("<!-- meanwhile: a fire -->")).rejects.toThrow('page.md:1: the test does not know "a fire"');
   });
 });

@@ -1,7 +1,14 @@
 import type { Hypervisor, PollOptions, XmlResults } from "@berth/drivers/hypervisor";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, type GuestType, hypervisorOf, type Ownership } from "@berth/model";
-import { checkPlan, neededXml, type OwnershipMap, type PromisePlan, planIncrementally, type XmlTexts } from "@berth/planner";
+import {
+  checkPlan,
+  neededXml,
+  type OwnershipMap,
+  type PromisePlan,
+  planIncrementally,
+  type XmlTexts,
+} from "@berth/planner";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { runInSlices } from "@berth/runtime/process/time-slices";
 import { readDefinitions } from "../guests/definitions/current-definitions.ts";

@@ -14,13 +14,7 @@ import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warnin
  */
 export const portCheck: HostCheck = { name: "port", run };
 
-async function run({
-  agent,
-  isMember,
-  memberName,
-  hostname,
-  peerCount,
-}: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ agent, isMember, memberName, hostname, peerCount }: CheckedHost): Promise<readonly CheckResult[]> {
   if (isMember && existsSync(agent.socketPath)) {
     if (peerCount === 0) return ok("the agent is listening; there is no peer yet to test the firewall");
     try {

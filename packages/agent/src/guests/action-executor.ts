@@ -123,7 +123,9 @@ export class ActionExecutor {
   }
 
   #fence(action: Extract<Action, { kind: "fence-disk" }>): Promise<string> {
-    return this.#lanes.run(laneOf(action), () => this.#deps.fenceDisk({ host: action.host, inc: action.inc }, action.guest));
+    return this.#lanes.run(laneOf(action), () =>
+      this.#deps.fenceDisk({ host: action.host, inc: action.inc }, action.guest),
+    );
   }
 
   /**
@@ -133,7 +135,8 @@ export class ActionExecutor {
   async #runDeduplicated(action: Action): Promise<void> {
     const run = () =>
       this.#lanes.run(laneOf(action), async () => {
-        if (isPaced(action) && this.#inProgress.size > unpacedActionsMax) await this.#loop.whenResponsive(this.#backpressureTimeoutMs(action));
+        if (isPaced(action) && this.#inProgress.size > unpacedActionsMax)
+          await this.#loop.whenResponsive(this.#backpressureTimeoutMs(action));
         return this.#execute(action);
       });
     if (action.kind !== "suspend" && action.kind !== "destroy") return run();
@@ -171,9 +174,13 @@ export class ActionExecutor {
         });
       }
       case "suspend":
-        return this.#runWithDeadline(action, "urgent", (hypervisor) => hypervisor.perform({ kind: "suspend-domain", ...base }));
+        return this.#runWithDeadline(action, "urgent", (hypervisor) =>
+          hypervisor.perform({ kind: "suspend-domain", ...base }),
+        );
       case "destroy":
-        return this.#runWithDeadline(action, "final", (hypervisor) => hypervisor.perform({ kind: "destroy-domain", ...base }));
+        return this.#runWithDeadline(action, "final", (hypervisor) =>
+          hypervisor.perform({ kind: "destroy-domain", ...base }),
+        );
       case "shutdown":
         return this.#shutDown(action);
       case "clear-autostart": {

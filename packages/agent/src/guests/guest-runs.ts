@@ -47,7 +47,14 @@ export class GuestRuns {
     const same = known?.uuid === uuid && known.run === run && known.process?.pid === process?.pid;
     const startedAtMs = same ? known.startedAtMs : startOf(process?.startTicks);
     const lookups = same ? known.lookups + 1 : 1;
-    const found = { uuid, run, atMs: nowMs, lookups: lookups, startedAtMs, ...(process === undefined ? {} : { process }) };
+    const found = {
+      uuid,
+      run,
+      atMs: nowMs,
+      lookups: lookups,
+      startedAtMs,
+      ...(process === undefined ? {} : { process }),
+    };
     this.#known.set(name, found);
     return found;
   }

@@ -26,7 +26,7 @@ import {
   writeFleetFile,
   writeMemberFile,
 } from "./fleet-files.ts";
-import { createFleetKey, completeKeyRotation } from "./fleet-key.ts";
+import { completeKeyRotation, createFleetKey } from "./fleet-key.ts";
 import { signMembers, verifyMembers } from "./member-signing.ts";
 import { createNetworkKeyFile } from "./network-key-file.ts";
 

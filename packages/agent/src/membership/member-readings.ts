@@ -2,7 +2,7 @@
  * Derives values from the member list: the peers for the network, corrections to this host's entry, and log messages.
  */
 import type { HostId } from "@berth/claims";
-import { checkAddresses, addressError } from "@berth/p2p/discovery/addresses";
+import { addressError, checkAddresses } from "@berth/p2p/discovery/addresses";
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 import type { Member } from "@berth/p2p/peer-network";
 

@@ -18,10 +18,17 @@ export type SealedBytes = z.infer<typeof sealedSchema>;
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 256 * 1024 ** 2 };
 
 /** @param associatedData authenticated values that must be the same on decryption */
-export async function sealBytes(bytes: Uint8Array, associatedData: readonly string[], passphrase: string): Promise<SealedBytes> {
+export async function sealBytes(
+  bytes: Uint8Array,
+  associatedData: readonly string[],
+  passphrase: string,
+): Promise<SealedBytes> {
   const [salt, nonce] = [randomBytes(16), randomBytes(12)];
   const cipher = createCipheriv("aes-256-gcm", await deriveKey(passphrase, salt), nonce);
-  const text = Buffer.concat([cipher.setAAD(Buffer.from(JSON.stringify(associatedData))).update(bytes), cipher.final()]);
+  const text = Buffer.concat([
+    cipher.setAAD(Buffer.from(JSON.stringify(associatedData))).update(bytes),
+    cipher.final(),
+  ]);
   const encoded = (part: Buffer) => part.toString("base64");
   return { salt: encoded(salt), nonce: encoded(nonce), tag: encoded(cipher.getAuthTag()), text: encoded(text) };
 }

@@ -59,7 +59,9 @@ export function tokenState(token: TokenRecord, nowMs: number): TokenState {
 
 /** Whether a token is open, or was used so recently that its host may retry. */
 export function isJoinExpected(tokens: readonly TokenRecord[], nowMs: number): boolean {
-  return tokens.some((token) => token.revokedMs === undefined && token.expiresMs > nowMs && !isPastRetryWindow(token, nowMs));
+  return tokens.some(
+    (token) => token.revokedMs === undefined && token.expiresMs > nowMs && !isPastRetryWindow(token, nowMs),
+  );
 }
 
 /** How long the join listener waits for a host that used a token to retry, in case the response was lost. */

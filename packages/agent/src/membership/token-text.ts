@@ -74,7 +74,9 @@ function candidatesOf(text: string): string[] {
   const at = plain.toLowerCase().indexOf(prefix);
   if (at < 0) return [];
   const rest = plain.slice(at + prefix.length);
-  return [/^[\w-]*/.exec(rest)?.[0] ?? "", rest.replace(/[^\w-]+/g, "")].filter((payload) => payload.length <= charsMax);
+  return [/^[\w-]*/.exec(rest)?.[0] ?? "", rest.replace(/[^\w-]+/g, "")].filter(
+    (payload) => payload.length <= charsMax,
+  );
 }
 
 /** Decodes a payload and returns its body if the checksum matches. */

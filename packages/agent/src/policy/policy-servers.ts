@@ -37,7 +37,12 @@ export function createServerQuery(timeoutMs = 10_000): NonNullable<PolicyWorld["
 
 function runQuery({ hosts, port, query, bytes }: ServerQuestion, timeout: number): readonly (string | undefined)[] {
   const input = JSON.stringify({ hosts, port: portOf(port), query, bytes: Math.min(bytes, responseBytesMax) });
-  const run = spawnSync(process.execPath, ["-e", queryScript], { input, timeout, killSignal: "SIGKILL", encoding: "utf8" });
+  const run = spawnSync(process.execPath, ["-e", queryScript], {
+    input,
+    timeout,
+    killSignal: "SIGKILL",
+    encoding: "utf8",
+  });
   const lines = (run.stdout ?? "").split("\n").slice(0, -1);
   const responses = new Map(lines.map((line) => JSON.parse(line) as [number, string]));
   return hosts.map((_, index) => responses.get(index));

@@ -7,7 +7,7 @@ import { evaluateFiles } from "./policy-evaluation.ts";
 import { WatchedWorld } from "./policy-memo.ts";
 import { createPolicyWorld } from "./policy-world.ts";
 import { withYaml } from "./policy-yaml.ts";
-import type { WorkerResponse, WorkerRequest, ProbeRequest } from "./worker-evaluation.ts";
+import type { ProbeRequest, WorkerRequest, WorkerResponse } from "./worker-evaluation.ts";
 
 // On Linux this lowers only this thread's priority, so that lease renewal comes first when CPU is scarce.
 setPriority(Math.min(19, getPriority() + 10));

@@ -4,12 +4,12 @@ import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { acquireFileLock, type FileLock } from "@berth/runtime/state/file-lock";
 import { Checkpointer } from "./checkpointer.ts";
+import { createStore, storePaths } from "./create-store.ts";
 import { LevelRecordStore } from "./level-record-store.ts";
 import type { RecordStore } from "./record-store.ts";
 import { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, type StoreContents, storeSchema } from "./store-contents.ts";
 import { corrupt, locked, unavailable } from "./store-failures.ts";
-import { createStore, storePaths } from "./create-store.ts";
 import { readMarker, type StoreMarker } from "./store-marker.ts";
 import { levelContents, savedContents } from "./stored-contents.ts";
 import { type LogReading, WriteAheadLog } from "./write-ahead-log.ts";
@@ -53,7 +53,8 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
     const replay = replayOf(contents, await log.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);
     // Checkpoint before any append: the half of the log that is written next may hold changes that LevelDB lacks.
-    if (replay.changes.size > 0 || level === undefined) await checkpointer.checkpoint([...replay.changes.values()], contents);
+    if (replay.changes.size > 0 || level === undefined)
+      await checkpointer.checkpoint([...replay.changes.values()], contents);
     await checkpointer.reserveSpace(contents);
     return new LevelRecordStore({ path, level: checkpointer, journal: log, contents, lock, founded });
   } catch (error) {

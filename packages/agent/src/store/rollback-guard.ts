@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import type { RecordStore } from "./record-store.ts";
 import { storePaths } from "./create-store.ts";
+import type { RecordStore } from "./record-store.ts";
 
 const birthFile = "born";
 const verdictFile = "set-back";

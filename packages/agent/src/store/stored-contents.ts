@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { isNoSpace } from "@berth/runtime/state/no-space";
 import { Level } from "level";
 import { levelMemory } from "./checkpointer.ts";
+import { storePaths } from "./create-store.ts";
 import type { SavedRecords } from "./spare-files.ts";
 import { decodeHead, headKey, StoreContents, type StoreHead } from "./store-contents.ts";
 import { corrupt, levelFailure } from "./store-failures.ts";
-import { storePaths } from "./create-store.ts";
 import type { StoreMarker } from "./store-marker.ts";
 
 /** The records, and the LevelDB instance if it is writable. */
@@ -101,7 +101,8 @@ async function readContents(path: string, level: Level<string, string>, marker: 
 }
 
 function differenceOf(expected: StoreHead, found: StoreHead): string | undefined {
-  if (expected.records !== found.records) return `${expected.records} records were written, but only ${found.records} remain`;
+  if (expected.records !== found.records)
+    return `${expected.records} records were written, but only ${found.records} remain`;
   if (expected.digest !== found.digest) return "a record is older than the last one written under its key";
   return undefined;
 }

@@ -36,7 +36,9 @@ describe("a guest that policy does not name", () => {
   });
 
   test("is refused if only other hosts' adverts mention its name or UUID", () => {
-    expect(conflict({ gossip: [advert("h2", "copy", 3, "h2", "another")] })).toContain("copy is owned by h2, not by h1");
+    expect(conflict({ gossip: [advert("h2", "copy", 3, "h2", "another")] })).toContain(
+      "copy is owned by h2, not by h1",
+    );
     expect(conflict({ gossip: [advert("h2", "web1", 3, "h2")] })).toContain("the UUID of web1, which h2 owns");
   });
 

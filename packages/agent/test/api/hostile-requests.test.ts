@@ -31,7 +31,9 @@ describe("hostile requests", () => {
 
   it("refuses a declared body of 100 MB before it is sent", async () => {
     const { agent } = await fixture.serve();
-    const response = await fixture.rawBytes("POST /v1/operate HTTP/1.1\r\nHost: x\r\nContent-Length: 104857600\r\n\r\n{");
+    const response = await fixture.rawBytes(
+      "POST /v1/operate HTTP/1.1\r\nHost: x\r\nContent-Length: 104857600\r\n\r\n{",
+    );
     expect(response).toMatch(/^HTTP\/1\.1 413 /);
     expect(agent.operated).toEqual([]);
   });

@@ -226,7 +226,10 @@ test("a later run in the same process sees changes to the policy and the hypervi
 });
 
 test("SIGTERM ends the run early, with a report of the unfinished promises", async () => {
-  const lines = [{ ...guest("deaf", "create"), resources: { env_spec: xml("deaf", ignoresShutdown) } }, guest("waits", "delete")];
+  const lines = [
+    { ...guest("deaf", "create"), resources: { env_spec: xml("deaf", ignoresShutdown) } },
+    guest("waits", "delete"),
+  ];
   await converge(lines);
   const file = policyFile([{ ...lines[0], state: "down" } as GuestLine, guest("next", "create")]);
   const script = new URL("./converge-process.ts", import.meta.url).pathname;

@@ -53,7 +53,12 @@ function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
   const guests = Array.from({ length: fixture.guests }, (_, index): GuestLine => {
     const name = `guest-${index}`;
     const vcpus = pick([1, 2]);
-    return { name, type: fixture.type, state: pick(guestStates), resources: { env_spec: fixture.guestXml(name, vcpus) } };
+    return {
+      name,
+      type: fixture.type,
+      state: pick(guestStates),
+      resources: { env_spec: fixture.guestXml(name, vcpus) },
+    };
   });
   const networks = ["net-0", "net-1"].map(
     (name): GuestLine => ({
@@ -144,7 +149,8 @@ async function killRounds(fixture: Fixture, rounds: number, enough: Tally, rando
       const options = { files: [file], ignoreLocks: true };
       const planned = stepsIn(await host.converge({ ...options, dryRun: true }));
       // Most kills are aimed at the steps, where state can be left inconsistent; the rest at any time after the start.
-      const [marker, spanMs] = random() < 0.7 ? (["step", complete.stepMs] as const) : (["begin", complete.beginMs] as const);
+      const [marker, spanMs] =
+        random() < 0.7 ? (["step", complete.stepMs] as const) : (["begin", complete.beginMs] as const);
       const ending =
         planned === 0 ? await pass.killAfter("begin", 60_000) : await pass.killAfter(marker, random() * spanMs * 1.15);
       if (ending.killed) tally.killed += 1;

@@ -22,9 +22,12 @@ afterEach(async () => {
 
 const xml = (name: string, ignoresShutdown = false) =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${
-    ignoresShutdown ? "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>" : ""
+    ignoresShutdown
+      ? "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>"
+      : ""
   }</domain>`;
-const define = (domain: string, ignoresShutdown = false) => stepOf({ kind: "define-domain", domain, xml: xml(domain, ignoresShutdown) });
+const define = (domain: string, ignoresShutdown = false) =>
+  stepOf({ kind: "define-domain", domain, xml: xml(domain, ignoresShutdown) });
 const start = (domain: string) => stepOf({ kind: "start-domain", domain, paused: false, discardSave: false });
 const shutdown = (domain: string, timeoutMs: number) => stepOf({ kind: "shutdown-domain", domain, timeoutMs });
 

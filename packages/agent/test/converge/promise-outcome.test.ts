@@ -33,7 +33,11 @@ const summarize = (input: Parameters<typeof reportItem>[0]) => {
 
 test.each([
   ["a promise with nothing to do is kept", { item: item({ steps: [] }) }, ["kept", "", undefined]],
-  ["a promise whose steps are all done is repaired", { item: item(), result: result(["done", "done"]) }, ["repaired", "contract", undefined]],
+  [
+    "a promise whose steps are all done is repaired",
+    { item: item(), result: result(["done", "done"]) },
+    ["repaired", "contract", undefined],
+  ],
   [
     "a promise with a failed step fails",
     { item: item(), result: { ...result(["failed", "not-run"]), failure: { code: "NOT_FOUND", message: "gone" } } },

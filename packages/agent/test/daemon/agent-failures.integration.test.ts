@@ -70,7 +70,9 @@ describe("a restarted agent", () => {
     const events = fleet.agent("h1").events();
     const runs = events.filter(({ code }) => code.startsWith("LIFE_")).map(({ life, code }) => `${life} ${code}`);
     expect(runs).toEqual(["1 LIFE_BEGINS", "1 LIFE_ENDS", "2 LIFE_BEGINS"]);
-    expect(events.some(({ life, code, guest }) => life === 1 && code === "GUEST_STARTED" && guest === "web1")).toBe(true);
+    expect(events.some(({ life, code, guest }) => life === 1 && code === "GUEST_STARTED" && guest === "web1")).toBe(
+      true,
+    );
   });
 });
 

@@ -11,7 +11,8 @@ test("refuses a rolled-back store in the same boot, after a reboot, and after a 
   const { config, agentConfig } = fleet.host("h3");
   const store = join(config.stateDir, "store");
   const backup = `${store}.backup`;
-  const haveExchangedStatus = () => fleet.snapshot("h1").troubles?.has("h3") && fleet.snapshot("h3").troubles?.has("h1");
+  const haveExchangedStatus = () =>
+    fleet.snapshot("h1").troubles?.has("h3") && fleet.snapshot("h3").troubles?.has("h1");
   const restoreBackup = () => {
     rmSync(store, { recursive: true });
     cpSync(backup, store, { recursive: true });

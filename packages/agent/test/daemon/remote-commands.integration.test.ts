@@ -47,9 +47,9 @@ describe("an operator on another host", () => {
     await fleet.until(() => hostItems(fleet.snapshot("h3")).find(({ name }) => name === other)?.cordoned, true);
     expect(audit(fleet, other)).toContainEqual(expect.objectContaining({ act: "take no new guests (cordon)" }));
     const events = fleet.agent(owner).events();
-    expect(events.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): accepted")).toBe(
-      true,
-    );
+    expect(
+      events.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): accepted"),
+    ).toBe(true);
   });
 
   test("is refused by a host with remote commands disabled, and by a witness", async () => {

@@ -137,7 +137,11 @@ describe("identifies a container by attributes that it cannot change", () => {
   it.each([
     ["disguised", "changes its environment, command line and hostname", disguise],
     ["nested", "moves into child cgroups and freezes one", subgroups],
-    ["by_stander", "has a name that libvirt normalizes to another container's", (name: string) => `touch ${ready(name)}`],
+    [
+      "by_stander",
+      "has a name that libvirt normalizes to another container's",
+      (name: string) => `touch ${ready(name)}`,
+    ],
     [`-ü.-${"long".repeat(14)}end`, "has a name that libvirt shortens", (name: string) => `touch ${ready(name)}`],
   ])("%s, which %s", async (name, _what, script) => {
     const hypervisor = await started(name, xmlWith(name, script(name)));

@@ -79,10 +79,25 @@ describe("the dead-man's liveness", () => {
     ["alive after a recent poll", heartbeatOf({}), at(1_090), "alive"],
     ["silent if the last poll is old", heartbeatOf({}), at(3_100), "silent"],
     ["absent if the heartbeat is from another boot", heartbeatOf({ bootId: "boot0" }), at(1_090), "absent"],
-    ["alive if both clocks count the same system suspend", heartbeatOf({ at: at(1_000, 60_000) }), at(1_090, 60_000), "alive"],
+    [
+      "alive if both clocks count the same system suspend",
+      heartbeatOf({ at: at(1_000, 60_000) }),
+      at(1_090, 60_000),
+      "alive",
+    ],
     ["silent if the machine was suspended after the last poll", heartbeatOf({}), at(1_090, 60_000), "silent"],
-    ["a clock mismatch if the heartbeat's time is in the future", heartbeatOf({ at: at(9_000) }), at(1_090), "other-clocks"],
-    ["a clock mismatch if only the heartbeat's clock counts a suspend", heartbeatOf({ at: at(900, 150) }), at(1_090), "other-clocks"],
+    [
+      "a clock mismatch if the heartbeat's time is in the future",
+      heartbeatOf({ at: at(9_000) }),
+      at(1_090),
+      "other-clocks",
+    ],
+    [
+      "a clock mismatch if only the heartbeat's clock counts a suspend",
+      heartbeatOf({ at: at(900, 150) }),
+      at(1_090),
+      "other-clocks",
+    ],
   ])("is %s", (_case, heartbeat, now, kind) => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
@@ -94,10 +109,12 @@ describe("the dead-man's liveness", () => {
   it("is reported alive once per poll, and again after a restart of the dead-man", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
-    const kinds = [heartbeatOf({}), heartbeatOf({}), heartbeatOf({ poll: 2 }), heartbeatOf({ pid: 8, poll: 1 })].map((heartbeat) => {
-      replaceTmpfsFile(deadManPaths(runDir).heartbeat, heartbeat);
-      return link.checkLiveness(() => at(1_010)).kind;
-    });
+    const kinds = [heartbeatOf({}), heartbeatOf({}), heartbeatOf({ poll: 2 }), heartbeatOf({ pid: 8, poll: 1 })].map(
+      (heartbeat) => {
+        replaceTmpfsFile(deadManPaths(runDir).heartbeat, heartbeat);
+        return link.checkLiveness(() => at(1_010)).kind;
+      },
+    );
     expect(kinds).toEqual(["alive", "silent", "alive", "alive"]);
   });
 });

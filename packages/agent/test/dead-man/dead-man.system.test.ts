@@ -256,9 +256,7 @@ describe("the watchdog device", () => {
 });
 
 describe("killing a guest", () => {
-  it("kills all processes in the guest's libvirt cgroup, but no others in an unrelated cgroup", async ({
-    skip,
-  }) => {
+  it("kills all processes in the guest's libvirt cgroup, but no others in an unrelated cgroup", async ({ skip }) => {
     using hierarchy = cgroupHierarchy("unified");
     if (hierarchy === undefined) return skip("this kernel mounts no cgroup v2");
     const { root } = hierarchy;

@@ -60,7 +60,11 @@ export function testLifecycle(fixture: ContractGround, traits: ContractTraits): 
     if (!traits.guestsPowerOff) {
       test("with askOnly, a guest that ignores the shutdown request is not destroyed", async () => {
         const name = "asked";
-        await fixture.perform({ kind: "define-domain", domain: name, xml: fixture.host.guestXml(name, { deaf: true }) });
+        await fixture.perform({
+          kind: "define-domain",
+          domain: name,
+          xml: fixture.host.guestXml(name, { deaf: true }),
+        });
         await fixture.perform({ kind: "start-domain", domain: name, paused: false, discardSave: false });
         const step = stepOf({ kind: "shutdown-domain", domain: name, timeoutMs: 200, askOnly: true });
         await expect(fixture.hypervisor.perform(step)).rejects.toMatchObject({ code: "ABORTED" });
@@ -73,7 +77,11 @@ export function testLifecycle(fixture: ContractGround, traits: ContractTraits): 
 
       test("an abort ends the wait for a shutdown immediately, and does not destroy the guest", async () => {
         const name = "aborted";
-        await fixture.perform({ kind: "define-domain", domain: name, xml: fixture.host.guestXml(name, { deaf: true }) });
+        await fixture.perform({
+          kind: "define-domain",
+          domain: name,
+          xml: fixture.host.guestXml(name, { deaf: true }),
+        });
         await fixture.perform({ kind: "start-domain", domain: name, paused: false, discardSave: false });
         const aborted = fixture.hypervisor.perform(
           stepOf({ kind: "shutdown-domain", domain: name, timeoutMs: 60_000 }),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { tableInPage, writeTable } from "./support-page.ts";
-import { supportTable, recordedSupport } from "./support-record.ts";
+import { recordedSupport, supportTable } from "./support-record.ts";
 
 test("docs/policy.md matches the recorded support of each type", () => {
   const table = supportTable(recordedSupport());

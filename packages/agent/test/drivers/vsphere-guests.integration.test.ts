@@ -6,7 +6,7 @@
 import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { expectQuiet } from "./state-matrix.ts";
-import { VsphereFixture, machine } from "./vsphere-fixture.ts";
+import { machine, VsphereFixture } from "./vsphere-fixture.ts";
 
 const sized = { env_cpus: "2", env_memory: "65536", env_disk: "10" };
 

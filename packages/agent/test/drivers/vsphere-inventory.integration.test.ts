@@ -21,7 +21,7 @@ import {
 } from "../../../../test/support/vsphere/relay.ts";
 import type { GuestLine } from "../dead-man/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
-import { VsphereFixture, machine } from "./vsphere-fixture.ts";
+import { machine, VsphereFixture } from "./vsphere-fixture.ts";
 
 type Line = Omit<GuestLine, "type">;
 
@@ -248,7 +248,9 @@ describe("disks", () => {
     await createdWithDisk("past");
     const [store] = await admin.retrieve([await objectNamed("LocalDS_0", "Datastore")], "Datastore", ["summary.url"]);
     writeFileSync(join(store === undefined ? "" : textAt(store, "summary.url"), "past/past-000001.vmdk"), "");
-    expect((await fixture.converge(withDisk("past", undefined, "sda", "delete"))).counts).toMatchObject({ repaired: 1 });
+    expect((await fixture.converge(withDisk("past", undefined, "sda", "delete"))).counts).toMatchObject({
+      repaired: 1,
+    });
     expect(await untouched(withDisk("past"))).toMatchObject(failure("past-000001.vmdk"));
   });
 });

@@ -65,33 +65,40 @@ describe("ActionExecutor", () => {
   test.each([
     { profile: "lan", leaseMs: 4_000 },
     { profile: "fast", leaseMs: 2_000 },
-  ])("completes resumes within the leases of $profile even if the event loop is never responsive", async ({ leaseMs }) => {
-    let nowMs = 0;
-    const now = () => ({ bootMs: nowMs, monoMs: nowMs });
-    const resumed = new Set<string>();
-    const hypervisor = {
-      perform: async (step: { domain: string }, _signal: undefined, mayBegin: () => void) => {
-        mayBegin();
-        nowMs += 10;
-        resumed.add(step.domain);
-      },
-    } as unknown as Hypervisor;
-    const whenResponsive = async (maxMs = 3_000) => {
-      nowMs += maxMs;
-    };
-    const { acts } = createExecutor({ clock: { now }, hypervisorOf: async () => hypervisor, loop: { whenResponsive } });
-    const guests = Array.from({ length: 40 }, (_, guest) => `g${guest}`);
-    // Retry failed resumes shortly afterwards, as the protocol does.
-    for (let round = 0; round < 10; round += 1) {
-      const paused = guests.filter((guest) => !resumed.has(guest));
-      const notAfter = { bootMs: nowMs + leaseMs, monoMs: nowMs + leaseMs };
-      const ends = paused.map((guest, id) => acts.perform({ id, guest, kind: "resume", why: "test", notAfter }));
-      await Promise.all(ends);
-      nowMs += 500;
-    }
-    expect(resumed.size).toBe(guests.length);
-    expect(nowMs).toBeLessThan(60_000);
-  });
+  ])(
+    "completes resumes within the leases of $profile even if the event loop is never responsive",
+    async ({ leaseMs }) => {
+      let nowMs = 0;
+      const now = () => ({ bootMs: nowMs, monoMs: nowMs });
+      const resumed = new Set<string>();
+      const hypervisor = {
+        perform: async (step: { domain: string }, _signal: undefined, mayBegin: () => void) => {
+          mayBegin();
+          nowMs += 10;
+          resumed.add(step.domain);
+        },
+      } as unknown as Hypervisor;
+      const whenResponsive = async (maxMs = 3_000) => {
+        nowMs += maxMs;
+      };
+      const { acts } = createExecutor({
+        clock: { now },
+        hypervisorOf: async () => hypervisor,
+        loop: { whenResponsive },
+      });
+      const guests = Array.from({ length: 40 }, (_, guest) => `g${guest}`);
+      // Retry failed resumes shortly afterwards, as the protocol does.
+      for (let round = 0; round < 10; round += 1) {
+        const paused = guests.filter((guest) => !resumed.has(guest));
+        const notAfter = { bootMs: nowMs + leaseMs, monoMs: nowMs + leaseMs };
+        const ends = paused.map((guest, id) => acts.perform({ id, guest, kind: "resume", why: "test", notAfter }));
+        await Promise.all(ends);
+        nowMs += 500;
+      }
+      expect(resumed.size).toBe(guests.length);
+      expect(nowMs).toBeLessThan(60_000);
+    },
+  );
 
   test("repeated suspends of an unresponsive guest do not block other guests", async () => {
     const { acts, begun } = createExecutor();

@@ -12,5 +12,7 @@ test.each([
 test("reports a small change of ample free memory within a minute, and the same change of scarce memory immediately", () => {
   const memory = new SteadyMemory();
   const reported = (gib: number, second: number) => memory.steadied(gib * 2 ** 20, second * 1000) / 2 ** 20;
-  expect([reported(100, 0), reported(98, 1), reported(98, 60), reported(10, 61), reported(8, 62)]).toEqual([100, 100, 98, 10, 8]);
+  expect([reported(100, 0), reported(98, 1), reported(98, 60), reported(10, 61), reported(8, 62)]).toEqual([
+    100, 100, 98, 10, 8,
+  ]);
 });

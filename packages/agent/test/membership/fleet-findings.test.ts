@@ -25,9 +25,12 @@ describe("warnings about features that a fleet does not support", () => {
     expect(fleetFindings(promises, down)).toEqual([]);
   });
 
-  it.each(["suspended", "down", "delete"] as const)("ignores guests promised %s, whose state is the same on every host", (state) => {
-    expect(fleetFindings([guestPromise("web1", { state, action: fix })], suspended)).toEqual([]);
-  });
+  it.each(["suspended", "down", "delete"] as const)(
+    "ignores guests promised %s, whose state is the same on every host",
+    (state) => {
+      expect(fleetFindings([guestPromise("web1", { state, action: fix })], suspended)).toEqual([]);
+    },
+  );
 
   it("reports a dependency on a guest that is not promised to run, but not on a network or a running guest", () => {
     const lan = { ...guestPromise("lan", { handle: "net" }), kind: "network", type: "kvm_net" } as const;

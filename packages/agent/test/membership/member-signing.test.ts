@@ -88,7 +88,12 @@ describe("a signed member list", () => {
     ["of another fleet", signMembers({ ...body, fleet: "red" }, first), {}, /belongs to fleet red, not blue/],
     ["with a number that is not newer", signMembers(body, first), { above: 5 }, /outdated or replayed/],
     ["that names the fleet key but is signed by another key", signMembers(body, unrelated), {}, /not signed by/],
-    ["under an unrelated key", signMembers({ ...body, fleetKey: unrelated.publicKey }, unrelated), {}, /no rotation links/],
+    [
+      "under an unrelated key",
+      signMembers({ ...body, fleetKey: unrelated.publicKey }, unrelated),
+      {},
+      /no rotation links/,
+    ],
     ["without a signature", { ...body, signature: "" }, {}, /not signed by/],
   ])("%s is refused", (_title, document, more, why) => {
     expect(verifyMembers(document, { ...known, ...more })).toEqual({ ok: false, why: expect.stringMatching(why) });
@@ -113,7 +118,11 @@ describe("a rotation of the fleet key", () => {
       chain.slice(0, 1).map((step) => ({ ...step, to: unrelated.publicKey })),
       unrelated,
     ],
-    ["has a step signed by an unrelated key", [...chain.slice(0, 1), signRotation("blue", unrelated, third.publicKey)], third],
+    [
+      "has a step signed by an unrelated key",
+      [...chain.slice(0, 1), signRotation("blue", unrelated, third.publicKey)],
+      third,
+    ],
     ["was signed for another fleet", [signRotation("red", first, third.publicKey)], third],
     ["continues past the key that signed the list", chain, second],
   ])("is not followed when its chain %s", (_title, rotations, key) => {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
-import { setHostAddresses, openFleetHome } from "../../src/membership/fleet-home.ts";
+import { openFleetHome, setHostAddresses } from "../../src/membership/fleet-home.ts";
 import { fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
 import { changeMembers, rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
 import { withoutMember, withRole, withSelfReport } from "../../src/membership/member-changes.ts";

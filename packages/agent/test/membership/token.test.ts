@@ -5,9 +5,9 @@ import { createHostKey } from "@berth/p2p/identity/host-key";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
+  checkSecret,
   createToken,
   isJoinExpected,
-  checkSecret,
   markUsed,
   readTokens,
   revokeTokens,

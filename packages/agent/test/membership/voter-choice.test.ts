@@ -28,9 +28,21 @@ describe("voter selection", () => {
     ["keeps the only host as the voter", { members: all(1), config: config("h1"), up: ["h1"] }, undefined],
     ["keeps one voter for two hosts", { members: all(2), config: config("h1"), up: names(2) }, undefined],
     ["makes all of three hosts voters", { members: all(3), config: config("h1"), up: names(3) }, names(3)],
-    ["keeps three voters for nine hosts", { members: all(9), config: config("h1", "h2", "h3"), up: names(9) }, undefined],
-    ["selects five voters for ten hosts", { members: all(10), config: config("h1", "h2", "h3"), up: names(10) }, names(5)],
-    ["changes nothing while the third host is unreachable", { members: all(3), config: config("h1"), up: names(2) }, undefined],
+    [
+      "keeps three voters for nine hosts",
+      { members: all(9), config: config("h1", "h2", "h3"), up: names(9) },
+      undefined,
+    ],
+    [
+      "selects five voters for ten hosts",
+      { members: all(10), config: config("h1", "h2", "h3"), up: names(10) },
+      names(5),
+    ],
+    [
+      "changes nothing while the third host is unreachable",
+      { members: all(3), config: config("h1"), up: names(2) },
+      undefined,
+    ],
     [
       "changes nothing while a majority of the voters is unreachable",
       { members: [member("h1"), ...all(6).slice(2)], config: config("h1", "h2", "h3"), up: ["h1", "h4", "h5"] },

@@ -34,7 +34,12 @@ it.each<[string, Partial<OfferedDisk>, Image[], string]>([
   ["on storage that the destination has not mounted", { top: { ...top, local: false } }, [], "is missing$"],
   ["that is shared but whose backing image is missing", { below: [base] }, [top], "base is missing"],
   ["that is read-only, with a copy on the destination", { access: "read" }, [{ ...top, name: "twin" }], "^there"],
-  ["that is read-only, with a different file on the destination", { access: "read" }, [{ ...top, bytes: 8 }], "a different size"],
+  [
+    "that is read-only, with a different file on the destination",
+    { access: "read" },
+    [{ ...top, bytes: 8 }],
+    "a different size",
+  ],
   ["that is a device", { top: { ...top, isFile: false } }, [], "a device"],
   ["that several guests share", { access: "shared" }, [], "several guests"],
   ["that is encrypted", { encrypted: true }, [], "encrypted"],

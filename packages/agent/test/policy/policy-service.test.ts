@@ -86,7 +86,8 @@ test("a policy that runs commands gets a new generation only if its promises cha
   const command = `vars: "answer" string => execresult("/bin/cat ${answer}", "noshell");`;
   writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${command}\n$&`));
   const { parts: policyService, changed } = service();
-  for (let pass = 0; pass < 3; pass += 1) expect(await policyService.reload()).toMatchObject({ generation: 1, bad: false });
+  for (let pass = 0; pass < 3; pass += 1)
+    expect(await policyService.reload()).toMatchObject({ generation: 1, bad: false });
   expect(changed).toHaveBeenCalledTimes(1);
   writeFileSync(answer, "down");
   expect(await policyService.reload()).toMatchObject({ generation: 2, promises: [{ state: "down" }] });

@@ -98,13 +98,16 @@ describe("promisedGuests", () => {
     ["on_isolated=pause_then_down", "on_isolated must be pause, hold, down"],
     ["on_shutdown=off", "on_shutdown must be restart or stop"],
     ["on_isolated=run", "on_isolated=run needs mode=gossip"],
-  ])("reports the invalid meta tag %s with its position, and keeps the guest's default protection", (entry, message) => {
-    const position = { file: "fleet.cf", line: 7, column: 3 };
-    const { guests, diagnostics } = mapped(guestPromise("web1", { action: fix, meta: [entry], position }));
-    expect(guests).toMatchObject([{ mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" }]);
-    expect(diagnostics).toMatchObject([{ severity: "warning", code: "META_RULE_INVALID", position }]);
-    expect(diagnostics[0]?.message).toContain(message);
-  });
+  ])(
+    "reports the invalid meta tag %s with its position, and keeps the guest's default protection",
+    (entry, message) => {
+      const position = { file: "fleet.cf", line: 7, column: 3 };
+      const { guests, diagnostics } = mapped(guestPromise("web1", { action: fix, meta: [entry], position }));
+      expect(guests).toMatchObject([{ mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" }]);
+      expect(diagnostics).toMatchObject([{ severity: "warning", code: "META_RULE_INVALID", position }]);
+      expect(diagnostics[0]?.message).toContain(message);
+    },
+  );
 
   test("accepts on_isolated=run for a guest in gossip mode", () => {
     const { guests, diagnostics } = mapped(

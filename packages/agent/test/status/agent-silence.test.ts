@@ -1,6 +1,6 @@
 import type { PingResult } from "@berth/drivers/guest-probes";
 import { expect, test } from "vitest";
-import { type Excuses, judgeSilence, type SilenceInput, noSilence } from "../../src/status/health/agent-silence.ts";
+import { type Excuses, judgeSilence, noSilence, type SilenceInput } from "../../src/status/health/agent-silence.ts";
 
 const excuses: Excuses = {
   isPaused: false,

@@ -49,10 +49,13 @@ describe("a host's status", () => {
     ["only newer ages", () => {}, [0, 10, 20], [0, 90, 180]],
     ["a lost peer", (h: Host) => h.peers.fill(peer("h1", { state: "down" })), [0, 3, 13], [0, 9, 99]],
     ["a new policy", (h: Host) => Object.assign(h.policy.inForce, { digest: "b" }), [0, 3, 13], [0, 3, 99]],
-  ])("is published at the expected intervals in fleets of 2 and 30 hosts, when second 3 brings %s", (_what, change, small, large) => {
-    const published = [host(2), host(30)].map((h) => h.run(200, "facts", (second) => second === 3 && change(h)));
-    expect(published.map((seconds) => seconds.slice(0, 3))).toEqual([small, large]);
-  });
+  ])(
+    "is published at the expected intervals in fleets of 2 and 30 hosts, when second 3 brings %s",
+    (_what, change, small, large) => {
+      const published = [host(2), host(30)].map((h) => h.run(200, "facts", (second) => second === 3 && change(h)));
+      expect(published.map((seconds) => seconds.slice(0, 3))).toEqual([small, large]);
+    },
+  );
 
   it("publishes a problem when it begins and ends, and a new commit index at most every ten seconds", () => {
     const h = host();

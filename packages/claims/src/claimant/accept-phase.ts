@@ -31,7 +31,11 @@ export function fenceFirst(
     return;
   }
   const { startupBarrier } = claimant.deps;
-  if (proposal.intent.kind === "claim" && proposal.intent.leavesMissing === true && now.bootMs < startupBarrier.reservedUntilMs(owner)) {
+  if (
+    proposal.intent.kind === "claim" &&
+    proposal.intent.leavesMissing === true &&
+    now.bootMs < startupBarrier.reservedUntilMs(owner)
+  ) {
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
     return;
   }
@@ -92,7 +96,10 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
     return;
   }
   const [, ...resources] = group;
-  const unfenced = allUnfenced([unfencedOf(leader.value.runId), ...resources.map(({ inheritedUnfenced }) => inheritedUnfenced)]);
+  const unfenced = allUnfenced([
+    unfencedOf(leader.value.runId),
+    ...resources.map(({ inheritedUnfenced }) => inheritedUnfenced),
+  ]);
   if (unfenced === undefined) {
     claimant.fail(attempt, leader, tooManyUnfenced, now);
     return;

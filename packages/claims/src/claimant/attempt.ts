@@ -52,7 +52,9 @@ export class Attempt {
   /** Returns the guest's own proposal followed by its resource claims; empty if the guest's proposal has ended. */
   groupOf({ guest, intent }: Proposal): readonly Proposal[] {
     const leader = this.proposals.get("leader" in intent ? intent.leader : guest);
-    return leader === undefined ? [] : [leader, ...leader.resources.flatMap((resource) => this.proposals.get(resource) ?? [])];
+    return leader === undefined
+      ? []
+      : [leader, ...leader.resources.flatMap((resource) => this.proposals.get(resource) ?? [])];
   }
 
   /** Removes a guest's proposal and all proposals made on its behalf. @returns their register names */
@@ -73,7 +75,9 @@ export class Attempt {
   #sendPrepare(deps: ClaimantDependencies, isSelected: (proposal: Proposal) => boolean): void {
     const { outbox, membership } = deps;
     for (const { voter, host } of membership.config.voters) {
-      const open = [...this.proposals.values()].filter((proposal) => proposal.phase === "preparing" && isSelected(proposal) && !answered(proposal, voter));
+      const open = [...this.proposals.values()].filter(
+        (proposal) => proposal.phase === "preparing" && isSelected(proposal) && !answered(proposal, voter),
+      );
       for (let at = 0; at < open.length; at += guestsPerMessage) {
         const guests = open.slice(at, at + guestsPerMessage).map((proposal) => proposal.guest);
         const request: Prepare = { kind: "prepare", ...header(deps), ballot: this.ballot, guests };
@@ -111,7 +115,12 @@ export class Attempt {
     for (const { voter, host } of membership.config.voters) {
       const values: Accept["values"][number][] = [];
       for (const proposal of this.proposals.values())
-        if (proposal.phase === "accepting" && proposal.value !== undefined && isSelected(proposal) && !proposal.accepts.includes(voter))
+        if (
+          proposal.phase === "accepting" &&
+          proposal.value !== undefined &&
+          isSelected(proposal) &&
+          !proposal.accepts.includes(voter)
+        )
           values.push({ guest: proposal.guest, value: proposal.value });
       if (values.length > 0) outbox.send(host, { kind: "accept", ...header(deps), ballot: this.ballot, values });
     }

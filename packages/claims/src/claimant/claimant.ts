@@ -12,14 +12,14 @@ import type { Ballot, ClaimValue, GuestId, HostId } from "../types.ts";
 import { write } from "./accept-phase.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
 import { Fences } from "./fences.ts";
 import { LateAccepts } from "./late-accepts.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStatus } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
-import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
-import { resourceHolder, resourceText, type ResourceId } from "./resource-claims.ts";
+import { type ResourceId, resourceHolder, resourceText } from "./resource-claims.ts";
 
 /** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
@@ -258,7 +258,8 @@ export class Claimant implements Claiming {
       if (forMs >= resendMs) this.#endRefreshed(attempt);
       if (forMs >= resendMs) this.#failRejected(attempt, now);
       if (forMs < limitMs) attempt.resend(this.deps, forMs);
-      else for (const late of [...attempt.proposals.values()]) this.fail(attempt, late, "too few voters responded", now);
+      else
+        for (const late of [...attempt.proposals.values()]) this.fail(attempt, late, "too few voters responded", now);
     }
     const isDone = this.attempts.size === 0 && !this.fences.isConfirming;
     this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
@@ -278,7 +279,12 @@ export class Claimant implements Claiming {
   #failRejected(attempt: Attempt, now: Now): void {
     for (const proposal of [...attempt.proposals.values()])
       if (proposal.rejections.length > 0 && proposal.phase !== "fencing")
-        this.fail(attempt, proposal, "a competing claim has a higher ballot, and the other voters are unreachable", now);
+        this.fail(
+          attempt,
+          proposal,
+          "a competing claim has a higher ballot, and the other voters are unreachable",
+          now,
+        );
   }
 
   /** Fails all proposals in progress, so that they are retried under the new voter set. */

@@ -1,9 +1,9 @@
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Fences } from "./fences.ts";
 import type { LateAccepts } from "./late-accepts.ts";
-import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Ended, Proposal, SideIntent } from "./proposal.ts";
 
 /** The part of the claimant that the reply handlers use. */

@@ -10,7 +10,7 @@ import type { Now } from "../time.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { decideResourceClaim, decideAfterRead } from "./on-resource.ts";
+import { decideAfterRead, decideResourceClaim } from "./on-resource.ts";
 import type { Intent, Proposal } from "./proposal.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
 
@@ -38,7 +38,8 @@ export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now
 export function onRejected(claimant: Claiming, attempt: Attempt, proposal: Proposal, voter: string, now: Now): void {
   const { length } = claimant.deps.membership.config.voters;
   if (!proposal.rejections.includes(voter)) proposal.rejections.push(voter);
-  if (proposal.rejections.length > length - majority(length)) claimant.fail(attempt, proposal, "a higher ballot was promised", now);
+  if (proposal.rejections.length > length - majority(length))
+    claimant.fail(attempt, proposal, "a higher ballot was promised", now);
 }
 
 function onPromise(
@@ -107,7 +108,9 @@ function decideClaim(
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + ticketRetryMs });
     return;
   }
-  const unfenced = claimant.deps.fencesDisks(proposal.guest) ? unfencedAfter(current, self, rules.remembersUnfenced()) : [];
+  const unfenced = claimant.deps.fencesDisks(proposal.guest)
+    ? unfencedAfter(current, self, rules.remembersUnfenced())
+    : [];
   if (unfenced === undefined) {
     claimant.fail(attempt, proposal, tooManyUnfenced, now);
     return;
@@ -134,7 +137,13 @@ function decideClaim(
  * finds a value at a minority writes it to a majority. Otherwise two hosts whose claims reached one voter each would
  * defer to each other forever.
  */
-function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, runId: string | undefined, now: Now): void {
+function decideRefresh(
+  claimant: Claiming,
+  attempt: Attempt,
+  proposal: Proposal,
+  runId: string | undefined,
+  now: Now,
+): void {
   const { self, holder } = claimant.deps;
   const current = proposal.best?.value;
   if (current?.owner !== self || current.inc !== holder.identity.inc) {

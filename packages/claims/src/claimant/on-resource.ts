@@ -19,7 +19,13 @@ import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 const heldRetryMs = 10_000;
 
 /** Decides on a resource claim whose ballot a majority has promised. */
-export function decideResourceClaim(claimant: Claiming, attempt: Attempt, proposal: Proposal, leader: GuestId, now: Now): void {
+export function decideResourceClaim(
+  claimant: Claiming,
+  attempt: Attempt,
+  proposal: Proposal,
+  leader: GuestId,
+  now: Now,
+): void {
   const current = proposal.best?.value;
   const holder = resourceHolder(current);
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
@@ -34,7 +40,12 @@ export function decideResourceClaim(claimant: Claiming, attempt: Attempt, propos
   if (intent?.kind === "look" && intent.leader === leader) return;
   if (claimant.isProposing(holder.guest)) {
     // This host already has a proposal for that register, so retry once its result is known.
-    claimant.fail(attempt, proposal, `${resourceText(proposal.guest)} is in use by ${holder.guest}, which is being claimed`, now);
+    claimant.fail(
+      attempt,
+      proposal,
+      `${resourceText(proposal.guest)} is in use by ${holder.guest}, which is being claimed`,
+      now,
+    );
     return;
   }
   claimant.readRegister(attempt, holder.guest, { kind: "look", leader });

@@ -12,6 +12,7 @@ import type { DeadManFeed, FeedGuest, LogEvent } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import { holderRemainingMs, type Now } from "../time.ts";
 import type { GuestId, ProcessIdentity } from "../types.ts";
+import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import type {
   CallOutcome,
   DeadManAction,
@@ -22,7 +23,6 @@ import type {
   FrozenGuest,
   FrozenState,
 } from "./types.ts";
-import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 
 /** The times used until the agent first writes the dead-man's file: those of the default profile. */
@@ -348,7 +348,9 @@ export class DeadMan {
     const drained = this.#rules.isDrained(watched.drainedMs !== undefined, watched.state);
     // Sever before the kill, while the connections can still be attributed to the process.
     if (!drained) this.#sever(guest);
-    this.#actions.push(watched.process === undefined ? { kind: "kill", guest } : { kind: "kill", guest, process: watched.process });
+    this.#actions.push(
+      watched.process === undefined ? { kind: "kill", guest } : { kind: "kill", guest, process: watched.process },
+    );
     watched.hasOrphanedWrites = !this.#rules.endsWithProcess(watched.kernelStorage, drained);
     if (!watched.isKillLogged) this.#log("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
     watched.isKillLogged = true;

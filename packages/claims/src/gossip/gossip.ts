@@ -188,7 +188,8 @@ export class Gossip {
       }
     }
     if (now.bootMs < this.#nextDigestMs) return;
-    this.#nextDigestMs = now.bootMs + Math.max(this.#minIntervalMs, now.bootMs - this.#lastChangeMs < activePeriodMs ? gossipMs : quietMs);
+    this.#nextDigestMs =
+      now.bootMs + Math.max(this.#minIntervalMs, now.bootMs - this.#lastChangeMs < activePeriodMs ? gossipMs : quietMs);
     if (this.#isFlooded(now) && now.bootMs - this.#digestedMs < floodedMs) return;
     this.#digestedMs = now.bootMs;
     const peer = this.#deps.random.pick([...this.#peers]);
@@ -245,7 +246,8 @@ export class Gossip {
     this.#linked = new Set(peers.map(({ host }) => host));
     for (const { host, ageMs } of peers) {
       const seenMs = now.bootMs - ageMs;
-      if (this.#advertisedDirectly.has(host) && seenMs > (this.#lastSeenMs.get(host) ?? 0)) this.#lastSeenMs.set(host, seenMs);
+      if (this.#advertisedDirectly.has(host) && seenMs > (this.#lastSeenMs.get(host) ?? 0))
+        this.#lastSeenMs.set(host, seenMs);
     }
   }
 
@@ -309,7 +311,9 @@ export class Gossip {
    * random. They would ignore its new entries, so it switches to a higher number and republishes everything.
    */
   #raiseRunNumber(life: number): void {
-    const published = [...this.#publishedJson.keys()].map((key) => [key, this.store.get(this.#self, key)?.body] as const);
+    const published = [...this.#publishedJson.keys()].map(
+      (key) => [key, this.store.get(this.#self, key)?.body] as const,
+    );
     this.#runNumber = life + 1;
     for (const [key, body] of published) if (body !== undefined) this.#publish(key, body);
   }

@@ -13,11 +13,11 @@ import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts"
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
 import { cordonBlocksClaim } from "./drain-terms.ts";
+import { lostStoreHost } from "./lost-store-note.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
-import { lostStoreHost } from "./lost-store-note.ts";
 
 /** Interval at which to check whether another host still runs an unclaimed copy. */
 const pollMs = 1_000;

@@ -47,7 +47,8 @@ export class Advertiser {
   receive(updates: readonly GossipEntry[], now: Now): void {
     for (const entry of updates) {
       if (entry.body?.kind === "host") {
-        if (entry.origin !== this.#context.self) this.#context.startupBarrier.onHost(entry.origin, entry.body.leased, now);
+        if (entry.origin !== this.#context.self)
+          this.#context.startupBarrier.onHost(entry.origin, entry.body.leased, now);
         this.#onPeerPolicy(entry.origin, hostTags(entry.body).policy, now);
         this.#onHostAdvert(entry);
         continue;

@@ -19,7 +19,8 @@ export function autoBalance(context: ControllerContext, now: Now): void {
   here.balanceMs = now.bootMs + checkIntervalMs;
   const { hosts, guests } = buildPlacementSnapshot(context, now);
   const open = new Set(hosts.filter(({ closed }) => closed === undefined).map(({ host }) => host));
-  const isHealthy = open.has(self) && startupBarrier.others.every(({ host }) => open.has(host) && isFresh(context, host, now));
+  const isHealthy =
+    open.has(self) && startupBarrier.others.every(({ host }) => open.has(host) && isFresh(context, host, now));
   const isSteady = [...all.values()].every(
     (g) => g.promise?.mode === "gossip" || now.bootMs - g.knownSinceMs >= steadyMs,
   );

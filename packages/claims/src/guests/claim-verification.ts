@@ -36,7 +36,8 @@ export function silenceDueMs(context: ControllerContext, g: GuestState): number 
   if (owner === null || owner === context.self) return Number.POSITIVE_INFINITY;
   const timeoutMs = Math.max(verifyIntervalMs, 3 * context.gossip.refreshMs);
   return (
-    Math.max(context.gossip.lastSeenMs(owner) ?? 0, g.knownSinceMs, context.here.startedMs, g.silenceAskedMs) + timeoutMs
+    Math.max(context.gossip.lastSeenMs(owner) ?? 0, g.knownSinceMs, context.here.startedMs, g.silenceAskedMs) +
+    timeoutMs
   );
 }
 

@@ -53,7 +53,11 @@ function isRecent(context: ControllerContext, seenMs: number | undefined, now: N
  * Whether the voters still grant the host a lease. If so, the guests that it last advertised are still running, however
  * old the advert is.
  */
-function holdsLease({ gossip, startupBarrier, holder, membership }: ControllerContext, host: string, now: Now): boolean {
+function holdsLease(
+  { gossip, startupBarrier, holder, membership }: ControllerContext,
+  host: string,
+  now: Now,
+): boolean {
   const inc = gossip.store.hosts.get(host)?.inc ?? 0;
   return startupBarrier.isMember(host) && holder.late.fenceableFromMs(membership.voterIds, host, inc) > now.bootMs;
 }

@@ -49,7 +49,10 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId)
 function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {
   const leaves = (g: GuestState) =>
     g.claim.is === "owned" && g.action?.kind !== "move" && (context.here.draining || g.promise?.eligible === false);
-  const leaving = new Set([first, ...[...context.all.values()].filter((g) => leaves(g) && !isDestinationValid(context, g, now))]);
+  const leaving = new Set([
+    first,
+    ...[...context.all.values()].filter((g) => leaves(g) && !isDestinationValid(context, g, now)),
+  ]);
   const snapshot = buildPlacementSnapshot(context, now, (g) =>
     leaving.has(g) ? { host: context.self } : expectedLocation(context, g, now),
   );
@@ -61,6 +64,9 @@ function planDestinations(context: ControllerContext, first: GuestState, now: No
   );
   for (const g of leaving) {
     const host = placements.get(g.guest)?.host ?? undefined;
-    g.plannedDestination = { host, untilMs: now.bootMs + (host === undefined ? noDestinationRetryMs : destinationValidMs) };
+    g.plannedDestination = {
+      host,
+      untilMs: now.bootMs + (host === undefined ? noDestinationRetryMs : destinationValidMs),
+    };
   }
 }

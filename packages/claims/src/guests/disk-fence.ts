@@ -20,7 +20,8 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
   if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
   const [next] = remaining;
-  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length)) return false;
+  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length))
+    return false;
   const { host, inc } = next;
   if (promise.diskFence === "command") {
     setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);

@@ -142,5 +142,10 @@ function storeTerms({ here, outbox }: ControllerContext, terms: DrainTerms): voi
   here.drainTerms = terms;
   const { bootId, handedOver } = here;
   const hasDeadlines = terms.bootAtMs !== undefined || handedOver.size > 0;
-  outbox.persist({ kind: "draining", value: true, terms, ...(hasDeadlines && { bootId, handedOver: [...handedOver] }) });
+  outbox.persist({
+    kind: "draining",
+    value: true,
+    terms,
+    ...(hasDeadlines && { bootId, handedOver: [...handedOver] }),
+  });
 }

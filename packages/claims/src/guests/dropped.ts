@@ -19,7 +19,8 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
   // A guest that Berth itself paused is resumed first.
   if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
-  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || isPolicyDifferentElsewhere(context)) return false;
+  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || isPolicyDifferentElsewhere(context))
+    return false;
   const { inc, epoch } = claim;
   setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   g.lastPromise = undefined;

@@ -1,7 +1,7 @@
 /** Handles a failure inside a guest whose process keeps running. It counts as a crash. */
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
-import { force, canBeginAction } from "./actions.ts";
+import { canBeginAction, force } from "./actions.ts";
 import { type ControllerContext, deadManAlive } from "./context.ts";
 import { noteReset } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";

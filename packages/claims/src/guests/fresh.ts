@@ -38,7 +38,9 @@ function lags({ gossip, holder, membership, here }: ControllerContext, host: Hos
   const hostAdvert = gossip.store.hosts.get(host);
   if (hostAdvert === undefined || hostAdvert.draining) return false;
   const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, hostAdvert.inc);
-  return goneMs > now.bootMs && (Number.isFinite(goneMs) || (hostTags(hostAdvert).policy ?? here.policy) !== here.policy);
+  return (
+    goneMs > now.bootMs && (Number.isFinite(goneMs) || (hostTags(hostAdvert).policy ?? here.policy) !== here.policy)
+  );
 }
 
 /**
@@ -47,7 +49,8 @@ function lags({ gossip, holder, membership, here }: ControllerContext, host: Hos
  */
 function mayMatch({ startupBarrier, gossip, self }: ControllerContext, host: HostId, placementKey: string): boolean {
   const hostAdvert = gossip.store.hosts.get(host);
-  if (hostAdvert !== undefined) return hostAdvert.hypervisor && !hostAdvert.draining && hostAdvert.matches.includes(placementKey);
+  if (hostAdvert !== undefined)
+    return hostAdvert.hypervisor && !hostAdvert.draining && hostAdvert.matches.includes(placementKey);
   if (startupBarrier.namedBy(placementKey) !== undefined) return true;
   const advertisedKeys = [...gossip.store.hosts].flatMap(([other, advert]) =>
     other === self ? [] : [hostTags(advert).matches],

@@ -4,7 +4,7 @@
  */
 
 import type { Intent, Outcome } from "../claimant/proposal.ts";
-import { resourcesOf, type ResourceId } from "../claimant/resource-claims.ts";
+import { type ResourceId, resourcesOf } from "../claimant/resource-claims.ts";
 import type { HostEvent, OperatorCommand } from "../events.ts";
 import type { GossipEntry } from "../messages.ts";
 import type { DeadManFeed } from "../ready.ts";
@@ -20,7 +20,7 @@ import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
 import { noteFrozen } from "./frozen.ts";
 import { LoadCounter } from "./load.ts";
-import { applyObservations, applyActionResult } from "./observations.ts";
+import { applyActionResult, applyObservations } from "./observations.ts";
 import { onOutcome } from "./outcomes.ts";
 import { refreshDueMs, refreshMs } from "./owned.ts";
 import { makePlan } from "./planning.ts";
@@ -193,7 +193,8 @@ export class GuestController {
   onConfigChange(now: Now): void {
     this.feedDirty = true;
     // Refresh the claims soon, for any new voter that missed the copy.
-    for (const g of this.context.all.values()) g.nextRefreshMs = Math.min(g.nextRefreshMs, refreshDueMs(now, refreshMs));
+    for (const g of this.context.all.values())
+      g.nextRefreshMs = Math.min(g.nextRefreshMs, refreshDueMs(now, refreshMs));
     this.touchAll();
   }
 

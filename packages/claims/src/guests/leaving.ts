@@ -84,14 +84,20 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
   g.drainWaits = why;
   context.wakeGuest(g, now.bootMs + strandedPollMs);
   // One missed renewal by the destination is no reason to restart the guest here.
-  if (g.stoppingSinceMs !== undefined && next === undefined && isDestinationUnavailable(context, g, now, false)) return true;
+  if (g.stoppingSinceMs !== undefined && next === undefined && isDestinationUnavailable(context, g, now, false))
+    return true;
   g.stoppingSinceMs = undefined;
   if (request !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
   return false;
 }
 
 /** Returns `host`, or a new destination if `host` can no longer take the guest. */
-function validDestination(context: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
+function validDestination(
+  context: ControllerContext,
+  g: GuestState,
+  host: HostId | undefined,
+  now: Now,
+): HostId | undefined {
   return host !== undefined && canTake(context, g, host) ? host : destinationOf(context, g, now);
 }
 
@@ -186,7 +192,8 @@ function reasonToLeave(
   if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(context, g)) return undefined;
   if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };
-  if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? destination() };
+  if (g.release !== undefined)
+    return { why: "its release was requested", ...g.release, next: g.release.to ?? destination() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
   if (promise.guarded === true && !isActive(g))

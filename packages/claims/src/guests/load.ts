@@ -42,7 +42,8 @@ export class LoadCounter {
     const { load, memoryPendingKib, memoryPromisedKib } = this.#here;
     const current = { load, memoryPendingKib, memoryPromisedKib };
     const advertised = this.#advertised;
-    if (names.every((name) => name === "claiming" || name === "starting" || current[name] === advertised[name])) return false;
+    if (names.every((name) => name === "claiming" || name === "starting" || current[name] === advertised[name]))
+      return false;
     this.#advertised = current;
     return true;
   }

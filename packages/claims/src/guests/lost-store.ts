@@ -12,12 +12,12 @@ import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
+import { lostStoreNote } from "./lost-store-note.ts";
 import { buildPlacementSnapshot } from "./placement-input.ts";
 import { expectedLocation } from "./planning.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
 import { proposeRelease, releaseClaim } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
-import { lostStoreNote } from "./lost-store-note.ts";
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;

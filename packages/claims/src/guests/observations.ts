@@ -29,7 +29,12 @@ export function applyObservations(context: ControllerContext, observed: readonly
   context.here.observedOnce = true;
 }
 
-function applyObservation(context: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
+function applyObservation(
+  context: ControllerContext,
+  g: GuestState,
+  observation: GuestObservation | undefined,
+  now: Now,
+): void {
   const before = g.observed;
   noteRun(context, g, observation, now);
   g.observed = observation?.state === "off" ? undefined : observation;

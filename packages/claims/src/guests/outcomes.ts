@@ -8,11 +8,11 @@ import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { retryVerificationAt, verifyClaim } from "./claim-verification.ts";
 import type { ControllerContext } from "./context.ts";
+import { lostStoreHost } from "./lost-store-note.ts";
 import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import { crashNote } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
-import { lostStoreHost } from "./lost-store-note.ts";
 
 /** Records one outcome. The guest's next evaluation decides what to do about it. */
 export function onOutcome(context: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {
@@ -58,7 +58,8 @@ function onChosen(
   context.advertChanged(g);
   if (intent === "release") {
     if (!context.rules.forgetsBeforeTelling()) context.outbox.persist({ kind: "owned", guest: g.guest, value: null });
-    if (value.next !== undefined && runName(value.runId) !== "") context.gossip.sendDirectly(guestKey(g.guest), value.next);
+    if (value.next !== undefined && runName(value.runId) !== "")
+      context.gossip.sendDirectly(guestKey(g.guest), value.next);
     if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }

@@ -4,7 +4,7 @@ import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
-import { beginAction, failuresBeforeAlarm, force, canBeginAction } from "./actions.ts";
+import { beginAction, canBeginAction, failuresBeforeAlarm, force } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, freeSlots } from "./context.ts";

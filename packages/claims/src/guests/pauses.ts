@@ -77,7 +77,12 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
     runs.diskAgainMs = now.bootMs + diskPauseMs;
-    logWarning(context, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
+    logWarning(
+      context,
+      g,
+      "GUEST_IO_ERROR",
+      `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`,
+    );
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;

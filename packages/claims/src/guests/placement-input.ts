@@ -38,7 +38,15 @@ export function buildPlacementSnapshot(
     const { guest, placementKey, memoryKib, wishes: affinity = noAffinity } = promise;
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
     const obstacles = obstaclesOf(context, guest);
-    guests.push({ guest, placementKey, memoryKib, wishes: affinity, isPinned, ...where, ...(obstacles && { obstacles }) });
+    guests.push({
+      guest,
+      placementKey,
+      memoryKib,
+      wishes: affinity,
+      isPinned,
+      ...where,
+      ...(obstacles && { obstacles }),
+    });
     if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);
   }
   const adverts = new Map(gossip.store.hosts).set(self, {
@@ -46,7 +54,10 @@ export function buildPlacementSnapshot(
     memoryFreeKib: memoryLeftKib(here),
   });
   const members = [...adverts].filter(([host]) => host === self || startupBarrier.isMember(host));
-  return { guests, hosts: members.map(([host, advert]) => placementHost(context, host, advert, promised.get(host) ?? 0)) };
+  return {
+    guests,
+    hosts: members.map(([host, advert]) => placementHost(context, host, advert, promised.get(host) ?? 0)),
+  };
 }
 
 /** The longest time by which a host's advertised load can precede the adverts of the guests in it. */
@@ -80,7 +91,12 @@ export function currentLocation({ self, gossip }: ControllerContext, g: GuestSta
   return { host: null };
 }
 
-function placementHost(context: ControllerContext, host: HostId, advert: HostAdvert, promisedKib: number): PlacementHost {
+function placementHost(
+  context: ControllerContext,
+  host: HostId,
+  advert: HostAdvert,
+  promisedKib: number,
+): PlacementHost {
   const { weight, memoryFreeKib: freeKib } = advert;
   const { matches, prefers, capacityKib: advertisedKib = freeKib + promisedKib } = hostTags(advert);
   const capacityKib = advertisedKib >= unlimitedKib ? Number.POSITIVE_INFINITY : advertisedKib;

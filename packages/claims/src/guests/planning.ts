@@ -15,7 +15,12 @@ import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed, noteTakenElsewhere } from "./drain-terms.ts";
 import { awaitsOthers } from "./fresh.ts";
-import { buildPlacementSnapshot, type GuestLocation, currentLocation, withoutPendingClaims } from "./placement-input.ts";
+import {
+  buildPlacementSnapshot,
+  currentLocation,
+  type GuestLocation,
+  withoutPendingClaims,
+} from "./placement-input.ts";
 import { type GuestState, setPhase } from "./state.ts";
 import type { PlanRequests, Vacancy } from "./vacancy.ts";
 
@@ -129,7 +134,11 @@ function waitText(self: HostId, { host, why, lacksMemory, stops }: Placement): s
   return host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`;
 }
 
-function displaceGuests({ all, outbox, touch }: ControllerContext, { guest }: GuestState, { stops = [] }: Placement): void {
+function displaceGuests(
+  { all, outbox, touch }: ControllerContext,
+  { guest }: GuestState,
+  { stops = [] }: Placement,
+): void {
   for (const other of stops.flatMap((name) => all.get(name) ?? [])) {
     if (other.claim.is !== "owned" || other.release !== undefined) continue;
     const why = `its priority is 0, and ${guest} needs its memory`;
@@ -169,7 +178,9 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
   const usualMs = Math.min(planValidMaxMs, planValidMs + planValidEachMs * batch.length);
   const names = new Set(batch.filter((g) => !reserveForOwner(context, g, usualMs, now)).map(({ guest }) => guest));
   const observed = buildPlacementSnapshot(context, now, (g) =>
-    names.has(g.guest) ? { ...currentLocation(context, g), avoids: avoided(context, g, now) } : expectedLocation(context, g, now),
+    names.has(g.guest)
+      ? { ...currentLocation(context, g), avoids: avoided(context, g, now) }
+      : expectedLocation(context, g, now),
   );
   const snapshot = rules.countsClaimsOnce() ? withoutPendingClaims(context, observed, now) : observed;
   const progress = { tookMs: 0, takers: new Set<HostId>() };
@@ -205,7 +216,11 @@ function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: num
   if (vacancy === undefined || advert === undefined || advert.inc <= (known?.inc ?? 0) || vacancy.excluded.has(host))
     return false;
   const { matches, policy } = hostTags(advert);
-  if (isDraining(advert) || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
+  if (
+    isDraining(advert) ||
+    !isFresh(context, host, now) ||
+    !(policy === "" || matches.has(promise?.placementKey ?? ""))
+  )
     return false;
   const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
   vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + startupMs };

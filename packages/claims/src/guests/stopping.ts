@@ -6,7 +6,7 @@
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
-import { beginAction, force, canBeginAction, shutdownMsOf } from "./actions.ts";
+import { beginAction, canBeginAction, force, shutdownMsOf } from "./actions.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";

@@ -36,7 +36,8 @@ export function holdReason(
 /** Whether the host is powering off and its long lease no longer keeps any guest running. */
 export function isSwitchedOff({ here, all }: ControllerContext): boolean {
   return (
-    here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.action === undefined))
+    here.switchingOff &&
+    [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.action === undefined))
   );
 }
 

@@ -130,7 +130,8 @@ export class HoldOrders {
     const remembered = [...inForce.filter((order) => fitting.has(order)), ...ended.slice(0, holdsMax)];
     this.#orders = new Map(remembered.map((order) => [order.subject, order]));
     for (const order of updates)
-      if (before.has(order.subject) || this.#orders.has(order.subject)) this.#onChanged(order, before.get(order.subject), now);
+      if (before.has(order.subject) || this.#orders.has(order.subject))
+        this.#onChanged(order, before.get(order.subject), now);
     this.#outbox.persist({ kind: "holds", value: this.list(now) });
     this.#persistedMs = now.bootMs;
     this.#schedule();
@@ -149,7 +150,8 @@ export class HoldOrders {
 
   #schedule(): void {
     const ends = [...this.#orders.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0);
-    this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#persistedMs + persistIntervalMs, ...ends);
+    this.nextMs =
+      ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#persistedMs + persistIntervalMs, ...ends);
   }
 }
 

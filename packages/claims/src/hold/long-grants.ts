@@ -71,6 +71,7 @@ export class LongGrants {
     }));
     this.#deps.outbox.persist({ kind: "voter-holds", value });
     const left = value.map(({ remainingMs }) => remainingMs).filter((ms) => ms > 0);
-    this.#nextMs = left.length === 0 ? Number.POSITIVE_INFINITY : now.bootMs + Math.min(persistIntervalMs, Math.max(...left));
+    this.#nextMs =
+      left.length === 0 ? Number.POSITIVE_INFINITY : now.bootMs + Math.min(persistIntervalMs, Math.max(...left));
   }
 }

@@ -115,7 +115,8 @@ export class RestartGrace {
     const { self, voter, membership } = this.#deps;
     const sinceMs = now.bootMs - membership.config.profile.fenceMs;
     return [...(voter?.state.lastRenewalAt ?? [])].every(
-      ([host, lastSeen]) => host === self || lastSeen.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
+      ([host, lastSeen]) =>
+        host === self || lastSeen.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
     );
   }
 
@@ -128,7 +129,8 @@ export class RestartGrace {
     if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByCurrent(now))) return;
     longLease.ownUntilMs = 0;
     const announced = holds.restartOf(self);
-    const isAwaited = (host: HostId) => voter?.state.lastRenewalAt.has(host) === false && holds.restartOf(host) === undefined;
+    const isAwaited = (host: HostId) =>
+      voter?.state.lastRenewalAt.has(host) === false && holds.restartOf(host) === undefined;
     if (announced?.owner !== undefined && voter?.state.long.holders(now).some(isAwaited) === true) return;
     this.#isReturning = false;
     if (announced !== undefined) holds.order({ subject: announced.subject, serial: 0, remainingMs: 0 }, now);

@@ -75,7 +75,9 @@ export class StopOrders {
   }
 
   merge(orders: readonly StopOrder[], now: Now): void {
-    const updates = orders.map((order) => toTracked(order, now)).filter((received) => replaces(received, this.#orders.get(received.guest)));
+    const updates = orders
+      .map((order) => toTracked(order, now))
+      .filter((received) => replaces(received, this.#orders.get(received.guest)));
     if (updates.length > 0) this.#change(updates, now);
   }
 
@@ -104,7 +106,9 @@ export class StopOrders {
     all.sort((a, b) => b.serial - a.serial || (a.guest < b.guest ? -1 : 1));
     const lifted = all.filter(({ untilMs }) => untilMs === 0);
     while (!fitsOneMessage(lifted)) lifted.pop();
-    this.#orders = new Map([...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]));
+    this.#orders = new Map(
+      [...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]),
+    );
     for (const order of updates)
       if (before.has(order.guest) || this.#orders.has(order.guest)) this.#announce(order, before.get(order.guest));
     this.#outbox.persist({ kind: "stops", value: this.list(now) });

@@ -60,7 +60,9 @@ export class OverdueHosts {
    */
   silentOn(voters: readonly VoterId[], host: HostId, inc: number, now: Now): readonly VoterId[] {
     const entryAt = (voter: VoterId) => this.#byVoter.get(voter)?.get(host);
-    const isGone = voters.map(entryAt).some((late) => late !== undefined && late.inc >= inc && late.fromMs <= now.bootMs);
+    const isGone = voters
+      .map(entryAt)
+      .some((late) => late !== undefined && late.inc >= inc && late.fromMs <= now.bootMs);
     return isGone ? voters.filter((voter) => entryAt(voter) === undefined) : [];
   }
 

@@ -90,7 +90,10 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
   setPhase(g, "arriving", `migrating here from ${arrival.from}`);
   // Restart the timeout while this host has no lease, because it cannot read the register.
   if (arrival.transferEndedMs !== undefined && !context.holder.isLeased(now)) arrival.transferEndedMs = now.bootMs;
-  const askedMs = Math.min((arrival.transferEndedMs ?? Number.POSITIVE_INFINITY) + confirmationPollMs, claimDueMs(context, g));
+  const askedMs = Math.min(
+    (arrival.transferEndedMs ?? Number.POSITIVE_INFINITY) + confirmationPollMs,
+    claimDueMs(context, g),
+  );
   const atMs = Math.max(isConfirmed(g, arrival) ? 0 : askedMs, g.nextTryMs);
   if (atMs <= now.bootMs && mayAdopt(context, now)) claim(context, g, arrival);
   context.wakeGuest(g, Math.min(now.bootMs + confirmationPollMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
@@ -118,7 +121,8 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
   const taken = context.claimant.conflictOf(g.guest);
   if (isConfirmed(g, arrival)) return taken;
   if (g.known?.owner !== arrival.from) return "its claim went to another host";
-  const isLate = arrival.transferEndedMs !== undefined && now.bootMs - arrival.transferEndedMs >= timeoutMs(context, g, arrival);
+  const isLate =
+    arrival.transferEndedMs !== undefined && now.bootMs - arrival.transferEndedMs >= timeoutMs(context, g, arrival);
   return isLate && context.rules.dropsUnvouched()
     ? `${arrival.from} never confirmed that the migration completed`
     : undefined;
@@ -128,7 +132,11 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
  * Returns how long to wait for the confirmation. A source that has neither restarted nor reported the guest since may
  * still be writing its release to a slow disk.
  */
-function timeoutMs({ gossip }: ControllerContext, g: GuestState, { from, sourceRun: sourceLife, transferEndedMs: overMs }: Arrival): number {
+function timeoutMs(
+  { gossip }: ControllerContext,
+  g: GuestState,
+  { from, sourceRun: sourceLife, transferEndedMs: overMs }: Arrival,
+): number {
   if (!isActive(g)) return confirmationTimeoutMs;
   const { guest } = g;
   const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (overMs ?? 0);

@@ -4,7 +4,7 @@
  */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { conditions, guestOrder, affinity } from "./placement-rules.ts";
+import { affinity, conditions, guestOrder } from "./placement-rules.ts";
 import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
 
 /** A host sheds guests while its promised memory is more than ten percentage points above the fleet's mean. */

@@ -141,5 +141,7 @@ export const placementRules = { guestOrder, conditions, preferences, givesWay };
 export type PlacementRules = typeof placementRules;
 
 function joinTruncated(texts: readonly string[], separator: string): string {
-  return texts.length <= 4 ? texts.join(separator) : `${texts.slice(0, 3).join(separator)} and ${texts.length - 3} more`;
+  return texts.length <= 4
+    ? texts.join(separator)
+    : `${texts.slice(0, 3).join(separator)} and ${texts.length - 3} more`;
 }

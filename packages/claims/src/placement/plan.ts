@@ -1,7 +1,7 @@
 /** Applies the placement rules to guests in sequence, so that each placement counts for the next. */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { type Condition, type PlacementRules, placementRules, affinity } from "./placement-rules.ts";
+import { affinity, type Condition, type PlacementRules, placementRules } from "./placement-rules.ts";
 import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 
 /** The placement of one guest. It appears in API responses, so the field names are fixed. */
@@ -29,7 +29,8 @@ export function plan(
   const hostLoads = [...byName.values()];
   for (const guest of guests) byName.get(guest.host ?? "")?.remove(guest);
   const placements = new Map<GuestId, Placement>();
-  for (const guest of guests.toSorted(rules.guestOrder)) placements.set(guest.guest, placeGuest(hostLoads, guest, rules));
+  for (const guest of guests.toSorted(rules.guestOrder))
+    placements.set(guest.guest, placeGuest(hostLoads, guest, rules));
   return placements;
 }
 
@@ -71,7 +72,9 @@ export function unmetAffinityRules(snapshot: PlacementSnapshot, name: GuestId): 
   own.remove(guest);
   return affinity.flatMap(({ cost, why }) => {
     const costOf = cost(guest);
-    return costOf !== undefined && costOf(own) > Math.min(0, ...[...hostLoads.values()].map(costOf)) ? [why(guest)] : [];
+    return costOf !== undefined && costOf(own) > Math.min(0, ...[...hostLoads.values()].map(costOf))
+      ? [why(guest)]
+      : [];
   });
 }
 

@@ -9,9 +9,9 @@ import type {
 } from "../messages.ts";
 import type { Ballot, Configuration, HostId, Voter, VoterId } from "../types.ts";
 import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
+import type { ChangeContext } from "./context.ts";
 import { Delivery } from "./delivery.ts";
 import { MergedState } from "./merged-state.ts";
-import type { ChangeContext } from "./context.ts";
 
 /** A voter change in progress. */
 export interface Change {

@@ -154,7 +154,8 @@ export class VoterSetChange {
       return;
     }
     this.#change = undefined;
-    if (pendingChange !== undefined && pendingChange.number === config.number + 1) this.#run(config, pendingChange, "sealing", now);
+    if (pendingChange !== undefined && pendingChange.number === config.number + 1)
+      this.#run(config, pendingChange, "sealing", now);
     else if (config.previous !== undefined && this.#isStuck(now)) this.#run(config.previous, config, "sealing", now);
     else if (config.previous !== undefined) this.watch(now);
     if (this.#change !== undefined) return;

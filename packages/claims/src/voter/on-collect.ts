@@ -5,8 +5,8 @@ import { unfencedOf } from "../claimant/unfenced.ts";
 import { type Collect, type CollectEntry, tombstone } from "../collection/collect-messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
-import { isFenceEffective } from "./lease-view.ts";
 import type { VoterDependencies } from "./dependencies.ts";
+import { isFenceEffective } from "./lease-view.ts";
 import { floorRegister, promisedFor } from "./state.ts";
 
 type Dependencies = Pick<VoterDependencies, "state" | "rules" | "outbox">;

@@ -1,8 +1,8 @@
 import type { Fence, FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { HostId, KnownHost } from "../types.ts";
-import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 import type { VoterDependencies } from "./dependencies.ts";
+import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 
 /**
  * Handles FENCE (protocol, step 6). It is refused while the lease is valid at this voter, and during quarantine or

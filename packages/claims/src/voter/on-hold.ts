@@ -4,8 +4,8 @@ import { ordersText } from "../hold/hold-orders.ts";
 import type { Renew } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
-import { extendLease } from "./lease-view.ts";
 import type { VoterDependencies } from "./dependencies.ts";
+import { extendLease } from "./lease-view.ts";
 
 /** Returns whether the request is granted. */
 export function onHold(
@@ -31,6 +31,10 @@ export function onHold(
 }
 
 /** Whether a renewing host may lack the current orders, because it was away or they were issued elsewhere. */
-export function lacksOrders({ state: { holds, syncedOrders } }: VoterDependencies, from: HostId, { life }: Renew): boolean {
+export function lacksOrders(
+  { state: { holds, syncedOrders } }: VoterDependencies,
+  from: HostId,
+  { life }: Renew,
+): boolean {
   return !holds.isEmpty && syncedOrders.get(from) !== `${life}/${holds.version}`;
 }

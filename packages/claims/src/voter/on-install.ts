@@ -6,8 +6,8 @@
 import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, GuestId } from "../types.ts";
-import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import type { VoterDependencies } from "./dependencies.ts";
+import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import { pageKey, type VoterState } from "./state.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { LateHost, Prepare, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { fenceableInMs, isFenceEffective } from "./lease-view.ts";
 import type { VoterDependencies } from "./dependencies.ts";
+import { fenceableInMs, isFenceEffective } from "./lease-view.ts";
 import { promisedFor } from "./state.ts";
 
 /**

@@ -1,9 +1,9 @@
 import type { Renew, RenewReply } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { noteRenewal } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
-import type { VoterDependencies } from "./dependencies.ts";
 
 /**
  * Handles RENEW, checking in this order. An incarnation that is fenced or older than the known one gets `fenced`. The

@@ -12,6 +12,7 @@ import { grantMs } from "../profile.ts";
 import type { DurableRecord } from "../records.ts";
 import { after, type Now, voterRemainingMs } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { LateHosts } from "./lease-view.ts";
 import { onAccept } from "./on-accept.ts";
 import { onFence } from "./on-fence.ts";
@@ -21,7 +22,6 @@ import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
 import { onRenew } from "./on-renew.ts";
 import { onSeal } from "./on-seal.ts";
-import type { VoterDependencies } from "./dependencies.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
 

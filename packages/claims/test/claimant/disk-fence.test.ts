@@ -21,7 +21,8 @@ const ownerOf = (fleet: SmallFleet) =>
     return (view?.leaseRemainingMs ?? 0) > 0 && view?.guests.some(({ guest, owned }) => guest === "g" && owned);
   });
 
-const fences = (fleet: SmallFleet, host: string) => fleet.machine(host).actions.filter((action) => action.startsWith("fence"));
+const fences = (fleet: SmallFleet, host: string) =>
+  fleet.machine(host).actions.filter((action) => action.startsWith("fence"));
 const notes = (fleet: SmallFleet, code: string) =>
   [...fleet.machines.values()].flatMap((machine) => machine.notes.filter((note) => note.code === code));
 

@@ -118,18 +118,21 @@ test("guest state that appears during a deletion round stops the round before th
   expect(epochOnReturn(fleet)).toBe(3);
 });
 
-test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before a delayed %s step keeps its claim", (step) => {
-  const fleet = retired();
-  reportRemains(fleet);
-  const late: { from: string; to: string; message: Message }[] = [];
-  fleet.drop = (from, to, message) => isStep(message, step) && late.push({ from, to, message }) > 0;
-  fleet.advanceUntil(() => late.length > 0, ampleMs);
-  const epoch = epochOnReturn(fleet);
-  const [owner] = fleet.running("g");
-  for (const { from, to, message } of late) fleet.deliver(to, { kind: "message", from, message });
-  for (const host of voters)
-    expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner, epoch } } });
-});
+test.each(["erase", "clear", "delete"] as const)(
+  "a guest that is claimed before a delayed %s step keeps its claim",
+  (step) => {
+    const fleet = retired();
+    reportRemains(fleet);
+    const late: { from: string; to: string; message: Message }[] = [];
+    fleet.drop = (from, to, message) => isStep(message, step) && late.push({ from, to, message }) > 0;
+    fleet.advanceUntil(() => late.length > 0, ampleMs);
+    const epoch = epochOnReturn(fleet);
+    const [owner] = fleet.running("g");
+    for (const { from, to, message } of late) fleet.deliver(to, { kind: "message", from, message });
+    for (const host of voters)
+      expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner, epoch } } });
+  },
+);
 
 test("a delayed ACCEPT does not restore a deleted claim, even after the voters have restarted", () => {
   const fleet = retired();

@@ -1,7 +1,7 @@
 /** Guests that the dead-man freezes with a signal, where a suspend is not enough. */
 import { describe, expect, test } from "vitest";
 import type { FrozenState } from "../../src/dead-man/types.ts";
-import { clock, feed, guest, process, DeadManFixture } from "./dead-man-fixture.ts";
+import { clock, DeadManFixture, feed, guest, process } from "./dead-man-fixture.ts";
 
 describe("an owned guest whose suspend does not return", () => {
   const owned = guest("a", { owned: true });
@@ -165,7 +165,8 @@ describe("a guest that its agent surrenders because its store is lost", () => {
   const owned = guest("a", { owned: true });
   const requested = { ...owned, surrender: true } as const;
   const responds: FrozenState = { kind: "frozen", storage: "responds", holdsLocks: false };
-  const ends = (fixture: DeadManFixture) => fixture.log.filter((line) => /kill|thaw/.test(line)).map((line) => line.split(" ")[1]);
+  const ends = (fixture: DeadManFixture) =>
+    fixture.log.filter((line) => /kill|thaw/.test(line)).map((line) => line.split(" ")[1]);
 
   function surrendered(): DeadManFixture {
     const fixture = new DeadManFixture(feed(60_000, [requested]), 1_000);

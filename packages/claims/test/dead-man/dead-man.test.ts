@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clock, feed, guest, DeadManFixture } from "./dead-man-fixture.ts";
+import { clock, DeadManFixture, feed, guest } from "./dead-man-fixture.ts";
 
 test("nothing is done before the deadline, and the watchdog is fed", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);

@@ -8,7 +8,8 @@ import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.t
 const floodEntry = (n: number, life = 1): GossipEntry => ({
   ...{ origin: "mad", life, seq: n + 1, key: `guest/g${n}`, body: advert(`g${n}`, 1) },
 });
-const floodEntries = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => floodEntry(from + index));
+const floodEntries = (from: number, to: number) =>
+  Array.from({ length: to - from }, (_, index) => floodEntry(from + index));
 
 function receive(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
   peer.gossip.onMessage(from, { kind: "gossip-push", fleet: "f", cfg: 1, entries }, start);
@@ -48,7 +49,9 @@ test("refuses an advert under a key that does not match it", () => {
 
 const change = fc
   .record({ key: fc.nat(7), seq: fc.integer({ min: 1, max: 20 }), isGone: fc.boolean() })
-  .map(({ key, seq, isGone }): GossipEntry => ({ ...floodEntry(key), seq, body: isGone ? null : advert(`g${key}`, seq) }));
+  .map(
+    ({ key, seq, isGone }): GossipEntry => ({ ...floodEntry(key), seq, body: isGone ? null : advert(`g${key}`, seq) }),
+  );
 
 test("stores that received different parts of a flood, in any order, converge after exchanging their entries", () => {
   const received = fc.uniqueArray(change, { selector: ({ seq }) => seq, maxLength: 20 });

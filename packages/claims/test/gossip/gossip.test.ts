@@ -34,7 +34,13 @@ test("digests do not depend on the order in which entries arrive", () => {
 
 test("an older entry never replaces a newer one", () => {
   const store = new GossipStore();
-  const published = (seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key: "guest/a", body: advert("a", seq) });
+  const published = (seq: number): GossipEntry => ({
+    origin: "h1",
+    life: 1,
+    seq,
+    key: "guest/a",
+    body: advert("a", seq),
+  });
   expect(store.apply(published(2))).toBe(true);
   expect(store.apply(published(1))).toBe(false);
   expect(store.guest("a").get("h1")?.epoch).toBe(2);

@@ -30,7 +30,10 @@ function settled(change: Partial<PromisedGuest> = {}) {
 test("a cordoned host keeps its guest and restarts it after a crash and a reboot, but gets no new one", () => {
   const { fleet, owner, other, command, reboot, after } = settled();
   command(owner, { kind: "cordon" });
-  expect([after(10_000), fleet.machine(owner).actions.filter((action) => action.startsWith("shutdown"))]).toEqual([[owner], []]);
+  expect([after(10_000), fleet.machine(owner).actions.filter((action) => action.startsWith("shutdown"))]).toEqual([
+    [owner],
+    [],
+  ]);
   fleet.machine(owner).domains.delete("g");
   expect(after(15_000)).toEqual([owner]);
   reboot(owner);
@@ -41,18 +44,21 @@ test("a cordoned host keeps its guest and restarts it after a crash and a reboot
   expect(names.flatMap((name) => fleet.running(name))).toEqual(names.map(() => other));
 });
 
-test.each(["quorum", "gossip"] as const)("no guest fails over to a cordoned host until the cordon ends (%s)", (mode) => {
-  const { fleet, owner, other, command, reboot, after } = settled({ mode });
-  command(other, { kind: "cordon" });
-  reboot(other);
-  fleet.advance(15_000);
-  fleet.powerOff(owner);
-  expect(after(40_000)).toEqual([]);
-  command(other, { kind: "uncordon" });
-  expect(after(15_000)).toEqual([other]);
-  reboot(other);
-  expect(fleet.view(other)?.cordoned).toBeUndefined();
-});
+test.each(["quorum", "gossip"] as const)(
+  "no guest fails over to a cordoned host until the cordon ends (%s)",
+  (mode) => {
+    const { fleet, owner, other, command, reboot, after } = settled({ mode });
+    command(other, { kind: "cordon" });
+    reboot(other);
+    fleet.advance(15_000);
+    fleet.powerOff(owner);
+    expect(after(40_000)).toEqual([]);
+    command(other, { kind: "uncordon" });
+    expect(after(15_000)).toEqual([other]);
+    reboot(other);
+    expect(fleet.view(other)?.cordoned).toBeUndefined();
+  },
+);
 
 test("a cordoned host is not a destination for a drain", () => {
   const { owner, other, command, after } = settled();
@@ -75,16 +81,19 @@ test("a cordon outlasts a drain, and keeps out a guest that has moved to another
   expect(after(30_000)).toEqual([]);
 });
 
-test.each(["quorum", "gossip"] as const)("a cordoned host restarts a guest that its own drain left without a host (%s)", (mode) => {
-  const { owner, other, command, reboot, after } = settled({ mode });
-  for (const host of [owner, other]) command(host, { kind: "cordon" });
-  command(owner, { kind: "drain-terms", terms: { live: [], down: "all" } });
-  command(owner, { kind: "drain" });
-  expect(after(10_000)).toEqual([]);
-  reboot(owner);
-  command(owner, { kind: "undrain" });
-  expect(after(40_000)).toEqual([owner]);
-});
+test.each(["quorum", "gossip"] as const)(
+  "a cordoned host restarts a guest that its own drain left without a host (%s)",
+  (mode) => {
+    const { owner, other, command, reboot, after } = settled({ mode });
+    for (const host of [owner, other]) command(host, { kind: "cordon" });
+    command(owner, { kind: "drain-terms", terms: { live: [], down: "all" } });
+    command(owner, { kind: "drain" });
+    expect(after(10_000)).toEqual([]);
+    reboot(owner);
+    command(owner, { kind: "undrain" });
+    expect(after(40_000)).toEqual([owner]);
+  },
+);
 
 test("an operator can still take a guest over on a cordoned host", () => {
   const { fleet, owner, other, command, after } = settled();

@@ -27,13 +27,16 @@ test("every promised guest runs on exactly one host soon after the fleet starts,
 test.each([
   ["lan", profiles.lan, 6_000],
   ["fast", profiles.fast, 4_000],
-] as const)("after a power cut a guest runs on another host within the failover bound (%s)", (_name, profile, limitMs) => {
-  const { fleet, owner } = settled({ profile, voters: ["h1", "h2", "h3"] });
-  fleet.powerOff(owner);
-  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
-  expect(tookMs).toBeLessThan(limitMs);
-  expect(tookMs).toBeGreaterThan(grantMs(profile) - profile.renewMs - 100);
-});
+] as const)(
+  "after a power cut a guest runs on another host within the failover bound (%s)",
+  (_name, profile, limitMs) => {
+    const { fleet, owner } = settled({ profile, voters: ["h1", "h2", "h3"] });
+    fleet.powerOff(owner);
+    const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+    expect(tookMs).toBeLessThan(limitMs);
+    expect(tookMs).toBeGreaterThan(grantMs(profile) - profile.renewMs - 100);
+  },
+);
 
 test("the guests of an owner that dies soon after its first claim fail over, even if one voter never saw that owner", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)), off: ["h3"] });
@@ -174,7 +177,10 @@ test("a host that cannot start a guest hands it to another host", () => {
   const first = order.find((h) => fleet.machine(h).actions.includes("start-paused g")) ?? "";
   for (const h of order) if (h !== first) fleet.machine(h).hanging.clear();
   for (let failures = 1; failures <= 3; failures += 1) {
-    fleet.advanceUntil(() => fleet.machine(first).actions.filter((a) => a === "start-paused g").length >= failures, 20_000);
+    fleet.advanceUntil(
+      () => fleet.machine(first).actions.filter((a) => a === "start-paused g").length >= failures,
+      20_000,
+    );
     const action = { id: -1, guest: "g", why: "", kind: "start-paused" } as const;
     const ordered = fleet.lastAction(first) ?? action;
     fleet.deliver(first, { kind: "act-done", act: ordered, outcome: "failed", reason: "no disk" });

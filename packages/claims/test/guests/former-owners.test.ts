@@ -22,7 +22,8 @@ function steady(change: Partial<PromisedGuest> = {}) {
   const nextStart = (...lost: string[]) => {
     const machines = hosts.map((host) => fleet.machine(host));
     for (const machine of machines) machine.actions = [];
-    const starting = () => machines.find(({ name, actions }) => !lost.includes(name) && actions.includes("start-paused g"));
+    const starting = () =>
+      machines.find(({ name, actions }) => !lost.includes(name) && actions.includes("start-paused g"));
     fleet.advanceUntil(() => starting() !== undefined, 20_000);
     return { host: starting()?.name ?? "", formerOwners: starting()?.agent?.guest("g")?.formerOwners };
   };

@@ -13,7 +13,14 @@ function settled(change: Partial<PromisedGuest> = {}, rules = {}) {
   const [owner = ""] = fleet.running("g");
   const [a = "", b = ""] = hosts.filter((host) => host !== owner);
   const command = (command: OperatorCommand) => fleet.deliver(owner, { kind: "operator", command });
-  return { fleet, owner, a, b, command, stops: () => fleet.machine(owner).actions.filter((action) => action === "shutdown g") };
+  return {
+    fleet,
+    owner,
+    a,
+    b,
+    command,
+    stops: () => fleet.machine(owner).actions.filter((action) => action === "shutdown g"),
+  };
 }
 
 function report(fleet: SmallFleet, host: string, obstacle?: Partial<StartObstacle>): void {

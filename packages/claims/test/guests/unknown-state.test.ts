@@ -20,24 +20,27 @@ function unknownGuest(mode: "quorum" | "gossip" = "quorum") {
   return { fleet, owner, machine, known, acts: actions };
 }
 
-test.each(["quorum", "gossip"] as const)("in %s mode a guest of unknown state keeps its claim, and no host acts on it", (mode) => {
-  const { fleet, owner, machine, known, acts: actions } = unknownGuest(mode);
-  fleet.advance(30_000);
-  expect(machine.agent?.guest("g")).toMatchObject({
-    owned: true,
-    phase: "unknown",
-    reason: expect.stringContaining("no answer"),
-  });
-  const adverts = fleet.messages.flatMap(({ from, message }) =>
-    from === owner && message.kind === "gossip-push" ? message.entries : [],
-  );
-  expect(adverts.findLast(({ key }) => key === "guest/g")?.body).toMatchObject({ owner, state: "paused" });
-  machine.domains.set("g", known);
-  fleet.advance(2_000);
-  expect(machine.agent?.guest("g")?.phase).toBe("running");
-  expect(actions()).toEqual([]);
-  expect(machine.notes.map(({ code }) => code)).not.toContain("GUEST_ENDED");
-});
+test.each(["quorum", "gossip"] as const)(
+  "in %s mode a guest of unknown state keeps its claim, and no host acts on it",
+  (mode) => {
+    const { fleet, owner, machine, known, acts: actions } = unknownGuest(mode);
+    fleet.advance(30_000);
+    expect(machine.agent?.guest("g")).toMatchObject({
+      owned: true,
+      phase: "unknown",
+      reason: expect.stringContaining("no answer"),
+    });
+    const adverts = fleet.messages.flatMap(({ from, message }) =>
+      from === owner && message.kind === "gossip-push" ? message.entries : [],
+    );
+    expect(adverts.findLast(({ key }) => key === "guest/g")?.body).toMatchObject({ owner, state: "paused" });
+    machine.domains.set("g", known);
+    fleet.advance(2_000);
+    expect(machine.agent?.guest("g")?.phase).toBe("running");
+    expect(actions()).toEqual([]);
+    expect(machine.notes.map(({ code }) => code)).not.toContain("GUEST_ENDED");
+  },
+);
 
 test("a guest of unknown state is stopped and released for a changed policy only once its state is known", () => {
   const { fleet, machine, known, acts: actions } = unknownGuest();

@@ -41,7 +41,10 @@ test("a held host gets a lease after a crash once its old incarnation is confirm
   fleet.advance(30_000);
   expect(fleet.running("g")).toEqual([]);
   runCommand(owner, { kind: "confirm-dead", host: owner, operator: "ops" });
-  fleet.advanceUntil(() => fleet.running("g").length === 1 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 60_000, 10_000);
+  fleet.advanceUntil(
+    () => fleet.running("g").length === 1 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 60_000,
+    10_000,
+  );
 });
 
 test("a drain waits for the end of the hold", () => {

@@ -64,7 +64,8 @@ test.each([3_600_000, 10_000])("an agent restart does not change the end of an o
 test("restarts of very many hosts do not displace an operator's hold", () => {
   const { fleet, owner, tell: runCommand } = settled();
   runCommand(owner, { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 });
-  for (let n = 0; n < 70; n++) runCommand(owner, { kind: "hold", subject: restartSubject(`x${n}`), forMs: 60_000, stamp: 2 });
+  for (let n = 0; n < 70; n++)
+    runCommand(owner, { kind: "hold", subject: restartSubject(`x${n}`), forMs: 60_000, stamp: 2 });
   fleet.advance(3_000);
   expect(fleet.view(owner)?.holds?.orders).toMatchObject([{ subject: "guest/g" }]);
 });

@@ -101,7 +101,10 @@ function staysOffAfter(
   fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   fleet.advance(10_000);
   for (let at = 0; at < otherStops; at += 1)
-    fleet.deliver("h1", { kind: "operator", command: { kind: "stop", guest: `${at}`.padEnd(120), by: "ann", stamp: 1 } });
+    fleet.deliver("h1", {
+      kind: "operator",
+      command: { kind: "stop", guest: `${at}`.padEnd(120), by: "ann", stamp: 1 },
+    });
   if (wasAsked) {
     fleet.machine("h1").hanging.add("shutdown");
     for (const forMs of [60_000, 0])

@@ -32,7 +32,9 @@ function busyVoter() {
       beginAction: () => {},
       log: () => {},
       commandExtender: (command) =>
-        done.push(`${command.kind} ${"grant" in command ? command.grant.host : "host" in command ? command.host : "all"}`),
+        done.push(
+          `${command.kind} ${"grant" in command ? command.grant.host : "host" in command ? command.host : "all"}`,
+        ),
       failed: (error) => expect.unreachable(String(error)),
       send: ({ message }) => done.push(message.kind),
     },

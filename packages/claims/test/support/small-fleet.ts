@@ -134,7 +134,8 @@ export class SmallFleet {
 
   #everySecond(m: Machine, agent: Host): void {
     if (m.agent !== agent) return;
-    if (m.deadMan !== undefined) this.deliver(m.name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
+    if (m.deadMan !== undefined)
+      this.deliver(m.name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
     if (m.hypervisor) this.observe(m.name);
     const peers = [...this.machines.values()].filter((o) => o !== m && o.agent !== undefined);
     const linked = peers.filter(({ name }) => this.#connected(m.name, name));
@@ -267,12 +268,14 @@ export class SmallFleet {
         this.place(m.name, action.guest, "paused");
         this.observe(m.name);
         m.domains.delete(action.guest);
-        if (m.agent === agent) this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", awaits: m.awaits });
+        if (m.agent === agent)
+          this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", awaits: m.awaits });
         this.observe(m.name);
         return;
       }
       if (m.failing.has(action.kind)) {
-        if (m.agent === agent) this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", reason: "no such image" });
+        if (m.agent === agent)
+          this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", reason: "no such image" });
         this.observe(m.name);
         return;
       }

@@ -84,7 +84,10 @@ test("another host completes a voter change whose coordinator dies midway", () =
   const coordinator = hosts.find((h) => h !== owner && h !== "h4" && h !== "h5") ?? "";
   fleet.drop = (from, _to, message) =>
     from === coordinator && (message.kind === "activate" || (message.kind === "install" && message.pageNumber > 0));
-  fleet.deliver(coordinator, { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.deliver(coordinator, {
+    kind: "operator",
+    command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) },
+  });
   fleet.advance(500);
   fleet.powerOff(coordinator);
   fleet.advanceUntil(() => fleet.view("h4")?.voter?.active === true, 20_000);

@@ -75,7 +75,14 @@ class OneVoter {
   }
 
   prepare(ballot: Ballot, guest = "g") {
-    const { reply } = this.request(ballot.host, { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot, guests: [guest] });
+    const { reply } = this.request(ballot.host, {
+      kind: "prepare",
+      fleet: "f",
+      cfg: 1,
+      life: 1,
+      ballot,
+      guests: [guest],
+    });
     return reply?.kind === "prepare-reply" ? reply.results[0] : undefined;
   }
 

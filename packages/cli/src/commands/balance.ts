@@ -3,7 +3,7 @@ import type { MovePlan } from "@berth/agent/migration/calls";
 import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
+import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";

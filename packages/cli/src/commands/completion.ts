@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { anyFile, completionScripts, type Shell, shells } from "../completion/completion-script.ts";
-import { type NamedKind, nextWord, type Candidate } from "../completion/next-word.ts";
+import { type Candidate, type NamedKind, nextWord } from "../completion/next-word.ts";
 import { connect } from "../core/agent-session.ts";
 import { choiceArgument } from "../core/options.ts";
 import type { Session } from "../core/session.ts";

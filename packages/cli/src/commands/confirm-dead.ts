@@ -1,6 +1,12 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction, requireFenced, abbreviateList } from "../core/confirm.ts";
+import {
+  abbreviateList,
+  addConfirmOption,
+  type ConfirmOptions,
+  confirmAction,
+  requireFenced,
+} from "../core/confirm.ts";
 import { operatorName, prepare } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
@@ -25,7 +31,8 @@ export function define(command: Command, session: Session): void {
       const { plan, send } = await prepare(client, { command: { kind: "confirm-dead", host, operator }, operator });
       const { guests: owned = [], previous_boot } = plan;
       const dead = previous_boot ? `${host} (its incarnation before the last boot)` : host;
-      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may immediately start: ${abbreviateList(owned)}.`;
+      const starts =
+        owned.length === 0 ? "It owned no guest." : `Other hosts may immediately start: ${abbreviateList(owned)}.`;
       const sentence = `${dead} is fenced. ${starts} Any guest that still runs there would run on two hosts.`;
       await confirmAction([sentence], options, session);
       await send();

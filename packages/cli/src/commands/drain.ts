@@ -5,7 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
+import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";

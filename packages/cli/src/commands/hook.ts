@@ -26,7 +26,14 @@ export function define(command: Command, session: Session): void {
         const { requestHookVerdict } = await import("@berth/agent/api/hook/hook-answer");
         const { agent, config } = await settings(options, session);
         const { stateDir } = config;
-        const verdict = await requestHookVerdict({ guest, operation, subOperation, ...(await definition()), agent, stateDir });
+        const verdict = await requestHookVerdict({
+          guest,
+          operation,
+          subOperation,
+          ...(await definition()),
+          agent,
+          stateDir,
+        });
         if (verdict.kind === "allowed") return;
         session.note(`berth: ${verdict.sentence}`);
         session.exitCode = exitCodes.error;

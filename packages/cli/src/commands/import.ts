@@ -37,7 +37,8 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
   await using host = new BerthHost({ config });
   const answers = await host.observations(typesToQuery(config).filter((type) => !isCloudType(type)));
   for (const observation of answers)
-    if ("error" in observation) session.note(unreachableText(observation.type, observation.uri, observation.error.message));
+    if ("error" in observation)
+      session.note(unreachableText(observation.type, observation.uri, observation.error.message));
   const domains = answers.flatMap(domainsOf);
   const names = typed.map(nameFinder(domains.map(({ name }) => name)));
   const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));

@@ -11,7 +11,7 @@ import type { Session } from "../core/session.ts";
 import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
-import { listMoves, planMoves, showPlans, startMoves, ifSupported } from "../migration/plan-moves.ts";
+import { ifSupported, listMoves, planMoves, showPlans, startMoves } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {

@@ -90,7 +90,8 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   const { newestDocument } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
   const invocation = { act: "policy push", options } as const;
-  if (newest?.digest === content.digest && newest.first === options.first) return unchanged(newest, invocation, session);
+  if (newest?.digest === content.digest && newest.first === options.first)
+    return unchanged(newest, invocation, session);
   await requirePusher(stateDir);
   await requireSame(stateDir);
   await sign(invocation, { ...content, first: options.first }, session);
@@ -277,7 +278,9 @@ async function requireHost(host: string | undefined, stateDir: string): Promise<
   if (host === undefined) return;
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { members, fleet } = openFleetHome(stateDir).members;
-  const guestHosts = members.filter(({ hypervisor, role }) => hypervisor && role !== "observer").map(({ hostId }) => hostId);
+  const guestHosts = members
+    .filter(({ hypervisor, role }) => hypervisor && role !== "observer")
+    .map(({ hostId }) => hostId);
   if (guestHosts.includes(host)) return;
   throw new CliError("NOT_FOUND", `fleet ${fleet} has no host "${host}" that runs guests`, {
     unknown: { word: host, known: guestHosts },

@@ -57,7 +57,12 @@ async function reset(options: Options, session: Session): Promise<void> {
  *
  * @throws CliError REFUSED
  */
-async function requireFleetName(fleet: string, given: string | undefined, self: string, session: Session): Promise<void> {
+async function requireFleetName(
+  fleet: string,
+  given: string | undefined,
+  self: string,
+  session: Session,
+): Promise<void> {
   const typed = given ?? (await promptForName(fleet, self, session));
   if (typed?.trim() === fleet) return;
   throw new CliError("REFUSED", typed === undefined ? "nothing was confirmed" : `"${typed}" is not the fleet's name`, {

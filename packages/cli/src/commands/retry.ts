@@ -23,7 +23,12 @@ export function define(command: Command, session: Session): void {
       const { host } = plan;
       await send();
       session.note(`${host} resets the failure count of ${guest}, and starts it now unless it is running.`);
-      const outcome = { act: "retry", target: `guest/${guest}`, outcome: "asked", details: { host, operator } } as const;
+      const outcome = {
+        act: "retry",
+        target: `guest/${guest}`,
+        outcome: "asked",
+        details: { host, operator },
+      } as const;
       await printOutcomes([outcome], options, session, plan.asSeenBy);
     });
 }

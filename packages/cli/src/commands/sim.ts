@@ -99,7 +99,9 @@ function defineFaults(command: Command, session: Session): void {
     .action((from: string, to: string, options: DirectoryOption & { readonly oneWay?: true }) =>
       sendControl({ kind: "cut", from, to, oneWay: options.oneWay === true }, options, session),
     );
-  fault("heal", "restore all cut links").action((options: DirectoryOption) => sendControl({ kind: "heal" }, options, session));
+  fault("heal", "restore all cut links").action((options: DirectoryOption) =>
+    sendControl({ kind: "heal" }, options, session),
+  );
   fault("kill <host>", "cut a host's power: its agent, dead-man and guests stop")
     .addOption(new Option("--agent", "kill -9 its agent only").conflicts("deadMan"))
     .option("--dead-man", "kill -9 its dead-man only")
@@ -115,7 +117,11 @@ function defineFaults(command: Command, session: Session): void {
     .option("--for <time>", "thaw it after this time, such as 60s", secondsOf)
     .action((host: string, options: DirectoryOption & { readonly all?: true; readonly for?: number }) => {
       const { all = false, for: forSeconds } = options;
-      return sendControl({ kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) }, options, session);
+      return sendControl(
+        { kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) },
+        options,
+        session,
+      );
     });
   fault("thaw <host>", "resume a frozen host").action((host: string, options: DirectoryOption) =>
     sendControl({ kind: "thaw", host }, options, session),

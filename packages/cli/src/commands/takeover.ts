@@ -1,6 +1,12 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction, requireFenced, abbreviateList } from "../core/confirm.ts";
+import {
+  abbreviateList,
+  addConfirmOption,
+  type ConfirmOptions,
+  confirmAction,
+  requireFenced,
+} from "../core/confirm.ts";
 import { operatorName, prepare } from "../core/operation.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";

@@ -14,7 +14,7 @@ import type { Column } from "../output/table.ts";
 import { refuseErrors } from "../policy/findings.ts";
 import { policyFiles } from "../policy/policy-source.ts";
 import { outcomeView, type PassRow, passJson, passRows } from "../views/pass-view.ts";
-import { type Verbosity, passListener, printProblems } from "./pass-notes.ts";
+import { passListener, printProblems, type Verbosity } from "./pass-notes.ts";
 
 export interface PassRequest {
   readonly files: readonly string[];
@@ -71,7 +71,11 @@ function inFleet(report: PassReport, elsewhere: NonNullable<PassRequest["elsewhe
  *
  * @throws CliError REFUSED
  */
-async function requireStandalone(config: BerthConfig, { options, dryRun }: PassRequest, session: Session): Promise<void> {
+async function requireStandalone(
+  config: BerthConfig,
+  { options, dryRun }: PassRequest,
+  session: Session,
+): Promise<void> {
   const stateDir = await fleetDirectory(config, options, session);
   const presence = fleetPresence(stateDir);
   if (presence === "absent") return;

@@ -66,7 +66,8 @@ function printUnreachable({ type, uri, error }: HypervisorReport, report: PassRe
   const names = affected.slice(0, 3).map(({ name }) => name);
   const rest = affected.length > names.length ? ` and ${affected.length - names.length} more` : "";
   session.note(`${unreachableText(type, uri, error?.message ?? "cannot be reached")}${codeOf(error)}`);
-  if (affected.length > 0) session.note(`  ${formatCount(affected.length, "promise")} not tried: ${names.join(", ")}${rest}`);
+  if (affected.length > 0)
+    session.note(`  ${formatCount(affected.length, "promise")} not tried: ${names.join(", ")}${rest}`);
   printRemedy(error?.remedy, session);
 }
 

@@ -79,7 +79,9 @@ export class Session {
 
   /** Writes rows as a table only, for commands whose JSON output has a different shape. */
   table<T>(columns: readonly Column<T>[], rows: readonly T[], { output, headers }: OutputChoice): void {
-    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, maxWidth: this.maxWidth }));
+    this.data(
+      renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, maxWidth: this.maxWidth }),
+    );
   }
 
   private wantsColourOn(sink: TextSink): boolean {

@@ -5,7 +5,7 @@ import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/conver
 import { loadPolicy } from "@berth/agent/policy/policy-load";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
 import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/policy/rollout/policy-bundle";
-import { storedNumbers, newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
+import { newestDocument, readDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
 import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
 import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
 import type { GuestPromise } from "@berth/model";

@@ -7,7 +7,7 @@ import type { AgentClient } from "@berth/agent/api/client";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
 import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
 import { CliError } from "../core/cli-error.ts";
-import { type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
+import { abbreviateList, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { prepare } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
@@ -31,7 +31,9 @@ export async function beginHold(request: HoldRequest, context: HoldContext): Pro
     throw new CliError(error.code, error.message, { remedy });
   });
   const until = hold?.until ?? "";
-  context.session.note(`Held until ${timeOfDay(until)}: ${subject === "fleet" ? abbreviateList(hosts) : subjectText(subject)}.`);
+  context.session.note(
+    `Held until ${timeOfDay(until)}: ${subject === "fleet" ? abbreviateList(hosts) : subjectText(subject)}.`,
+  );
   if (left_out.length > 0) context.session.note(`Not waited for: ${abbreviateList(left_out)}.`);
   return { act: "hold", target: subject, outcome: "done", details: { until, hosts, left_out, operator } };
 }
@@ -103,7 +105,9 @@ function awaitAcknowledgements(
       ({ settled, serials }) => settled && serials[subject] === hold?.serial,
     );
     const open = hosts.filter((name) => !agreed.some(({ host }) => host === name));
-    return open.length === 0 ? { done: true } : { done: false, left: `no acknowledgement yet from ${abbreviateList(open)}` };
+    return open.length === 0
+      ? { done: true }
+      : { done: false, left: `no acknowledgement yet from ${abbreviateList(open)}` };
   };
   return waitUntil({ poll, timeoutSeconds, what: "the request", quiet: true }, session);
 }

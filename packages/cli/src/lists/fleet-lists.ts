@@ -39,7 +39,11 @@ export interface FleetListRequest {
  *
  * @throws CliError NOT_FOUND for a name that no host reports
  */
-export async function renderFleetList(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
+export async function renderFleetList(
+  request: FleetListRequest,
+  client: AgentClient,
+  session: Session,
+): Promise<Screen> {
   const { kind } = request;
   // These views are loaded on demand, to keep the common lists fast to start.
   if (kind === "holds") {

@@ -63,9 +63,7 @@ export async function readHostView(
   });
   return {
     guests: groups.flatMap((group) => rows(group, domainsOf(group), served(group, promises, "guest"), time())),
-    networks: groups.flatMap((group) =>
-      rows(group, networksOf(group), served(group, promises, "network"), time()),
-    ),
+    networks: groups.flatMap((group) => rows(group, networksOf(group), served(group, promises, "network"), time())),
     unreachable: groups.flatMap((group) => unreachable(group, session.host)),
   };
 }
@@ -89,7 +87,11 @@ function byUri(observations: readonly HostObservation[]): ObservationGroup[] {
   });
 }
 
-function served({ types }: ObservationGroup, promises: readonly EnvironmentPromise[], kind: EnvironmentPromise["kind"]) {
+function served(
+  { types }: ObservationGroup,
+  promises: readonly EnvironmentPromise[],
+  kind: EnvironmentPromise["kind"],
+) {
   return promises.filter((promise) => promise.kind === kind && types.includes(hypervisorOf(promise.type)));
 }
 

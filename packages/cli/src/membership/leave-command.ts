@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
+import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { fleetPresence } from "../core/fleet-presence.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
@@ -70,7 +70,9 @@ async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session
   const { owned } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
-      owned.length === 0 ? "" : ` It owns ${abbreviateList(owned)}: guests that still run here may be started elsewhere too.`;
+      owned.length === 0
+        ? ""
+        : ` It owns ${abbreviateList(owned)}: guests that still run here may be started elsewhere too.`;
     await confirmAction(
       [`${self} will leave fleet ${fleet}, and discard its vote and its claims.${guests}`],
       options,

@@ -48,7 +48,9 @@ export async function followMoves(
 /** Whether the guest has arrived. `paused` counts too, because a paused guest stays paused after a live migration. */
 function hasArrived({ guest, from, how }: MovePlan, { name, host, owner, state, promised }: GuestItem): boolean {
   const mayBePaused = how === "live" || promised === "suspended";
-  return name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayBePaused));
+  return (
+    name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayBePaused))
+  );
 }
 
 function names(moves: readonly { readonly guest: string }[]): string {

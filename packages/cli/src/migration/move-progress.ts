@@ -58,7 +58,9 @@ export class MoveProgress {
       const text = endText(item);
       if (text !== undefined && this.#isNew(item, text)) this.#session.note(text);
     }
-    const lines = items.filter(isTransferring).map((item) => printable(`${item.guest} -> ${item.to}: ${moveDetails(item)}`));
+    const lines = items
+      .filter(isTransferring)
+      .map((item) => printable(`${item.guest} -> ${item.to}: ${moveDetails(item)}`));
     if (stderr.isTerminal) {
       for (const line of lines) this.#session.note(line.slice(0, (stderr.columns || 80) - 1));
       this.#drawn = lines.length;

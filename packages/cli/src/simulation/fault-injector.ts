@@ -1,7 +1,7 @@
 /** Injects faults into a simulated fleet and undoes them: network cuts, power cuts, and killed or frozen processes. */
 import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
-import type { ControlResponse, ControlRequest } from "./control.ts";
+import type { ControlRequest, ControlResponse } from "./control.ts";
 import type { Role, SimulatedHost } from "./simulated-host.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";

@@ -5,8 +5,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
-import { type ControlResponse, type ControlRequest, ControlServer } from "./control.ts";
-import { type FaultInjectorDependencies, FaultInjector } from "./fault-injector.ts";
+import { type ControlRequest, type ControlResponse, ControlServer } from "./control.ts";
+import { FaultInjector, type FaultInjectorDependencies } from "./fault-injector.ts";
 import { Guardian } from "./guardian.ts";
 import { agentWatch, simulatedHost } from "./host-assembly.ts";
 import { profileOf, writeHostFiles } from "./host-files.ts";
@@ -194,7 +194,10 @@ export class Simulation {
 function guestsOf(hosts: readonly SimulatedHost[], reports: readonly AgentReport[]): readonly GuestStatus[] {
   const states = hosts.map((host) => ({ host: host.name, domains: host.hypervisor.read().domains }));
   const names = [
-    ...new Set([...reports.flatMap(({ promised }) => promised), ...states.flatMap(({ domains }) => [...domains.keys()])]),
+    ...new Set([
+      ...reports.flatMap(({ promised }) => promised),
+      ...states.flatMap(({ domains }) => [...domains.keys()]),
+    ]),
   ].sort();
   const wanted = new Set(reports.flatMap((word) => word.wanted));
   return names.map((name) => ({

@@ -2,8 +2,8 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { useFleetFiles } from "../support/fleet-files.ts";
 import type { FakeAgent } from "../support/fake-agent.ts";
+import { useFleetFiles } from "../support/fleet-files.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -2,8 +2,8 @@
 
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
+import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;

@@ -2,8 +2,8 @@
  * Tests which operator commands are accepted and which are refused for safety. A refused command must not be executed.
  */
 import { beforeEach, describe, expect, it } from "vitest";
-import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
+import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;
@@ -18,7 +18,9 @@ function berth(line: string, environment: Readonly<Record<string, string>> = {})
 /** Makes all hosts reachable, including h3. */
 function allReachable(): void {
   const { peers } = fleetSnapshot();
-  agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }));
+  agent.setSnapshot(
+    fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }),
+  );
 }
 
 /** Simulates loss of quorum: only the witness remains reachable. */

@@ -4,8 +4,8 @@ import { guestArguments } from "../../src/core/guest-arguments.ts";
 import { Session } from "../../src/core/session.ts";
 import { outputTerminal } from "../../src/core/terminal.ts";
 import { buildProgram } from "../../src/program.ts";
-import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { startFakeFleet } from "../support/fake-agent.ts";
+import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { run } from "../support/terminal-double.ts";
 
 const [stored, typed] = ["l\u00e4den", "la\u0308den"];

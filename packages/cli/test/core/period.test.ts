@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEnd, parseTime, parsePeriod } from "../../src/core/period.ts";
+import { parseEnd, parsePeriod, parseTime } from "../../src/core/period.ts";
 
 test("parseEnd picks the next occurrence of a time of day, and rejects a past date", () => {
   const at = (day: number, hour: number) => new Date(2026, 4, day, hour).getTime();
@@ -43,9 +43,6 @@ test.each([
   expect(new Date(parseTime("--since", text, now.getTime()))).toEqual(expected);
 });
 
-test.each(["", "2026-02-31", "2026-13-01", "25:00", "last week", "01/12/2026"])(
-  "rejects %j as a time",
-  (text) => {
-    expect(() => parseTime("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
-  },
-);
+test.each(["", "2026-02-31", "2026-13-01", "25:00", "last week", "01/12/2026"])("rejects %j as a time", (text) => {
+  expect(() => parseTime("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
+});

@@ -40,17 +40,17 @@ function start(
 }
 
 it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([
-  [
-    "is started if it is installed",
-    "/var/lib/berth",
-    { cat: 0, start: 0 },
-    /The agent is running/,
-    "start",
-    "started",
-  ],
+  ["is started if it is installed", "/var/lib/berth", { cat: 0, start: 0 }, /The agent is running/, "start", "started"],
   ["is reported if it fails to start", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
   ["is not started if it is not installed", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
-  ["is not started for a custom state directory", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
+  [
+    "is not started for a custom state directory",
+    "/srv/berth",
+    { cat: 0, start: 0 },
+    /--state-dir \/srv\/berth/,
+    "",
+    "absent",
+  ],
 ])("the agent's unit %s", (_title, stateDir, exitCodes, output, lastVerb, outcome) => {
   const { said: found, asked, unit } = start(stateDir, exitCodes);
   expect(found).toMatch(output);

@@ -9,8 +9,8 @@ import { loadFleetKey } from "@berth/agent/membership/fleet-key";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";
-import { useFleetFiles } from "../support/fleet-files.ts";
 import type { FakeAgent } from "../support/fake-agent.ts";
+import { useFleetFiles } from "../support/fleet-files.ts";
 import { type Run, type RunInit, run } from "../support/terminal-double.ts";
 
 let directory = "";

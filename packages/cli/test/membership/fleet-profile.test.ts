@@ -1,8 +1,8 @@
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { type Profile, profiles } from "@berth/claims";
 import { beforeEach, expect, it } from "vitest";
-import { fleetEvents, fleetSnapshot } from "../support/fleet-fixture.ts";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
+import { fleetEvents, fleetSnapshot } from "../support/fleet-fixture.ts";
 import { run } from "../support/terminal-double.ts";
 
 const base = fleetSnapshot();
@@ -55,7 +55,12 @@ it("sends no command if the profile is already in force", async () => {
 it("fails if a concurrent change wins", async () => {
   const result = berth("fleet profile fast");
   await expect.poll(() => agent.operated).toHaveLength(1);
-  agent.emitEvent({ ...(fleetEvents[0] as (typeof fleetEvents)[0]), id: 999, code: "CHANGE_REFUSED", text: "came first" });
+  agent.emitEvent({
+    ...(fleetEvents[0] as (typeof fleetEvents)[0]),
+    id: 999,
+    code: "CHANGE_REFUSED",
+    text: "came first",
+  });
   expect(await result).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("came first") });
 });
 

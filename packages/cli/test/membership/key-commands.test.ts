@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { fleetKeyWarning, readKeyCopies } from "@berth/agent/membership/key-copies";
 import { describe, expect, it } from "vitest";
-import { useFleetFiles } from "../support/fleet-files.ts";
 import type { FakeAgent } from "../support/fake-agent.ts";
+import { useFleetFiles } from "../support/fleet-files.ts";
 import { type Run, type RunInit, run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { describe, expect, it } from "vitest";
-import { useFleetFiles } from "../support/fleet-files.ts";
 import type { FakeAgent } from "../support/fake-agent.ts";
+import { useFleetFiles } from "../support/fleet-files.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";

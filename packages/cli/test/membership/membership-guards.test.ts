@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { readAudit } from "@berth/agent/membership/audit-trail";
 import { openFleetHome, saveMembers } from "@berth/agent/membership/fleet-home";
 import { KeyCopyWatch } from "@berth/agent/membership/key-copies";
-import { createToken, checkSecret, readTokens } from "@berth/agent/membership/token-store";
+import { checkSecret, createToken, readTokens } from "@berth/agent/membership/token-store";
 import { expect, it } from "vitest";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import type { FakeAgent } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -76,7 +76,17 @@ it("three commands create a fleet of two hosts and a witness, and all three vote
   onTestFinished(() => fixture.end());
   const listen = () => ["--listen", `/ip4/${ownLoopback()}/tcp/7946`];
   const joinListen = ["--join-listen", `/ip4/${ownLoopback()}/tcp/7947`];
-  const created = await fixture.berth("h1", "fleet", "init", "--host", "h1", "--tokens", "2", ...listen(), ...joinListen);
+  const created = await fixture.berth(
+    "h1",
+    "fleet",
+    "init",
+    "--host",
+    "h1",
+    "--tokens",
+    "2",
+    ...listen(),
+    ...joinListen,
+  );
   expect(created).toMatchObject({ exitCode: 0 });
   const [first = "", second = ""] = created.stdout.trim().split("\n");
   fixture.startAgent("h1");

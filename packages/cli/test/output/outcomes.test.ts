@@ -6,9 +6,9 @@ import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { Session } from "../../src/core/session.ts";
 import { buildProgram } from "../../src/program.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
-import type { FakeAgent } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -5,11 +5,11 @@
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
-import { storedNumbers, newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
+import { newestDocument, newestForAll, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
 import type { PlacementSnapshot } from "@berth/claims";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
+import { fleetSnapshot } from "../support/fleet-fixture.ts";
 import { run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;
@@ -88,7 +88,11 @@ describe("the preview of a push", () => {
     ["a guest of an unreachable host", { web3: promise("web3", "delete") }, ["delete web3 h3"]],
     ["a suspended guest", { web1: promise("web1", "suspended") }, ["pause web1 h1"]],
     ["a promise guarded by another host's name", { web2: `h2:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
-    ["a promise guarded by another host's class", { web2: `batch_host:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
+    [
+      "a promise guarded by another host's class",
+      { web2: `batch_host:: ${promise("web2", "down")}` },
+      ["stop web2 h2"],
+    ],
     ["a class that the guest's host has", { web2: promise("web2", "running", "batch_host") }, []],
     ["a class that only another host has", { web1: promise("web1", "running", "batch_host") }, ["move web1 h1"]],
     ["another host's name", { web2: promise("web2", "running", "h3") }, ["move web2 h2"]],

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { SimulatedNetwork, type Route } from "../../src/simulation/simulated-network.ts";
+import { type Route, SimulatedNetwork } from "../../src/simulation/simulated-network.ts";
 
 /** Extracts the host and port from a multiaddr. */
 function endOf(multiaddr: string): { host: string; port: number } {

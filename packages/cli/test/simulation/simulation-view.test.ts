@@ -93,7 +93,10 @@ degraded (h1 h3): no watchdog device
 
   it("truncates timeline lines to the terminal's width and escapes control characters", () => {
     const evil = [{ atMs: 1, who: "h1", text: `\u001b[2J${"x".repeat(80)}`, weight: "alarm" }] as const;
-    const rendered = renderSimulation({ ...status, story: evil }, { paint, timelineLines: 1, columns: 40, degraded: false });
+    const rendered = renderSimulation(
+      { ...status, story: evil },
+      { paint, timelineLines: 1, columns: 40, degraded: false },
+    );
     const line = rendered.trimEnd().split("\n").at(-1) ?? "";
     expect(line).toHaveLength(40);
     expect(line).toContain("\\x1b[2J");

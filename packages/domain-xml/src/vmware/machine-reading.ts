@@ -9,13 +9,13 @@ import { errorAt, type SpecError } from "../spec-error.ts";
 import { normalUuid, uuidElement } from "../uuid.ts";
 import { attributeOf, childNamed, childrenNamed, descend, elementsOf, textOf, type XmlElement } from "../xml-tree.ts";
 import {
-  type NicModel,
-  nicModels,
   type DriveBus,
   driveSlot,
   type Machine,
-  type MachineNic,
   type MachineDrive,
+  type MachineNic,
+  type NicModel,
+  nicModels,
   type ScsiModel,
   scsiModels,
 } from "./machine.ts";
@@ -88,7 +88,11 @@ class MachineReader {
       this.#unsupported(part, `A vSphere guest does not support <${part.name}>.`);
     else if (isFixed?.(part) === false) this.#unsupported(part, `<${part.name}> of a vSphere guest cannot be changed.`);
     if (part.name === "vcpu" && attributeOf(part, "current") !== undefined)
-      this.#unsupported(part, "A vSphere guest cannot start with fewer than its maximum number of vCPUs.", "<vcpu>2</vcpu>");
+      this.#unsupported(
+        part,
+        "A vSphere guest cannot start with fewer than its maximum number of vCPUs.",
+        "<vcpu>2</vcpu>",
+      );
     if (part.name === "os") this.#checkSystem(part);
     if (part.name !== "devices") return;
     for (const device of elementsOf(part)) {
@@ -116,7 +120,11 @@ class MachineReader {
     const model = attributeOf(controller, "model") ?? "lsilogic";
     if (type !== "scsi" || !isOneOf(scsiModels, model) || !(index >= 0 && index < 4)) {
       const hint = "<controller type='scsi' index='0' model='vmpvscsi'/>";
-      return this.#unsupported(controller, `vSphere has SCSI controllers 0 to 3 of model ${scsiModels.join(", ")}.`, hint);
+      return this.#unsupported(
+        controller,
+        `vSphere has SCSI controllers 0 to 3 of model ${scsiModels.join(", ")}.`,
+        hint,
+      );
     }
     return [[index, model]];
   }
@@ -127,7 +135,11 @@ class MachineReader {
     const name = attributeOf(target, "dev") ?? "";
     const bus = attributeOf(target, "bus") ?? (name.startsWith("hd") ? "ide" : "scsi");
     if ((kind !== "disk" && kind !== "cdrom") || (attributeOf(disk, "type") ?? "file") !== "file")
-      return this.#unsupported(disk, "A vSphere disk must be a file in a datastore.", "<disk type='file' device='disk'>");
+      return this.#unsupported(
+        disk,
+        "A vSphere disk must be a file in a datastore.",
+        "<disk type='file' device='disk'>",
+      );
     const slot = isOneOf(["scsi", "ide", "sata"] as const, bus) ? driveSlot(bus, name) : undefined;
     if (slot === undefined) {
       const message = `vSphere has no drive "${name}" on bus "${bus}"; names are sda (scsi), hda (ide), sata0 (sata).`;

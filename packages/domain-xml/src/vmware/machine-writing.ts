@@ -1,6 +1,6 @@
 /** Writes a vSphere guest as canonical `<domain type='vmware'>` XML. */
 import { newElement, type XmlElement } from "../xml-tree.ts";
-import { driveName, type Machine, type MachineNic, type MachineDrive } from "./machine.ts";
+import { driveName, type Machine, type MachineDrive, type MachineNic } from "./machine.ts";
 
 export function machineElement(machine: Machine): XmlElement {
   const memory = String(machine.memoryMib * 1024);

@@ -7,7 +7,8 @@ export function codeOf(error: unknown): string {
 }
 
 /** Error codes that count as a lost connection. The next convergence run connects again. */
-const connectionLostCodes = /^(?:TimeoutError|NetworkingError|ServiceUnavailable|Unavailable|InternalError|InternalFailure)$/;
+const connectionLostCodes =
+  /^(?:TimeoutError|NetworkingError|ServiceUnavailable|Unavailable|InternalError|InternalFailure)$/;
 const socketFault = /ECONNREFUSED|ECONNRESET|EPIPE|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|socket hang up/;
 const noCredentials =
   /^(?:CredentialsProviderError|AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|RequestExpired|ExpiredToken.*)$/;

@@ -6,7 +6,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { literalFilter } from "./cloud-client.ts";
 import { codeOf, isClientError } from "./cloud-failure.ts";
 import { createInstance, type InstanceOwner, type Launch } from "./instance-creation.ts";
-import { guestTagValue, guestTag, isTerminated, type KnownInstance } from "./instance-list.ts";
+import { guestTag, guestTagValue, isTerminated, type KnownInstance } from "./instance-list.ts";
 import type { RecentLaunches } from "./recent-launches.ts";
 
 export interface GuardedLaunch extends Launch {

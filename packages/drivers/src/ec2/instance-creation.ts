@@ -12,7 +12,7 @@ import { type InstanceRequest, withTags } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudClient, MayBegin } from "./cloud-client.ts";
 import { codeOf } from "./cloud-failure.ts";
-import { guestTagValue, guestTag, isTerminated, type KnownInstance, tagOn } from "./instance-list.ts";
+import { guestTag, guestTagValue, isTerminated, type KnownInstance, tagOn } from "./instance-list.ts";
 import type { SpentTokens } from "./spent-tokens.ts";
 
 export interface Launch {
@@ -71,7 +71,11 @@ export async function createInstance(
  * Tags the instance if the cloud ignored the tags in the request. Without its guest tag the instance could not be found
  * again.
  */
-async function ensureTagged({ client, mayBegin }: Launch, created: KnownInstance, tags: readonly Tag[]): Promise<KnownInstance> {
+async function ensureTagged(
+  { client, mayBegin }: Launch,
+  created: KnownInstance,
+  tags: readonly Tag[],
+): Promise<KnownInstance> {
   if (tagOn(created, guestTag) !== undefined) return created;
   await client.tag(created.InstanceId, tags, mayBegin);
   return { ...created, Tags: [...(created.Tags ?? []), ...tags] };

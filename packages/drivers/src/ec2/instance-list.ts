@@ -70,7 +70,9 @@ export class InstanceList {
     for (const [id, { untilMs }] of this.#launched) if (performance.now() > untilMs) this.#launched.delete(id);
     for (const [id, untilMs] of this.#terminated) if (performance.now() > untilMs) this.#terminated.delete(id);
     const unlisted = [...this.#launched.values()].map(({ instance }) => instance);
-    return [...known, ...unlisted].filter((instance) => !this.#terminated.has(instance.InstanceId) && !isTerminated(instance));
+    return [...known, ...unlisted].filter(
+      (instance) => !this.#terminated.has(instance.InstanceId) && !isTerminated(instance),
+    );
   }
 }
 

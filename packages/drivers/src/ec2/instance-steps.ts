@@ -194,7 +194,9 @@ export class InstanceSteps {
     if (state !== "stopped" && state !== "suspended" && canStop(instance))
       throw invalidState(name, state, "terminated before it is stopped");
     const { InstanceId, BlockDeviceMappings = [] } = instance;
-    const deletedOnTermination = BlockDeviceMappings.filter(({ Ebs }) => Ebs?.DeleteOnTermination !== false && Ebs !== undefined);
+    const deletedOnTermination = BlockDeviceMappings.filter(
+      ({ Ebs }) => Ebs?.DeleteOnTermination !== false && Ebs !== undefined,
+    );
     if (deletedOnTermination.length > 0) {
       const kept = deletedOnTermination.map(({ DeviceName }) => ({ DeviceName, Ebs: { DeleteOnTermination: false } }));
       await client.modify({ InstanceId, BlockDeviceMappings: kept }, mayBegin);

@@ -22,7 +22,11 @@ const familyOrder = [/^[tm]\d/, /^[cr]\d/, /^/];
 const costlyVariant = /^[a-z]+\d+[a-z]*[bdnz][a-z]*\./;
 
 /** Returns the smallest suitable type of the first family that has one, ordered by memory, then CPUs, then name. */
-export function chooseType(types: readonly InstanceTypeInfo[], size: RequestedSize, needs: TypeRequirements): string | undefined {
+export function chooseType(
+  types: readonly InstanceTypeInfo[],
+  size: RequestedSize,
+  needs: TypeRequirements,
+): string | undefined {
   const fitting = types.flatMap((type) => {
     const [name, cpus, mib] = [type.InstanceType, type.VCpuInfo?.DefaultVCpus ?? 0, type.MemoryInfo?.SizeInMiB ?? 0];
     if (name === undefined || cpus < size.cpus || mib * 1024 < size.memoryKib || !meets(type, needs)) return [];

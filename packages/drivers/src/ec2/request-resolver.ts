@@ -55,7 +55,10 @@ export class RequestResolver {
     if (typeof request.InstanceType === "string") return request.InstanceType;
     const { Architecture, ImageId, CurrentInstanceBootMode, BootMode, InstanceLifecycle } = instance;
     const image = Architecture === undefined && ImageId !== undefined ? await this.#catalog.image(ImageId) : undefined;
-    const needs = typeRequirementsOf({ ...image, ...instance, BootMode: CurrentInstanceBootMode ?? BootMode }, instance);
+    const needs = typeRequirementsOf(
+      { ...image, ...instance, BootMode: CurrentInstanceBootMode ?? BootMode },
+      instance,
+    );
     const location = { AvailabilityZone: instance.Placement?.AvailabilityZone };
     return this.#typeFor(request, { ...needs, spot: InstanceLifecycle === "spot" }, [location]);
   }

@@ -35,7 +35,11 @@ const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
 
 type ExistingDomainStep = Exclude<DomainStep, { kind: "define-domain" }>;
 
-function applyToExisting(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDomainStep): EmbeddedDomain | undefined {
+function applyToExisting(
+  state: EmbeddedState,
+  domain: EmbeddedDomain,
+  step: ExistingDomainStep,
+): EmbeddedDomain | undefined {
   switch (step.kind) {
     case "start-domain":
       return startDomain(state, domain, step.paused);
@@ -65,9 +69,7 @@ function applyToExisting(state: EmbeddedState, domain: EmbeddedDomain, step: Exi
     case "set-iothreads":
     case "pin-thread": {
       const { active } = requireActive(domain);
-      return active === undefined
-        ? domain
-        : { ...domain, active: { ...active, xml: applyLiveStep(active.xml, step) } };
+      return active === undefined ? domain : { ...domain, active: { ...active, xml: applyLiveStep(active.xml, step) } };
     }
     case "set-domain-autostart":
       if (domain.inactive === undefined) throw invalid("cannot set autostart for transient domain");

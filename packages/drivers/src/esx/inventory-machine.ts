@@ -3,14 +3,14 @@
  * send a device back with all its properties.
  */
 import {
-  type NicModel,
   childNamed,
   type DriveBus,
   descend,
   elementsOf,
   type Machine,
-  type MachineNic,
   type MachineDrive,
+  type MachineNic,
+  type NicModel,
   type ScsiModel,
   textOf,
   type XmlElement,

@@ -7,13 +7,13 @@ import {
   type DriveBus,
   driveName,
   type Machine,
-  type MachineNic,
   type MachineDrive,
+  type MachineNic,
   newElement,
   type XmlElement,
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { backingChain, nicTypes, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
+import { backingChain, type InventoryMachine, nicTypes, scsiTypes } from "./inventory-machine.ts";
 import { encodeName } from "./vsphere-objects.ts";
 
 /** Returns the `<backing>` element that connects a NIC to the named port group. */
@@ -25,7 +25,11 @@ export type NicBacking = (network: string) => XmlElement;
  * @param current undefined for a guest that is to be created
  * @throws AgentError CHANGE_WAITS for changes that vSphere cannot make to an existing guest
  */
-export function machineChanges(wanted: Machine, current: InventoryMachine | undefined, backing: NicBacking): XmlElement[] {
+export function machineChanges(
+  wanted: Machine,
+  current: InventoryMachine | undefined,
+  backing: NicBacking,
+): XmlElement[] {
   const before = current?.machine;
   const when = (isNew: boolean, name: string, value: string | number) =>
     isNew ? [newElement(name, {}, [String(value)])] : [];

@@ -3,8 +3,8 @@ import type { VolumeStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { datastoreOf } from "./machine-changes.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
-import { reference, textIn } from "./vsphere-objects.ts";
 import type { VsphereLocations } from "./vsphere-locations.ts";
+import { reference, textIn } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 

@@ -2,11 +2,11 @@ import { type Machine, type MachineDrive, newElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import { guestsByName, type ListedGuest, listedGuest, listPaths, mayBeGuest, whyUnreliable } from "./guest-listing.ts";
 import { type InventoryMachine, machinePaths, readInventory } from "./inventory-machine.ts";
-import { type NicBacking, driveChanges, machineChanges, refuseDiskLoss } from "./machine-changes.ts";
+import { driveChanges, machineChanges, type NicBacking, refuseDiskLoss } from "./machine-changes.ts";
 import type { VsphereDisks } from "./vsphere-disks.ts";
 import { isGone, VsphereFault } from "./vsphere-faults.ts";
-import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./vsphere-objects.ts";
 import type { VsphereLocations } from "./vsphere-locations.ts";
+import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 
@@ -60,7 +60,8 @@ export class VsphereGuests {
     const known = this.#known.get(name);
     if (known !== undefined && known.state !== "unknown") {
       const [current] = (await this.#read([known.object], listPaths)).map(listedGuest);
-      if (current?.name === name && current.host === known.host && current.state !== "unknown" && !current.isTemplate) return current;
+      if (current?.name === name && current.host === known.host && current.state !== "unknown" && !current.isTemplate)
+        return current;
     }
     const guest = (await this.list()).find((each) => each.name === name);
     if (guest?.unknownReason !== undefined) throw stateUnknown(name, guest.unknownReason);

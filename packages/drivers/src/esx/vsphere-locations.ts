@@ -138,7 +138,9 @@ export class VsphereLocations {
     const sized = stores.flatMap((store) => {
       const summary = store.properties.get("summary") ?? none;
       const isAccessible = textOf(childNamed(summary, "accessible") ?? none) === "true";
-      return isAccessible ? [{ name: nameOf(store), free: Number(textOf(childNamed(summary, "freeSpace") ?? none)) }] : [];
+      return isAccessible
+        ? [{ name: nameOf(store), free: Number(textOf(childNamed(summary, "freeSpace") ?? none)) }]
+        : [];
     });
     const [first] = sized.toSorted((left, right) => right.free - left.free || left.name.localeCompare(right.name));
     if (first === undefined) throw new AgentError("OPERATION_FAILED", "no datastore of vSphere can be reached");

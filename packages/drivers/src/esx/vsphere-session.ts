@@ -219,7 +219,9 @@ export class VsphereSession {
       const token = childNamed(page, "token");
       if (token === undefined) return found;
       if (performance.now() >= until) throw incomplete();
-      response = await this.#send("ContinueRetrievePropertiesEx", collector, [newElement("token", {}, [textOf(token)])]);
+      response = await this.#send("ContinueRetrievePropertiesEx", collector, [
+        newElement("token", {}, [textOf(token)]),
+      ]);
     }
   }
 

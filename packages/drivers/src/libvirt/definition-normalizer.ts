@@ -3,7 +3,7 @@
  * temporary name, read back and undefined. The temporary domain is never started, and exists for a few milliseconds.
  */
 import { randomUUID } from "node:crypto";
-import { withTemporaryIdentity, parseXml, withOriginalIdentity } from "@berth/domain-xml";
+import { parseXml, withOriginalIdentity, withTemporaryIdentity } from "@berth/domain-xml";
 import type { Connection } from "node-libvirt";
 import type { ReadDefinition } from "../hypervisor.ts";
 import { isDaemonError, isUnknownFlag } from "./libvirt-failure.ts";
@@ -90,6 +90,7 @@ export class DefinitionNormalizer {
       networks.list({ inactive: true }),
     ]);
     for (const domain of inactiveDomains) if (domain.name.startsWith(temporaryPrefix)) await this.#undefine(domain);
-    for (const network of inactiveNetworks) if (network.name.startsWith(temporaryPrefix)) await networks.undefine(network);
+    for (const network of inactiveNetworks)
+      if (network.name.startsWith(temporaryPrefix)) await networks.undefine(network);
   }
 }

@@ -103,7 +103,9 @@ export class DomainPerformer {
     await this.#refuseUnfinishedCopy(definition);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
-    await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
+    await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () =>
+      this.#create(domain, paused),
+    );
     // A managed save image records whether the guest was running or paused, and some drivers restore that state.
     const { state } = await domains.state(domain);
     if (!paused && state === "paused") await domains.resume(domain);

@@ -9,7 +9,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parseXml } from "@berth/domain-xml";
 import { type Connection, type Domain, LibvirtError } from "node-libvirt";
-import { devicesOf, childAttribute } from "./migration/running-disks.ts";
+import { childAttribute, devicesOf } from "./migration/running-disks.ts";
 
 const concurrency = 4;
 /** A smaller lag is left to the guest's time service, which is more precise than a clock step. */

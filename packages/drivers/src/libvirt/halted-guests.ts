@@ -38,7 +38,8 @@ export class HaltedGuests {
       if (verdict === undefined) awaited.push(this.#query(domain));
       else if (verdict.untilMs < performance.now()) void this.#query(domain);
     }
-    if (awaited.length > 0) await Promise.race([Promise.all(awaited), delay(firstQueryWaitMs, undefined, { ref: false })]);
+    if (awaited.length > 0)
+      await Promise.race([Promise.all(awaited), delay(firstQueryWaitMs, undefined, { ref: false })]);
     return new Set([...uuids].filter((uuid) => this.#verdicts.get(uuid)?.isHalted));
   }
 

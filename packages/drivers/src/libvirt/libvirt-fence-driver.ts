@@ -132,9 +132,7 @@ class LibvirtFenceDriver implements FenceDriver {
 
   #currentProcess(named: NamedGuest): ProcessIdentity | "unknown" | undefined {
     try {
-      return (
-        guestProcess(named, this.#paths) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest)
-      );
+      return guestProcess(named, this.#paths) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest);
     } catch {
       return "unknown";
     }

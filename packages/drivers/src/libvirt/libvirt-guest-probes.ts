@@ -5,7 +5,7 @@
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { type Connection, LibvirtError } from "node-libvirt";
 import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
-import { devicesOf, rootOf, childAttribute } from "./migration/running-disks.ts";
+import { childAttribute, devicesOf, rootOf } from "./migration/running-disks.ts";
 import { agentInterfaces, arpAddresses, usableAddresses } from "./reported-addresses.ts";
 
 const commandSeconds = 5;
@@ -27,7 +27,8 @@ export class LibvirtGuestProbes implements GuestProbes {
     const nics = devicesOf(root, "interface");
     // The kernel does not know the uplinks of an Open vSwitch bridge.
     const plugged = nics.filter(
-      (nic) => childAttribute(nic, "link", "state") !== "down" && childAttribute(nic, "virtualport", "type") !== "openvswitch",
+      (nic) =>
+        childAttribute(nic, "link", "state") !== "down" && childAttribute(nic, "virtualport", "type") !== "openvswitch",
     );
     const devices = plugged.flatMap(
       (nic) => childAttribute(nic, "source", nic.attributes.get("type") === "direct" ? "dev" : "bridge") ?? [],
@@ -58,7 +59,13 @@ export class LibvirtGuestProbes implements GuestProbes {
   async #command(name: string, execute: string) {
     await using connection = await this.#open();
     const domain = await connection.domains.lookupByName(name);
-    return await connection.guestAgent.command(domain, JSON.stringify({ execute }), commandSeconds, undefined, noDeadline);
+    return await connection.guestAgent.command(
+      domain,
+      JSON.stringify({ execute }),
+      commandSeconds,
+      undefined,
+      noDeadline,
+    );
   }
 
   /**

@@ -8,7 +8,7 @@ import { locatePath, type PathStatus, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
 import { isDaemonError, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
-import { rootOf, childAttribute } from "./migration/running-disks.ts";
+import { childAttribute, rootOf } from "./migration/running-disks.ts";
 import { diskRequirements, hostRequirements } from "./requirements.ts";
 import { seedToolShortfall } from "./seed-image.ts";
 
@@ -150,7 +150,8 @@ class HostProbe {
     }
     // A network in bridge mode is active even if its host bridge does not exist.
     const root = rootOf(await networks.xml(network));
-    const bridge = childAttribute(root, "forward", "mode") === "bridge" ? childAttribute(root, "bridge", "name") : undefined;
+    const bridge =
+      childAttribute(root, "forward", "mode") === "bridge" ? childAttribute(root, "bridge", "name") : undefined;
     return bridge === undefined ? undefined : networkDevice(bridge);
   }
 
@@ -199,7 +200,8 @@ class HostProbe {
       await host.compareHypervisorCpu(machine, cpu, { failIncompatible: true });
       return undefined;
     } catch (error) {
-      if (!isDaemonError(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
+      if (!isDaemonError(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED"))
+        throw error;
       const remedy = "give the guest a CPU model that both hosts have (`virsh hypervisor-cpu-baseline`)";
       return { why: error.message, remedy };
     }

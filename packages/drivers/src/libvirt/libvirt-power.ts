@@ -13,7 +13,7 @@ import {
   LibvirtError,
 } from "node-libvirt";
 import type { NamedGuest } from "../fence-driver.ts";
-import { type Execute, type ReleaseMethod, releaseDisks, releaseMethodOf, reacquireDisks } from "./disk-release.ts";
+import { type Execute, type ReleaseMethod, reacquireDisks, releaseDisks, releaseMethodOf } from "./disk-release.ts";
 
 export interface DomainReading {
   readonly name: string;

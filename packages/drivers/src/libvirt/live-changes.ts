@@ -1,4 +1,4 @@
-import { childNamed, elementsOf, pairChildren, parseXml, parseCpuList, writeXml } from "@berth/domain-xml";
+import { childNamed, elementsOf, pairChildren, parseCpuList, parseXml, writeXml } from "@berth/domain-xml";
 import type { DomainStep, Step } from "@berth/planner";
 import type { Connection, Domain } from "node-libvirt";
 import { isDaemonError } from "./libvirt-failure.ts";

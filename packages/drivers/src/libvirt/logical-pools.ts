@@ -1,7 +1,7 @@
 import type { XmlElement } from "@berth/domain-xml";
 import type { Connection } from "node-libvirt";
 import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
-import { devicesOf, rootOf, childAttribute } from "./migration/running-disks.ts";
+import { childAttribute, devicesOf, rootOf } from "./migration/running-disks.ts";
 
 /**
  * Refreshes `logical` pools that do not list one of the domain's volumes. Such a pool lists only the volumes that were

@@ -18,7 +18,7 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { Requirement } from "../host-fit.ts";
-import { devicesOf, childAttribute } from "./migration/running-disks.ts";
+import { childAttribute, devicesOf } from "./migration/running-disks.ts";
 import { withoutAdditions } from "./older-libvirt.ts";
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
@@ -129,11 +129,15 @@ function hostDeviceRequirements(device: XmlElement): Requirement[] {
     case "pci":
       return pciRequirement(device);
     case "mdev":
-      return [{ kind: "host-device", bus: "mdev", id: normalUuid(childAttribute(source, "address", "uuid") ?? "") ?? "" }];
+      return [
+        { kind: "host-device", bus: "mdev", id: normalUuid(childAttribute(source, "address", "uuid") ?? "") ?? "" },
+      ];
     case "usb": {
       const ids = ["vendor", "product"].flatMap((name) => childAttribute(source, name, "id") ?? []);
       if (ids.length === 2) return [{ kind: "host-device", bus: "usb", id: ids.map((id) => hex(id, 4)).join(":") }];
-      const address = ["bus", "device"].map((name) => String(Number(childAttribute(source, "address", name))).padStart(3, "0"));
+      const address = ["bus", "device"].map((name) =>
+        String(Number(childAttribute(source, "address", name))).padStart(3, "0"),
+      );
       return pathRequirement("USB device", `/dev/bus/usb/${address.join("/")}`);
     }
     default:

@@ -140,7 +140,10 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
    * no reason to use force.
    * @returns the error if the container has not shut down
    */
-  async #requestShutdown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<AgentError | undefined> {
+  async #requestShutdown(
+    step: StepOf<"shutdown-domain">,
+    signal: AbortSignal | undefined,
+  ): Promise<AgentError | undefined> {
     for (const endMs = performance.now() + step.timeoutMs; ; await delay(shutdownRetryMs)) {
       const timeoutMs = Math.max(0, endMs - performance.now());
       const refusal = await refusalOf(this.libvirt.perform({ ...step, timeoutMs, askOnly: true }, signal));
@@ -174,7 +177,8 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     if (candidates.every(({ owner }) => owner !== undefined)) return;
     this.#domains = (await this.libvirt.observe({ brief: true })).domains;
     const { unknownReason } = this.#match(name, findContainers(this.#paths).groups);
-    if (unknownReason !== undefined) throw new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${unknownReason}`);
+    if (unknownReason !== undefined)
+      throw new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${unknownReason}`);
   }
 
   #groupOf(name: string): ContainerGroup | undefined {

@@ -47,7 +47,9 @@ export class XenFenceDriver implements FenceDriver {
     }
     const observations = others.length === 0 ? [] : await this.#rest.poll(others);
     if (domains !== undefined) return [...own, ...observations];
-    return observations.map((observation) => (observation.state === "off" ? { ...observation, state: "unknown" } : observation));
+    return observations.map((observation) =>
+      observation.state === "off" ? { ...observation, state: "unknown" } : observation,
+    );
   }
 
   async suspend(named: NamedGuest): Promise<CallOutcome> {

@@ -88,7 +88,8 @@ const domainLine = /^(.*?) +(\d+) +(\d+) +\d+ +([-a-zA-Z?]{6}) +[\d.]+ +([-0-9a-
  */
 export function readDomainList(text: string): readonly XenDomain[] {
   const [head = "", ...lines] = text.trimEnd().split("\n");
-  const unreadable = (line: string) => new AgentError("OPERATION_FAILED", `xl list: cannot read ${JSON.stringify(line)}`);
+  const unreadable = (line: string) =>
+    new AgentError("OPERATION_FAILED", `xl list: cannot read ${JSON.stringify(line)}`);
   if (lines.length === 0) throw unreadable(head);
   return lines.flatMap((line) => {
     const [, name = "", id, mib, flags = "", uuid = ""] = domainLine.exec(line) ?? [];

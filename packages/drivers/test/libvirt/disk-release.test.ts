@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import {
   type BlockGraph,
   type Execute,
+  reacquireDisks,
   releaseDisks,
   releaseMethodOf,
-  reacquireDisks,
 } from "../../src/libvirt/disk-release.ts";
 
 /** A fake QEMU monitor that responds from a table and records the commands it receives. */
@@ -74,7 +74,12 @@ test("does not cancel or wait for a concluded block job", async () => {
 });
 
 test.each([
-  ["reports failure if the guest still holds its disks afterwards", graph(["write", "consistent-read"], ["consistent-read"]), true, false],
+  [
+    "reports failure if the guest still holds its disks afterwards",
+    graph(["write", "consistent-read"], ["consistent-read"]),
+    true,
+    false,
+  ],
   ["does not release disks twice, which would abort an older QEMU", graph([], []), false, true],
   ["succeeds without a save if all disks are read-only", graph(["consistent-read"]), false, true],
   ["succeeds without a save if the guest has no disks", graph(), false, true],
@@ -111,13 +116,16 @@ test.each([
   ["is yet to be resumed", "paused", false, graph([]), false],
   ["stays paused", "paused", true, graph(["write"]), true],
   ["stays paused, with a disk that another host has locked", "paused", true, graph(["write"], []), false],
-])("save-devices: reports whether disks are reacquired for a guest that %s", async (_title, status, staysPaused, held, reacquired) => {
-  const responses = { "query-status": { status }, ...disks, "block-export-add": "refused" };
-  const { execute, told: sent } = refused({ ...responses, "x-debug-query-block-graph": held });
-  expect(await reacquireDisks(execute, "save-devices", staysPaused)).toBe(reacquired);
-  expect(sent.filter((line) => line.startsWith("block-export-add"))).toHaveLength(staysPaused ? 2 : 0);
-  expect(sent.some((line) => line.startsWith("chardev-remove"))).toBe(reacquired);
-});
+])(
+  "save-devices: reports whether disks are reacquired for a guest that %s",
+  async (_title, status, staysPaused, held, reacquired) => {
+    const responses = { "query-status": { status }, ...disks, "block-export-add": "refused" };
+    const { execute, told: sent } = refused({ ...responses, "x-debug-query-block-graph": held });
+    expect(await reacquireDisks(execute, "save-devices", staysPaused)).toBe(reacquired);
+    expect(sent.filter((line) => line.startsWith("block-export-add"))).toHaveLength(staysPaused ? 2 : 0);
+    expect(sent.some((line) => line.startsWith("chardev-remove"))).toBe(reacquired);
+  },
+);
 
 test("set-active: reactivates the disks of a guest that stays paused", async () => {
   const { execute, told: sent } = refused({ "query-status": { status: "paused" } });

@@ -37,7 +37,12 @@ test.each([
   ["is left alone if it is nearly right", guestXml("connected"), -200, 0],
   ["is never set back", guestXml("connected"), 40_000, 0],
   ["is left alone without a running agent", guestXml("disconnected"), -40_000, 0],
-  ["is left alone if the definition makes it independent of the host's clock", guestXml("connected", "variable"), -40_000, 0],
+  [
+    "is left alone if the definition makes it independent of the host's clock",
+    guestXml("connected", "variable"),
+    -40_000,
+    0,
+  ],
 ])("a guest's clock %s", async (_title, xml, offsetMs, sets) => {
   const { seen, clocks } = host(xml, offsetMs);
   clocks.correct("db1");

@@ -5,31 +5,28 @@ import { connectionsOf, destroyConnections, openFiles, probeConnectionDestroy, t
 import { expect, test, vi } from "vitest";
 import { isAlive, processAt } from "../../src/libvirt/guest-process.ts";
 
-test.each(["127.0.0.1", "::1"])(
-  "finds a process's connection over %s, and destroys it",
-  async (address) => {
-    const arrived: Socket[] = [];
-    const server = createServer((socket) => void arrived.push(socket.pause().on("error", () => {})));
-    await once(server.listen(0, address), "listening");
-    const { port } = server.address() as AddressInfo;
-    const socket = connect(port, address);
-    const ended = once(socket, "error");
-    await once(socket, "connect");
+test.each(["127.0.0.1", "::1"])("finds a process's connection over %s, and destroys it", async (address) => {
+  const arrived: Socket[] = [];
+  const server = createServer((socket) => void arrived.push(socket.pause().on("error", () => {})));
+  await once(server.listen(0, address), "listening");
+  const { port } = server.address() as AddressInfo;
+  const socket = connect(port, address);
+  const ended = once(socket, "error");
+  await once(socket, "connect");
 
-    const ours = connectionsOf(openFiles(process.pid), tcpConnections()).filter(({ remote }) =>
-      remote.endsWith(`:${port}`),
-    );
-    expect(ours).toHaveLength(1);
-    if ((await probeConnectionDestroy()) === undefined) {
-      expect(await destroyConnections(ours)).toBe(1);
-      expect((await ended)[0]).toMatchObject({ code: "ECONNABORTED" });
-      expect(await destroyConnections(ours)).toBe(0);
-    }
-    for (const other of arrived) other.destroy();
-    socket.destroy();
-    server.close();
-  },
-);
+  const ours = connectionsOf(openFiles(process.pid), tcpConnections()).filter(({ remote }) =>
+    remote.endsWith(`:${port}`),
+  );
+  expect(ours).toHaveLength(1);
+  if ((await probeConnectionDestroy()) === undefined) {
+    expect(await destroyConnections(ours)).toBe(1);
+    expect((await ended)[0]).toMatchObject({ code: "ECONNABORTED" });
+    expect(await destroyConnections(ours)).toBe(0);
+  }
+  for (const other of arrived) other.destroy();
+  socket.destroy();
+  server.close();
+});
 
 test("a process is alive while any of its threads is, even after the main thread has exited", async () => {
   const program = `

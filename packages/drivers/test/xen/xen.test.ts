@@ -29,9 +29,12 @@ describe("the xl domain list", () => {
     expect(read).toEqual(["1: web 1 2: running", "2: 7: paused", "3: c: ended"]);
   });
 
-  test.each(["", list("web1 in another form\n")])("is rejected if it cannot be parsed, instead of being read as empty: %#", (text) => {
-    expect(() => readDomainList(text)).toThrow("cannot read");
-  });
+  test.each(["", list("web1 in another form\n")])(
+    "is rejected if it cannot be parsed, instead of being read as empty: %#",
+    (text) => {
+      expect(() => readDomainList(text)).toThrow("cannot read");
+    },
+  );
 
   test("is shared by callers that arrive before xl starts, but not by later ones", async () => {
     let runs = 0;
@@ -50,7 +53,8 @@ describe("the xl domain list", () => {
 
 test("memory that dom0 can spare counts as free unless dom0_mem is set", () => {
   const guests = readDomainList(list(line("web1", 1, "-b----")));
-  const memory = (commandLine: string) => guestMemory(`free_memory   : 1\nxen_commandline   : ${commandLine}\n`, guests, 5000);
+  const memory = (commandLine: string) =>
+    guestMemory(`free_memory   : 1\nxen_commandline   : ${commandLine}\n`, guests, 5000);
   expect(memory("dom0_mem=1G")).toEqual({ freeKib: 1024, totalKib: 1024 + 32_768 });
   expect(memory("placeholder")).toEqual({ freeKib: 6024, totalKib: 6024 + 32_768 });
 });
@@ -79,7 +83,9 @@ describe("the Xen fence driver", () => {
     new XenFenceDriver({ rest: openContainerFenceDriver({ cgroupRoot: "/no/groups" }), xl: new Xl({ run }) });
   const refusing = (failed: boolean) =>
     driverWith(async ([subcommand]) =>
-      subcommand === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },
+      subcommand === "list"
+        ? printed(list(line("web1", 1, "r-----")))
+        : { failed, out: "", complaints: "libxl: error: no" },
     );
 
   test("reports guests as unknown and itself as degraded while xl fails", async () => {

@@ -102,7 +102,9 @@ export function addressError(address: string): string | undefined {
     return `"${address}" is not an address: ${reasonOf(error)}`;
   }
   if (!protocols.endsWith("tcp")) return `"${address}" does not end in a TCP port`;
-  return supportedProtocols.test(protocols) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
+  return supportedProtocols.test(protocols)
+    ? undefined
+    : `"${address}" is not an IP address or DNS name with a TCP port`;
 }
 
 export function firstAddressError(addresses: readonly string[]): string | undefined {

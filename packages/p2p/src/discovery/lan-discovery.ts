@@ -4,7 +4,7 @@ import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
-import { dialedAddress, addressError, withoutHostInternal } from "./addresses.ts";
+import { addressError, dialedAddress, withoutHostInternal } from "./addresses.ts";
 import { MdnsClient } from "./mdns-client.ts";
 
 /** The standard mDNS port. */

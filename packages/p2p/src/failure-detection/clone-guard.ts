@@ -41,7 +41,12 @@ export class CloneGuard {
     const { clock, tally, connections } = this.#deps;
     const now = clock.nowMs;
     const isPreviousReachable = record.state === "up" && record.silentMs(now) < aliveMs;
-    const verdict = this.#detector.onHello(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isPreviousReachable, now);
+    const verdict = this.#detector.onHello(
+      member.hostId,
+      { life, at: hostOf(connection.remoteAddr) },
+      isPreviousReachable,
+      now,
+    );
     if (verdict.kind === "moved") void this.#dialPrevious(member, verdict.former.at);
     if (verdict.kind !== "clones") return;
     const { kept, refused } = verdict.clones;

@@ -74,7 +74,10 @@ export class SilentLinks {
     const held = this.#deps.connections(record.member);
     const acks = await this.#acks();
     if (record.state === "up") return;
-    const deliveries = held.map((connection) => ({ connection, arrival: deliveryStateAt(acks, connection.remoteAddr) }));
+    const deliveries = held.map((connection) => ({
+      connection,
+      arrival: deliveryStateAt(acks, connection.remoteAddr),
+    }));
     for (const { connection, arrival: delivery } of deliveries) {
       if (isRetransmitting(delivery)) this.#closeBroken(record, connection, delivery);
       else if (delivery === undefined) abortConnections([connection], timeoutReason);

@@ -38,7 +38,10 @@ export class Suspicions {
   sinceMs(record: PeerRecord, nowMs: number): number {
     const { suspectMs, confirmMs, tickMs } = this.#deps.timing;
     const lastReceivedMs = nowMs - record.silentMs(nowMs);
-    return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastReceivedMs + this.#deps.links.heartbeatIntervalMs + tickMs);
+    return Math.max(
+      nowMs - 2 * (suspectMs + confirmMs),
+      lastReceivedMs + this.#deps.links.heartbeatIntervalMs + tickMs,
+    );
   }
 
   /** Returns the earliest time at which checking a peer that is up can change its state. */

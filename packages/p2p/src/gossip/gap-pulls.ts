@@ -2,7 +2,7 @@ import type { HostId } from "@berth/claims";
 import type { Connection, Stream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
 import type { MemberList } from "../identity/member-list.ts";
-import { timeoutScale, pullMs, readBufferBytes } from "../peer-limits.ts";
+import { pullMs, readBufferBytes, timeoutScale } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { pullSchema } from "../schemas/frame-schema.ts";

@@ -3,7 +3,7 @@ import type { HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr } from "@multiformats/multiaddr";
-import { dialedAddress, addressError } from "../discovery/addresses.ts";
+import { addressError, dialedAddress } from "../discovery/addresses.ts";
 import type { Member, MemberRole } from "../peer-network.ts";
 
 /**

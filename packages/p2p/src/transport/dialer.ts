@@ -5,7 +5,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { hostOf } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import { abortConnections } from "../failure-detection/silent-links.ts";
-import { timeoutScale, dialMaxMs, dialMs } from "../peer-limits.ts";
+import { dialMaxMs, dialMs, timeoutScale } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import type { PeerTiming } from "../peer-timing.ts";
@@ -118,7 +118,8 @@ export class Dialer {
     for (const member of missing) {
       const attempt = this.#attempt(member);
       const isStaggered = attempt.failures > 1 && attempt.nextMs > this.#healedMs + backoffMaxMs;
-      if (attempt.dial !== undefined || now < attempt.nextMs + (isStaggered ? staggerMs * attempt.staggerFactor : 0)) continue;
+      if (attempt.dial !== undefined || now < attempt.nextMs + (isStaggered ? staggerMs * attempt.staggerFactor : 0))
+        continue;
       if (this.#deps.standby(member) === "pending") continue;
       attempt.staggerFactor = 2 * Math.random();
       const waitMs = Math.min(dialMaxMs, dialMs * 2 ** attempt.timeouts) * timeoutScale(members.length);
@@ -132,7 +133,15 @@ export class Dialer {
     const target = [peerId, ...addresses].join(" ");
     if (known?.target === target) return known;
     known?.dial?.limit.abort();
-    const created: Attempt = { target, nextMs: 0, urgentUntilMs: 0, staggerFactor: 0, failures: 0, timeouts: 0, dial: undefined };
+    const created: Attempt = {
+      target,
+      nextMs: 0,
+      urgentUntilMs: 0,
+      staggerFactor: 0,
+      failures: 0,
+      timeouts: 0,
+      dial: undefined,
+    };
     this.#attempts.set(hostId, created);
     return created;
   }
@@ -141,7 +150,10 @@ export class Dialer {
     const { links, tally, clock } = this.#deps;
     const { signal } = dial.limit;
     tally.count("dialled");
-    let backoffMs = Math.min(backoffMaxMs, initialBackoffMs * (this.#isUrgent(attempt) ? scale : 2 ** attempt.failures));
+    let backoffMs = Math.min(
+      backoffMaxMs,
+      initialBackoffMs * (this.#isUrgent(attempt) ? scale : 2 ** attempt.failures),
+    );
     try {
       const standby = this.#deps.standby(member);
       if (typeof standby === "object") await this.#promote(standby, member, signal);

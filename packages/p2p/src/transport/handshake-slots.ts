@@ -12,7 +12,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { MultiaddrConnection } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
 import { bytesRead } from "../patches/tcp.ts";
-import { reservedSlots, pendingConnectionsMax } from "../peer-limits.ts";
+import { pendingConnectionsMax, reservedSlots } from "../peer-limits.ts";
 
 export class HandshakeSlots {
   readonly #members: () => MemberList;

@@ -19,7 +19,7 @@ import {
 import type { PathReport } from "../schemas/path-schema.ts";
 import { type Decoded, decodeFrame, encodeFrame } from "../schemas/wire-codec.ts";
 import { FrameChannel } from "./frame-channel.ts";
-import { splitText, NoticeAssembly } from "./notice-parts.ts";
+import { NoticeAssembly, splitText } from "./notice-parts.ts";
 
 /**
  * Number of malformed frames after which a link is closed. A few may come from a different release; many indicate an

@@ -70,7 +70,11 @@ export class StreamGuard {
         known.sinceMs = nowMs;
         continue;
       }
-      this.#states.set(member.hostId, { sinceMs: nowMs, wasComplete: false, disconnects: known.wasComplete ? 0 : known.disconnects + 1 });
+      this.#states.set(member.hostId, {
+        sinceMs: nowMs,
+        wasComplete: false,
+        disconnects: known.wasComplete ? 0 : known.disconnects + 1,
+      });
       void this.#disconnect(member, missing, connections);
     }
   }

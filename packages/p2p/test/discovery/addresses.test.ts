@@ -1,10 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  addressError,
-  hostNetworks,
-  reachableAddresses,
-  withoutHostInternal,
-} from "../../src/discovery/addresses.ts";
+import { addressError, hostNetworks, reachableAddresses, withoutHostInternal } from "../../src/discovery/addresses.ts";
 
 const address = (on: string, text: string, internal = false) => ({
   ...{ interfaceName: on, address: text, internal },

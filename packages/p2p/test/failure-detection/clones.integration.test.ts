@@ -42,20 +42,22 @@ describe("a second machine with the key of a member", () => {
   it.each([
     ["the member dials", false],
     ["the observer dials", true],
-  ])("is reported and refused while the original is reachable, and accepted once the original is gone (%s)", (_, observerFirst) =>
-    withClone(observerFirst, async ([observer, host, clone]) => {
-      const seen = () => observer?.network.members()[0];
-      await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);
-      await expect.poll(() => [seen()?.state, host?.network.members()[0]?.state], soon).toEqual(["up", "up"]);
-      await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("down");
-      const link = observer?.network.links?.get("h1");
-      const before = clone?.network.counters()["dial-failed"] ?? 0;
-      await expect.poll(() => clone?.network.counters()["dial-failed"], soon).toBeGreaterThan(before + 3);
-      expect(observer?.network.links?.get("h1")).toBe(link);
-      expect(link?.connection.remoteAddr.toString()).toContain("::1");
+  ])(
+    "is reported and refused while the original is reachable, and accepted once the original is gone (%s)",
+    (_, observerFirst) =>
+      withClone(observerFirst, async ([observer, host, clone]) => {
+        const seen = () => observer?.network.members()[0];
+        await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);
+        await expect.poll(() => [seen()?.state, host?.network.members()[0]?.state], soon).toEqual(["up", "up"]);
+        await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("down");
+        const link = observer?.network.links?.get("h1");
+        const before = clone?.network.counters()["dial-failed"] ?? 0;
+        await expect.poll(() => clone?.network.counters()["dial-failed"], soon).toBeGreaterThan(before + 3);
+        expect(observer?.network.links?.get("h1")).toBe(link);
+        expect(link?.connection.remoteAddr.toString()).toContain("::1");
 
-      await host?.network.stop();
-      await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("up");
-    }),
+        await host?.network.stop();
+        await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("up");
+      }),
   );
 });

@@ -119,7 +119,9 @@ describe("the member list", () => {
     if (dialing === undefined || dialed === undefined) throw new RangeError("two hosts were started");
     const [cut, removerEvents] = [events(dialing), events(dialed)];
     dialed.network.replaceMembers([]);
-    await expect.poll(() => removerEvents, soon).toMatchObject([{ kind: "down", host: dialing.hostId, reason: "removed" }]);
+    await expect
+      .poll(() => removerEvents, soon)
+      .toMatchObject([{ kind: "down", host: dialing.hostId, reason: "removed" }]);
     await expect.poll(() => cut, soon).toMatchObject([{ kind: "down", host: dialed.hostId, reason: "closed" }]);
     expect(dialed.network.members()).toEqual([]);
     await expect.poll(() => dialed.network.counters()["unknown-peer"], soon).toBeGreaterThan(0);

@@ -6,7 +6,12 @@ import { createServer, connect as dial, type Socket } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
-import { type DeliveryState, deliveryStateAt, parseKernelAcks, readKernelAcks } from "../../src/failure-detection/kernel-acks.ts";
+import {
+  type DeliveryState,
+  deliveryStateAt,
+  parseKernelAcks,
+  readKernelAcks,
+} from "../../src/failure-detection/kernel-acks.ts";
 import { PeerRecord } from "../../src/failure-detection/peer-record.ts";
 import { SilentLinks } from "../../src/failure-detection/silent-links.ts";
 

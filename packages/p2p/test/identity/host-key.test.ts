@@ -37,10 +37,13 @@ describe("the host key", () => {
     expect(readFileSync(path(), "utf8")).toBe(damaged);
   });
 
-  it.each(["", "berth-host-key-1", "something else entirely\n"])("is rejected when the file contains %j", async (text) => {
-    writeFileSync(path(), text, { mode: 0o600 });
-    await expect(loadHostKey(directory)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
-  });
+  it.each(["", "berth-host-key-1", "something else entirely\n"])(
+    "is rejected when the file contains %j",
+    async (text) => {
+      writeFileSync(path(), text, { mode: 0o600 });
+      await expect(loadHostKey(directory)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
+    },
+  );
 
   it("is rejected with a remedy when other users can read it", async () => {
     await loadHostKey(directory);

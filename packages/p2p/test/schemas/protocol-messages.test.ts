@@ -91,7 +91,8 @@ class CodecFleet {
     for (const record of ready.persist) applyRecord(machine.store, record);
     for (const { to, message } of ready.send) this.#deliver(name, to, message);
     for (const action of ready.act) {
-      if (action.kind === "start-paused") running.set(action.guest, { ...guest, state: "paused", startedAtMs: this.#ms });
+      if (action.kind === "start-paused")
+        running.set(action.guest, { ...guest, state: "paused", startedAtMs: this.#ms });
       if (action.kind === "resume") running.set(action.guest, { ...guest, state: "running", startedAtMs: this.#ms });
       if (action.kind === "destroy" || action.kind === "shutdown") running.delete(action.guest);
       host.step({ kind: "act-done", act: action, outcome: "done" }, this.#now);

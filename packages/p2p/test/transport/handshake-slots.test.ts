@@ -3,7 +3,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { expect, test } from "vitest";
 import { createHostKey } from "../../src/identity/host-key.ts";
 import { MemberList } from "../../src/identity/member-list.ts";
-import { reservedSlots, pendingConnectionsMax } from "../../src/peer-limits.ts";
+import { pendingConnectionsMax, reservedSlots } from "../../src/peer-limits.ts";
 import { HandshakeSlots } from "../../src/transport/handshake-slots.ts";
 
 /** A fake TCP connection, with only what `HandshakeSlots` uses. */

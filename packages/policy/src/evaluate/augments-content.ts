@@ -26,12 +26,18 @@ const targets = {
   host: { scope: "data:variables", namespace: "data", tag: "source=cmdb" },
 } as const;
 
-export function defineVariables(content: JsonObject, kind: AugmentsKind, state: EvaluationState, report: Reporter): void {
+export function defineVariables(
+  content: JsonObject,
+  kind: AugmentsKind,
+  state: EvaluationState,
+  report: Reporter,
+): void {
   const { tag } = targets[kind];
   for (const [name, json] of jsonEntries(content.get("vars") ?? null)) define(name, json, kind, [tag], state);
   for (const [name, row] of jsonEntries(content.get("variables") ?? null)) {
     if (!isJsonObject(row)) define(name, row, kind, [tag], state);
-    else if (row.has("value")) define(name, row.get("value") ?? null, kind, [tag, ...stringsOf(row.get("tags"))], state);
+    else if (row.has("value"))
+      define(name, row.get("value") ?? null, kind, [tag, ...stringsOf(row.get("tags"))], state);
     else report(`the variable ${name} has no "value"`);
   }
   const inputs = kind === "augments" ? content.get("inputs") : undefined;
@@ -85,8 +91,12 @@ export function defineClasses(content: JsonObject, kind: AugmentsKind, state: Ev
   for (const [name, row] of jsonEntries(content.get("classes") ?? null)) {
     const detailed = isJsonObject(row);
     const plain = detailed ? [] : stringsOf(row);
-    const expressions = detailed ? stringsOf(row.get("class_expressions")) : plain.filter((text) => text.endsWith("::"));
-    const patterns = detailed ? stringsOf(row.get("regular_expressions")) : plain.filter((text) => !text.endsWith("::"));
+    const expressions = detailed
+      ? stringsOf(row.get("class_expressions"))
+      : plain.filter((text) => text.endsWith("::"));
+    const patterns = detailed
+      ? stringsOf(row.get("regular_expressions"))
+      : plain.filter((text) => !text.endsWith("::"));
     if (kind === "host" && [...expressions, ...patterns].some((text) => !/^any(?:::)?$/.test(text))) {
       report(`the class ${name} has a condition; for one host alone only "any::" is possible, so it is not defined`);
       continue;

@@ -1,9 +1,9 @@
 import type { EnvironmentPromise } from "@berth/model";
 import type { EnvironmentSink } from "../guest-environments/environment-promises.ts";
 import type { Bundle } from "../syntax/ast.ts";
+import type { Bindings } from "./bindings.ts";
 import type { ClassScope } from "./class-table.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
-import type { Bindings } from "./bindings.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PromiseIteration } from "./run-promise.ts";
 

@@ -1,6 +1,6 @@
 import type { SourcePosition } from "@berth/model";
 import type { Attribute, Bundle, PolicyFile, Value } from "../syntax/ast.ts";
-import { controlBodies, controlContext, activeAttributes } from "./control-context.ts";
+import { activeAttributes, controlBodies, controlContext } from "./control-context.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
 import { reportArgumentCount, reportMissingBundle } from "./missing-bundle.ts";

@@ -14,10 +14,10 @@ import type {
 } from "../functions/function-types.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import type { Bundle, Call, Value } from "../syntax/ast.ts";
+import { withBinding } from "./bindings.ts";
 import { classHolds } from "./class-holds.ts";
 import { type EvaluationContext, qualifiedName } from "./evaluation-state.ts";
 import { resolveName } from "./expand-text.ts";
-import { withBinding } from "./bindings.ts";
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
@@ -34,7 +34,10 @@ export function callFunction(call: Call, context: EvaluationContext, evaluate: V
   if (args.some((argument, index) => !checkArgument(parameterAt(called, index), argument, call.name.text, context)))
     return called.returns === "class" ? false : undefined;
   if (called.absent !== undefined)
-    context.state.uncertainties.record({ what: `${call.name.text}, which is not available here`, position: call.position });
+    context.state.uncertainties.record({
+      what: `${call.name.text}, which is not available here`,
+      position: call.position,
+    });
   if (call.name.text === "usemodule" && !context.state.allowCommands)
     context.state.uncertainties.module ??= {
       what: "a class that a module may define, which does not run without allow_execresult",
@@ -91,7 +94,12 @@ function isUnknown(value: PolicyValue): boolean {
 }
 
 /** Checks an evaluated argument against its parameter and warns about a mismatch. */
-function checkArgument(parameter: Parameter | undefined, argument: Argument, name: string, context: EvaluationContext): boolean {
+function checkArgument(
+  parameter: Parameter | undefined,
+  argument: Argument,
+  name: string,
+  context: EvaluationContext,
+): boolean {
   const problem = parameter && argumentProblem(parameter, argument.value);
   if (problem === undefined) return true;
   context.state.findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity: "warning" });
@@ -123,7 +131,8 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     defineClass: (name) => state.classes.define(canonify(name), context.bundle.namespace),
     expandLazily: (source, names) => expandLazily(source, names, context, evaluate),
     spend: (patternSteps) => void state.budget.takeSteps(Math.ceil(patternSteps / patternStepsPerStep)),
-    recordUncertainty: (what, position, fault) => state.uncertainties.record({ what, position, ...(fault && { fault }) }),
+    recordUncertainty: (what, position, fault) =>
+      state.uncertainties.record({ what, position, ...(fault && { fault }) }),
     fail: (code, message, position, severity = "error") => state.findings.add(code, position, message, { severity }),
   };
 }

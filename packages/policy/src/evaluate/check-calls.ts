@@ -31,7 +31,9 @@ export function checkCalls(value: Value, findings: FindingList, wanted?: Attribu
 }
 
 /** Return types that a scalar or list attribute accepts, by validation rule. A menu option accepts no call. */
-const acceptedReturnTypes: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: string; readonly list: string }>> = {
+const acceptedReturnTypes: Readonly<
+  Record<TextRule["kind"] | "text", { readonly scalar: string; readonly list: string }>
+> = {
   text: { scalar: "string int real class", list: "slist string" },
   pattern: { scalar: "string int real class", list: "slist string" },
   words: { scalar: "", list: "" },

@@ -36,7 +36,9 @@ export function evaluateClass(
   return evaluateClassExpression(parsed.expression, (name) => {
     const isSet = state.classes.isSet(name, namespace, scope);
     const { uncertainties } = state;
-    uncertainties.record(uncertainties.classes.get(name.slice(name.indexOf(":") + 1)) ?? (isSet ? undefined : uncertainties.module));
+    uncertainties.record(
+      uncertainties.classes.get(name.slice(name.indexOf(":") + 1)) ?? (isSet ? undefined : uncertainties.module),
+    );
     return isSet;
   });
 }

@@ -1,10 +1,10 @@
 import { controlTypes } from "../language/language-names.ts";
 import type { Attribute, Body, PolicyFile } from "../syntax/ast.ts";
+import { withBinding } from "./bindings.ts";
 import { ClassScope } from "./class-table.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext, EvaluationState } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
-import { withBinding } from "./bindings.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 

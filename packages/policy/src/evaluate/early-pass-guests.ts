@@ -17,8 +17,13 @@ export function mayTurnFalse({ guard, attributes }: PolicyPromise): boolean {
 
 /** Records the guests that an early pass of the bundle promised and the last pass did not. */
 export function recordEarlyPassGuests({ earlyGuests, state, scope, sink }: BundleRun): void {
-  const earlySink = { environments: sink.earlyPassGuests, environmentHandles: new Set<string>(), handles: sink.handles };
-  for (const iteration of earlyGuests.values()) state.findings.withoutFindings(() => runEnvironment(iteration, scope, earlySink));
+  const earlySink = {
+    environments: sink.earlyPassGuests,
+    environmentHandles: new Set<string>(),
+    handles: sink.handles,
+  };
+  for (const iteration of earlyGuests.values())
+    state.findings.withoutFindings(() => runEnvironment(iteration, scope, earlySink));
 }
 
 /**

@@ -15,17 +15,17 @@ import { checkSelfReference } from "./check-self-reference.ts";
 import { checkValues } from "./check-values.ts";
 import { ClassTable } from "./class-table.ts";
 import { defineControlVariables, isControlSet } from "./control-context.ts";
+import { addEarlyPassGuests } from "./early-pass-guests.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { EvaluationState } from "./evaluation-state.ts";
 import { type LoadedPolicy, loadPolicy } from "./load-policy.ts";
 import { type NotHandledPromises, notHandledPromises } from "./not-handled.ts";
-import { warnOfUncertainControls, withQuietInputs } from "./propagate-uncertainty.ts";
-import { addEarlyPassGuests } from "./early-pass-guests.ts";
 import { loadAugments } from "./policy-augments.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyWorld } from "./policy-world.ts";
 import { preEvaluate, preEvaluateAll } from "./pre-evaluate.ts";
 import { PrintedVariables } from "./printed-variables.ts";
+import { warnOfUncertainControls, withQuietInputs } from "./propagate-uncertainty.ts";
 import { collectGuestsOfGuardedCalls, runBundle } from "./run-bundle.ts";
 
 export interface EvaluationRequest {

@@ -1,11 +1,11 @@
 import { type ClassExpressionResult, parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import type { HostFacts } from "../hard-classes/host-facts.ts";
 import type { Body, Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
+import type { Bindings } from "./bindings.ts";
 import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
-import type { Bindings } from "./bindings.ts";
 import type { PolicyDirectories } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PolicyWorld } from "./policy-world.ts";

@@ -1,9 +1,9 @@
 import { canonify } from "../hard-classes/canonify.ts";
 import type { PolicyPromise } from "../syntax/ast.ts";
+import { lookUpBinding } from "./bindings.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { type JsonValue, jsonAt } from "./json-value.ts";
-import { lookUpBinding } from "./bindings.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { hasReference, type Template, type TemplateReference } from "./text-template.ts";
 import { qualifiedScope } from "./variable-table.ts";

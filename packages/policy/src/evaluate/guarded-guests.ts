@@ -25,7 +25,11 @@ const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "e
  *
  * @param which `behind conditions` if the bundle has already run, so that its other promises are already known
  */
-export function collectGuardedGuests(run: BundleRun, context: EvaluationContext, which: "behind conditions" | "all"): void {
+export function collectGuardedGuests(
+  run: BundleRun,
+  context: EvaluationContext,
+  which: "behind conditions" | "all",
+): void {
   for (const { promiseType, promises } of run.bundle.sections) {
     if (promiseType.text !== "guest_environments" && promiseType.text !== "methods") continue;
     const collect = promiseType.text === "methods" ? collectCall : collectGuest;

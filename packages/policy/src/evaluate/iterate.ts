@@ -1,9 +1,9 @@
 import type { SourcePosition } from "@berth/model";
 import type { Value } from "../syntax/ast.ts";
+import { type Bindings, withBinding } from "./bindings.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { expandText, resolveName } from "./expand-text.ts";
-import { type Bindings, withBinding } from "./bindings.ts";
 import { itemsOf } from "./policy-value.ts";
 import type { ReferenceName } from "./reference-cache.ts";
 
@@ -71,7 +71,12 @@ export type IterationCallback = (context: EvaluationContext) => void;
  * Calls `onIteration` once for each combination of items. As in CFEngine, an empty list yields no iterations. A promise
  * that exceeds the iteration limit is reported as an error and skipped entirely.
  */
-export function iterate(plan: IterationPlan, context: EvaluationContext, position: SourcePosition, onIteration: IterationCallback): void {
+export function iterate(
+  plan: IterationPlan,
+  context: EvaluationContext,
+  position: SourcePosition,
+  onIteration: IterationCallback,
+): void {
   const count = plan.lists.reduce((product, { items }) => product * items.length, 1);
   if (count > evaluationLimits.iterationsPerPromise) {
     const names = plan.lists.map(({ name }) => `$(${name})`).join(" x ");

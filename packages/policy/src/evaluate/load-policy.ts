@@ -1,13 +1,13 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
-import { requiredBundles } from "./required-bundles.ts";
 import { isControlSet } from "./control-context.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { hasVariableInputs, inputBodies, inputsOf, type PolicyInput } from "./policy-inputs.ts";
 import { absolutePath, joined, normalized } from "./policy-path.ts";
 import { readPolicyFile } from "./policy-world.ts";
+import { requiredBundles } from "./required-bundles.ts";
 
 /**
  * The entry file and all files that it includes through `inputs` in `body common control` or `body file control`.

@@ -1,6 +1,6 @@
 import type { SourcePosition } from "@berth/model";
 import type { Body, PolicyFile, Value } from "../syntax/ast.ts";
-import { controlContext, activeAttributes } from "./control-context.ts";
+import { activeAttributes, controlContext } from "./control-context.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { isUnresolved, scalar } from "./policy-value.ts";

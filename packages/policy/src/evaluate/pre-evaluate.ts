@@ -9,7 +9,8 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { newRun, runSections } from "./run-bundle.ts";
 
 export function preEvaluate(state: EvaluationState, sink: RunSink, bundles: readonly Bundle[]): void {
-  for (const bundle of bundles) if (isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars", "classes", "vars"]);
+  for (const bundle of bundles)
+    if (isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars", "classes", "vars"]);
   for (const bundle of bundles) if (!isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars"]);
 }
 

@@ -33,7 +33,11 @@ export function propagateUncertainty(
   }
 }
 
-function warnOfUncertainty(uncertainty: Uncertainty, position: Uncertainty["position"], { findings }: EvaluationState): void {
+function warnOfUncertainty(
+  uncertainty: Uncertainty,
+  position: Uncertainty["position"],
+  { findings }: EvaluationState,
+): void {
   const message = `this depends on ${uncertainty.what}${uncertainty.fault ? "" : ": cf-agent and Berth may disagree on which guests are promised"}`;
   const { code, severity } = uncertainty.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
   const related = [{ position: uncertainty.position, message: "what it depends on" }];

@@ -1,26 +1,26 @@
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
 import type { Attribute, Bundle, Section } from "../syntax/ast.ts";
 import { checkAbortClasses } from "./abort-classes.ts";
+import { type Bindings, withBinding } from "./bindings.ts";
 import type { BundleCall, BundleResult, BundleRun, RunSink } from "./bundle-run.ts";
 import { ClassScope } from "./class-table.ts";
 import { withDefaultBodies } from "./default-bodies.ts";
+import { mayTurnFalse, recordEarlyPassGuests } from "./early-pass-guests.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { type EvaluationContext, type EvaluationState, passes } from "./evaluation-state.ts";
 import { collectGuardedGuests } from "./guarded-guests.ts";
-import { type Bindings, withBinding } from "./bindings.ts";
-import { propagateUncertainty } from "./propagate-uncertainty.ts";
-import { mayTurnFalse, recordEarlyPassGuests } from "./early-pass-guests.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import { defineOutcome } from "./promise-outcome.ts";
+import { propagateUncertainty } from "./propagate-uncertainty.ts";
 import { runClass } from "./run-classes.ts";
 import { runDefault } from "./run-defaults.ts";
-import { runUnhandled } from "./run-unhandled.ts";
 import { runMethod } from "./run-methods.ts";
 import { type PromiseIteration, runPromise } from "./run-promise.ts";
 import { runReport } from "./run-reports.ts";
 import { runService } from "./run-services.ts";
+import { runUnhandled } from "./run-unhandled.ts";
 import { runVariable } from "./run-vars.ts";
 
 /**
@@ -186,7 +186,9 @@ function runSection(run: BundleRun, section: Section, type: RunType, context: Ev
     if (isGuest && context.pass < passes && !mayTurnFalse(written)) continue;
     const promise = withDefaultBodies(written, type, state);
     // A guest with unresolved variables is not deferred, so that it is reported instead of silently skipped.
-    const uncertainty = state.uncertainties.recordedDuring(() => runPromise(promise, context, bodyAttributes, executeIteration, !isGuest));
+    const uncertainty = state.uncertainties.recordedDuring(() =>
+      runPromise(promise, context, bodyAttributes, executeIteration, !isGuest),
+    );
     if (uncertainty !== undefined) propagateUncertainty(uncertainty, type, promise, context);
   }
 }
@@ -247,6 +249,7 @@ function dependenciesKept(iteration: PromiseIteration, sink: RunSink): boolean {
   const value = evaluateValue(attribute.value, iteration.context);
   const handles =
     value === undefined ? [] : value.kind === "scalar" ? [value.text] : value.kind === "list" ? value.items : [];
-  for (const handle of handles) iteration.context.state.uncertainties.record(iteration.context.state.uncertainties.handles.get(handle));
+  for (const handle of handles)
+    iteration.context.state.uncertainties.record(iteration.context.state.uncertainties.handles.get(handle));
   return handles.every((handle) => sink.handles.has(handle) || sink.environmentHandles.has(handle));
 }

@@ -38,7 +38,8 @@ function defineClass(iteration: PromiseIteration, name: string): void {
 type Decision = (attribute: Attribute, iteration: PromiseIteration, name: string) => readonly string[];
 
 const decisions: Readonly<Record<string, Decision>> = {
-  expression: (attribute, iteration, name) => (evaluateCondition(attribute.value, iteration.context) === true ? [name] : []),
+  expression: (attribute, iteration, name) =>
+    evaluateCondition(attribute.value, iteration.context) === true ? [name] : [],
   // As observed in CFEngine, `not` defines no class for a call that is unresolved.
   not: ({ value }, { context }, name) => {
     const result = evaluateCondition(value, context);
@@ -101,7 +102,8 @@ function chooseOne(attribute: Attribute, iteration: PromiseIteration, name: stri
     what: "select_class, which may choose a different class than in cf-agent",
     position: attribute.position,
   };
-  if (choices.length > 1) for (const choice of choices) iteration.context.state.uncertainties.classes.set(canonify(choice), uncertainty);
+  if (choices.length > 1)
+    for (const choice of choices) iteration.context.state.uncertainties.classes.set(canonify(choice), uncertainty);
   const chosen = choices[hostHash(iteration, name) % Math.max(1, choices.length)];
   return chosen === undefined || hasReference(chosen) ? [] : [name, canonify(chosen)];
 }

@@ -124,6 +124,10 @@ function storeResults(iteration: PromiseIteration, results: ReadonlyMap<string, 
   const value = attribute === undefined ? undefined : evaluateValue(attribute.value, iteration.context);
   if (value?.kind !== "scalar") return;
   for (const [index, text] of results) {
-    iteration.context.state.variables.set({ name: value.text, indices: [index] }, iteration.context.scope, scalar(text));
+    iteration.context.state.variables.set(
+      { name: value.text, indices: [index] },
+      iteration.context.scope,
+      scalar(text),
+    );
   }
 }

@@ -1,11 +1,11 @@
 import { canonify } from "../hard-classes/canonify.ts";
 import type { Attribute, PolicyPromise, Value } from "../syntax/ast.ts";
+import { withBinding } from "./bindings.ts";
 import { classHolds } from "./class-holds.ts";
 import { evaluateCall, evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, passes } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
 import { iterate, ReferenceCollector } from "./iterate.ts";
-import { withBinding } from "./bindings.ts";
 import { findBody, resolveBody } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 

@@ -2,10 +2,10 @@
  * A `services` promise runs the bundle of its `service_method`, or else `standard_services`, like a `methods` promise.
  */
 import type { Value } from "../syntax/ast.ts";
+import { withBinding } from "./bindings.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
-import { withBinding } from "./bindings.ts";
 import { resolveBody } from "./resolve-body.ts";
 import { runCall } from "./run-methods.ts";
 import type { PromiseIteration } from "./run-promise.ts";

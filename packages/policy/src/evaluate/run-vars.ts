@@ -9,7 +9,6 @@ import { hasReference, wholeListReference } from "./text-template.ts";
 import { isLegalVariableName } from "./variable-name.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
-
 const types: readonly PolicyType[] = ["string", "int", "real", "slist", "ilist", "rlist", "data"];
 
 export function valueAttribute(attributes: ReadonlyMap<string, Attribute>): [PolicyType, Attribute] | undefined {

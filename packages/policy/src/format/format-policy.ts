@@ -26,7 +26,8 @@ export function formatPolicy(text: string, file: string): FormatResult {
   // Preserve CRLF line endings.
   const printed = text.includes("\r\n") ? plain.replace(/\r?\n/g, "\r\n") : plain;
   const after = parsePolicy(printed, file);
-  const isSame = serializeAst(before.ast) === serializeAst(after.ast) && commentsOf(tokens) === commentsOf(tokenize(printed));
+  const isSame =
+    serializeAst(before.ast) === serializeAst(after.ast) && commentsOf(tokens) === commentsOf(tokenize(printed));
   return isSame ? { kind: "formatted", text: printed } : { kind: "unsafe" };
 }
 

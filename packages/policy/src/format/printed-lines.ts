@@ -15,8 +15,12 @@ export function joinLines(lines: readonly PrintedLine[]): string {
   const aligned = groupsOf(lines, (a, b) => a.columns.length > 0 && a.columns.length === b.columns.length).flatMap(
     inColumns,
   );
-  const commented = groupsOf(aligned, (a, b) => a.comment !== undefined && b.comment !== undefined).flatMap(withComments);
-  const text = commented.map(({ indent, text: line }) => (line === "" ? "" : `${" ".repeat(indent)}${line}`)).join("\n");
+  const commented = groupsOf(aligned, (a, b) => a.comment !== undefined && b.comment !== undefined).flatMap(
+    withComments,
+  );
+  const text = commented
+    .map(({ indent, text: line }) => (line === "" ? "" : `${" ".repeat(indent)}${line}`))
+    .join("\n");
   return text === "" ? "" : `${text}\n`;
 }
 

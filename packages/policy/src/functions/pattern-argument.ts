@@ -2,7 +2,6 @@ import { type Argument, type FunctionContext, textAt } from "./function-types.ts
 import { compilePattern, type Pattern } from "./pattern.ts";
 import { controlLetters } from "./pattern-characters.ts";
 
-
 /**
  * Compiles the regular expression in an argument, and warns if it is invalid. @param flags any of `i`, `x` and `U`.
  * @default none

@@ -8,7 +8,7 @@
  * {n,m}`, lookahead and lookbehind, backreferences, and a leading `(?i)`. The parser rejects everything else.
  */
 import { type PatternNode, type PatternParse, parsePattern } from "./pattern-syntax.ts";
-import { type QuickPattern, literalPrefix, quickPattern } from "./quick-pattern.ts";
+import { literalPrefix, type QuickPattern, quickPattern } from "./quick-pattern.ts";
 
 /** Result of a search. `groups[0]` is the whole match. */
 export type PatternMatch =

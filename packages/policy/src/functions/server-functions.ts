@@ -38,7 +38,12 @@ export const serverFunctions = {
       const [hosts, query, pattern] = [itemsOfArgument(args[0], context), textAt(args, 2), patternAt(args, 3, context)];
       if (hosts === undefined || pattern === undefined) return undefined;
       const bytes = query === "" ? 0 : numberAt(args, 4);
-      const responses = queryServers("selectservers", { hosts, port: textAt(args, 1), query, bytes }, context, position);
+      const responses = queryServers(
+        "selectservers",
+        { hosts, port: textAt(args, 1), query, bytes },
+        context,
+        position,
+      );
       if (responses === undefined) return undefined;
       const fits = (response: string | undefined) =>
         response !== undefined && (query === "" || textAt(args, 3) === "" || pattern.matchesWhole(response) === true);

@@ -65,7 +65,8 @@ function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayO
       if (rows === undefined) return undefined;
       // cf-agent truncates within a multibyte character at the byte limit, and that fragment is not a valid number.
       const part = utf8Prefix(text, numberAt(args, 5));
-      const isTruncated = part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
+      const isTruncated =
+        part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
       if (isTruncated && !fieldsFit([[text.charAt(part.length)]], isField, context, position)) return undefined;
       if (!fieldsFit(rows, isField, context, position)) return undefined;
       context.setArray(textAt(args, 0), elementsOf(rows, byIndex));

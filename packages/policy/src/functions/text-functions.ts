@@ -83,7 +83,9 @@ export const textFunctions = {
     variadic: true,
     returns: "string",
     apply: (args, context, position) => {
-      const values = args.slice(1).map((argument) => ({ text: argument.text, value: collectionValue(argument, context) }));
+      const values = args
+        .slice(1)
+        .map((argument) => ({ text: argument.text, value: collectionValue(argument, context) }));
       const result = formatText(textAt(args, 0), values);
       if (result.ok) return scalar(result.text);
       context.fail("POLICY_FORMAT_ARGUMENTS", `format: ${result.error}`, position, "warning");

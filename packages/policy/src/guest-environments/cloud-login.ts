@@ -23,7 +23,11 @@ interface Guest {
  * Reads the login from the `meta` tags. An invalid tag is an error, because cloud-init creates the login only at first
  * boot.
  */
-export function readLogin(iteration: PromiseIteration, reader: AttributeReader, guest: Guest): { readonly login?: CloudLogin } {
+export function readLogin(
+  iteration: PromiseIteration,
+  reader: AttributeReader,
+  guest: Guest,
+): { readonly login?: CloudLogin } {
   const values = (tag: RegExp) => guest.meta.flatMap((entry) => tag.exec(entry)?.[1]?.trim() ?? []);
   const [users, keys] = [values(/^\s*cloud_user\s*=(.*)$/s), values(/^\s*cloud_key\s*=(.*)$/s)];
   if (users.length === 0 && keys.length === 0) return {};

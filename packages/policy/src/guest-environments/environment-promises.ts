@@ -22,10 +22,10 @@ import { AttributeReader, type PositionedText } from "./environment-attributes.t
 import { suspendedNetwork } from "./guest-combinations.ts";
 import { checkHostClass } from "./host-class-warnings.ts";
 import { classOfHostName } from "./host-name.ts";
-import { warnOfUnsupportedAttributes } from "./unsupported-attributes.ts";
 import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
+import { warnOfUnsupportedAttributes } from "./unsupported-attributes.ts";
 
 /** Converts each iteration of a `guest_environments` promise to a validated guest or network for the agent. */
 
@@ -195,7 +195,12 @@ function readInterface(reader: AttributeReader): EnvironmentInterface | undefine
 }
 
 /** Rejects `suspended` for a network, and warns about resource attributes that apply only to guests. */
-function checkNetwork(iteration: PromiseIteration, type: string, state: EnvironmentState, reader: AttributeReader): void {
+function checkNetwork(
+  iteration: PromiseIteration,
+  type: string,
+  state: EnvironmentState,
+  reader: AttributeReader,
+): void {
   const suspended = suspendedNetwork(type, state);
   if (suspended !== undefined) {
     const position = iteration.attributes.get("environment_state")?.value.position ?? iteration.promise.position;
@@ -229,7 +234,11 @@ const byNormalizedName = new WeakMap<EnvironmentSink["environments"], Map<string
  * Warns about names that differ only in Unicode normalization, such as `ä` as one or two code points. They look the
  * same, but libvirt treats them as two guests.
  */
-function warnOfLookalike(promise: EnvironmentPromise, reader: AttributeReader, { environments }: EnvironmentSink): void {
+function warnOfLookalike(
+  promise: EnvironmentPromise,
+  reader: AttributeReader,
+  { environments }: EnvironmentSink,
+): void {
   if (!/[^ -~]/.test(promise.name)) return;
   const known = byNormalizedName.get(environments) ?? new Map<string, EnvironmentPromise>();
   byNormalizedName.set(environments, known);

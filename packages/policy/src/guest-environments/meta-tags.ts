@@ -46,7 +46,10 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
 ]);
 
 /** Reads the placement tags. An invalid tag causes a warning and is ignored. */
-export function readPlacement(iteration: PromiseIteration, meta: readonly string[]): { readonly placement?: PlacementTags } {
+export function readPlacement(
+  iteration: PromiseIteration,
+  meta: readonly string[],
+): { readonly placement?: PlacementTags } {
   let placement: PlacementTags = {};
   for (const entry of meta) {
     const [, tag = "", rest = ""] = /^\s*(\w+)\s*=(.*)$/s.exec(entry) ?? [];
@@ -62,7 +65,12 @@ export function readPlacement(iteration: PromiseIteration, meta: readonly string
   return Object.keys(placement).length === 0 ? {} : { placement };
 }
 
-function readTag(tag: string, value: string, before: PlacementTags, { context }: PromiseIteration): PlacementTags | false {
+function readTag(
+  tag: string,
+  value: string,
+  before: PlacementTags,
+  { context }: PromiseIteration,
+): PlacementTags | false {
   const added = (list: readonly string[] = []) => [...new Set([...list, value])];
   switch (tag) {
     case "priority":

@@ -48,11 +48,16 @@ const integer = (doc: string, value: (host: SystemVariableInput) => number | und
   type: "int",
   value: (host) => value(host)?.toString(),
 });
-const texts = (doc: string, value: (host: SystemVariableInput) => readonly string[]): ValueRow => ({ doc, type: "slist", value });
+const texts = (doc: string, value: (host: SystemVariableInput) => readonly string[]): ValueRow => ({
+  doc,
+  type: "slist",
+  value,
+});
 const array = (doc: string, elements: Elements): ArrayRow => ({ doc, type: "array", elements });
 const fixed = (doc: string, value: string): ValueRow => text(doc, () => value);
 const inWorkDir = (doc: string, path: string): ValueRow => text(doc, ({ facts }) => facts.workDir + path);
-const inEntryDirectory = (doc: string, path: string): ValueRow => text(doc, ({ entryDirectory }) => `${entryDirectory}/${path}`);
+const inEntryDirectory = (doc: string, path: string): ValueRow =>
+  text(doc, ({ entryDirectory }) => `${entryDirectory}/${path}`);
 
 const program = (name: string): AbsentRow => ({
   doc: `The program ${name}.`,
@@ -64,8 +69,10 @@ const hub = (doc: string): AbsentRow => ({ doc, absent: "Berth has no policy hub
 const volatile = (doc: string): AbsentRow => ({ doc, absent: "the value changes too often" });
 
 const isUp = (each: InterfaceFacts) => each.up;
-const externalInterfaces = ({ facts }: SystemVariableInput) => facts.interfaces.filter((each) => each.up && each.name !== "lo");
-const firstExternalInterface = (host: SystemVariableInput) => externalInterfaces(host).find((each) => each.ipv4.length > 0) ?? externalInterfaces(host)[0];
+const externalInterfaces = ({ facts }: SystemVariableInput) =>
+  facts.interfaces.filter((each) => each.up && each.name !== "lo");
+const firstExternalInterface = (host: SystemVariableInput) =>
+  externalInterfaces(host).find((each) => each.ipv4.length > 0) ?? externalInterfaces(host)[0];
 const system = ({ facts }: SystemVariableInput) => facts.kernel.name.toLowerCase();
 const majorVersion = ({ facts }: SystemVariableInput) => facts.distribution?.versionId?.split(".")[0];
 
@@ -144,7 +151,9 @@ export const systemVariableRows = {
   },
 
   interface: text("The first non-loopback interface.", (host) => firstExternalInterface(host)?.name),
-  interfaces: texts("The interfaces that are up, without `lo`.", (host) => externalInterfaces(host).map(({ name }) => name)),
+  interfaces: texts("The interfaces that are up, without `lo`.", (host) =>
+    externalInterfaces(host).map(({ name }) => name),
+  ),
   ipv4: {
     ...text(
       "The first non-loopback address; with a key, that interface's address.",

@@ -8,7 +8,6 @@ import {
   type ValueRow,
 } from "./system-variable-rows.ts";
 
-
 /** A variable to define. For example, `sys.ipv4[eth0]` is `{ scope: "sys", name: "ipv4", index: "eth0" }`. */
 export interface SystemVariable {
   readonly scope: "sys" | "const";
@@ -24,12 +23,19 @@ export function systemVariables(facts: SystemVariableInput["facts"], entryFile: 
   return [...constants, ...[...systemVariableTable].flatMap(([name, row]) => variablesOf(name, row, host))];
 }
 
-function variablesOf(name: string, row: ValueRow | ArrayRow | AbsentRow, host: SystemVariableInput): readonly SystemVariable[] {
+function variablesOf(
+  name: string,
+  row: ValueRow | ArrayRow | AbsentRow,
+  host: SystemVariableInput,
+): readonly SystemVariable[] {
   if ("absent" in row) return [];
   const own = "value" in row ? row.value(host) : undefined;
   const unindexed = own === undefined ? [] : [{ scope: "sys", name, value: policyValue(own, row.type) } as const];
   const elements = row.elements?.(host) ?? [];
-  return [...unindexed, ...elements.map(([index, text]) => ({ scope: "sys", name, index, value: scalar(text) }) as const)];
+  return [
+    ...unindexed,
+    ...elements.map(([index, text]) => ({ scope: "sys", name, index, value: scalar(text) }) as const),
+  ];
 }
 
 function policyValue(own: string | readonly string[] | JsonObject, type: string): PolicyValue {

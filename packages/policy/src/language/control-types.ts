@@ -5,12 +5,12 @@
 import {
   condition,
   facility,
-  nonEmpty,
   int,
   like,
   listOf,
   mail,
   name,
+  nonEmpty,
   oneOf,
   path,
   real,

@@ -1,10 +1,10 @@
 import {
   between,
-  nonEmpty,
   int,
   like,
   listOf,
   mode,
+  nonEmpty,
   oneOf,
   path,
   someOf,

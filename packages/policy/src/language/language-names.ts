@@ -49,7 +49,9 @@ export const promiseTypes: readonly string[] = Object.keys(promiseRows);
 export const bodyTypes: readonly string[] = Object.keys(bodyTypeRows);
 export const controlTypes: readonly string[] = Object.keys(controlTypeRows);
 
-const promiseTypesByBundleType = new Map(Object.entries(bundlePromiseTypes).map(([type, promises]) => [type, new Set<string>(promises)]));
+const promiseTypesByBundleType = new Map(
+  Object.entries(bundlePromiseTypes).map(([type, promises]) => [type, new Set<string>(promises)]),
+);
 
 /** Returns the built-in promise types that a bundle type allows, or none for an unknown bundle type. */
 export function promiseTypesOf(bundleType: string): ReadonlySet<string> {

@@ -19,7 +19,9 @@ export function takeMissingOpeningQuote(context: ParseContext, start: number): S
   const quoteCharacter = lexer.text[quote] ?? "";
   const text = lexer.text.slice(start, quote);
   const message = `this string has no opening quote; add ${quoteCharacter} before it`;
-  sink.report("POLICY_MISSING_OPENING_QUOTE", start, quote + 1, message, { hint: quoteCharacter + text + quoteCharacter });
+  sink.report("POLICY_MISSING_OPENING_QUOTE", start, quote + 1, message, {
+    hint: quoteCharacter + text + quoteCharacter,
+  });
   lexer.moveTo(quote + 1);
   return stringNode(context, start, quote + 1, text);
 }

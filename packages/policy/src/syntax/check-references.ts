@@ -23,7 +23,8 @@ export function checkReferences(block: Bundle | Body, definitions: Definitions, 
     const table = promiseAttributesOf(promiseType);
     if (table === undefined) continue;
     const owner = { block, promiseType };
-    for (const promise of section.promises) checkAttributeReferences(promise.attributes, table, owner, definitions, findings);
+    for (const promise of section.promises)
+      checkAttributeReferences(promise.attributes, table, owner, definitions, findings);
   }
 }
 

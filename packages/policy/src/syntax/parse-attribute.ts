@@ -105,9 +105,13 @@ function isConcatOperator(context: ParseContext): boolean {
 function takeJoined(context: ParseContext, first: StringLiteral): StringLiteral {
   const { lexer } = context;
   const operator = lexer.tokenText();
-  context.reportHere("POLICY_ADJACENT_STRINGS", `strings are not joined by ${operator}; write one string, or concat(...)`, {
-    hint: "concat(...)",
-  });
+  context.reportHere(
+    "POLICY_ADJACENT_STRINGS",
+    `strings are not joined by ${operator}; write one string, or concat(...)`,
+    {
+      hint: "concat(...)",
+    },
+  );
   while (lexer.kind === "unknown" && isConcatOperator(context)) {
     lexer.advance();
     if (atValue(context)) parseValue(context, "right-side");

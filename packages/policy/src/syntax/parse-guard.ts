@@ -58,7 +58,12 @@ function holdsVariable(text: string): boolean {
  * @param trailingTextSeverity severity of text after a valid prefix, which CFEngine detects only at run time in a
  * quoted guard
  */
-function checkExpression(context: ParseContext, text: string, start: number, trailingTextSeverity: Severity = "error"): void {
+function checkExpression(
+  context: ParseContext,
+  text: string,
+  start: number,
+  trailingTextSeverity: Severity = "error",
+): void {
   const result = parseClassExpression(text);
   if (result.ok) return;
   const diagnostic = classExpressionDiagnostic(result.error, context.here());

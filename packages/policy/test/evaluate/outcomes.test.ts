@@ -53,9 +53,12 @@ describe("files promises", () => {
   const text = (attributes: string) =>
     `bundle agent main { files: "/srv/a.img" ${attributes}, classes => told("f"); reports: f_kept:: "kept"; f_repaired|f_failed:: "no"; } ${sharedBlocks}`;
 
-  test.each(['create => "true"', 'content => "bytes"'])("count as kept if the file already matches: %s", (attributes) => {
-    expect(evaluate(text(attributes), { "/srv/a.img": "bytes" }).reports).toEqual(["kept"]);
-  });
+  test.each(['create => "true"', 'content => "bytes"'])(
+    "count as kept if the file already matches: %s",
+    (attributes) => {
+      expect(evaluate(text(attributes), { "/srv/a.img": "bytes" }).reports).toEqual(["kept"]);
+    },
+  );
 
   test.each([
     ['create => "true"', {}],

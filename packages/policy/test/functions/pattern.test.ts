@@ -86,11 +86,14 @@ describe("regular expressions", () => {
     expect(pattern(source).matchesWhole(text)).toBe(matches);
   });
 
-  test.each(["(", ")", "[a", "a**", "*a", "a{2,1}", "\\", "[z-a]", "\\q", "(?x"])("checks the syntax of %j", (source) => {
-    const result = compilePattern(source);
-    if (source === "a**") expect(result.ok).toBe(true);
-    else expect(result.ok).toBe(false);
-  });
+  test.each(["(", ")", "[a", "a**", "*a", "a{2,1}", "\\", "[z-a]", "\\q", "(?x"])(
+    "checks the syntax of %j",
+    (source) => {
+      const result = compilePattern(source);
+      if (source === "a**") expect(result.ok).toBe(true);
+      else expect(result.ok).toBe(false);
+    },
+  );
 
   test.each([
     ["(a+)+$", `${"a".repeat(60)}b`],

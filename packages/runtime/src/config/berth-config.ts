@@ -109,7 +109,10 @@ export function uriOf(type: GuestType, config: BerthConfig): string | undefined 
  * Returns the types whose hypervisors are queried: those that policy or the configuration names, or KVM if neither
  * names any.
  */
-export function typesToQuery({ uris }: BerthConfig, promised: ReadonlySet<GuestType> = new Set()): readonly GuestType[] {
+export function typesToQuery(
+  { uris }: BerthConfig,
+  promised: ReadonlySet<GuestType> = new Set(),
+): readonly GuestType[] {
   const queried = guestTypes.filter((type) => promised.has(type) || uris[type] !== undefined);
   // A configured cloud endpoint says nothing about this host's own hypervisor, so KVM is still queried.
   const isNamed = queried.some((type) => promised.has(type) || !isCloudType(type));

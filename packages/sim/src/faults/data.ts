@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
-import { randomDuration, type FaultTimes } from "./plan.ts";
+import { type FaultTimes, randomDuration } from "./plan.ts";
 
 interface DataWindow {
   readonly times: FaultTimes;

@@ -3,7 +3,7 @@ import type { GuestProcess } from "../host/guest-process.ts";
 import type { Operation } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { policyDelayMs } from "../oracle/facts.ts";
-import type { Fleet, DesiredGuest } from "../world/fleet.ts";
+import type { DesiredGuest, Fleet } from "../world/fleet.ts";
 import { healthyLink } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
 import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
@@ -340,7 +340,11 @@ function change(fleet: Fleet, guest: number, wanted: Partial<DesiredGuest>): voi
 }
 
 /** Performs an operator's virsh command on one host. */
-function runVirsh(operation: Operation, { host, guest }: { host: number; guest: number }, { fleet }: InjectorContext): void {
+function runVirsh(
+  operation: Operation,
+  { host, guest }: { host: number; guest: number },
+  { fleet }: InjectorContext,
+): void {
   const { hypervisor, isPolicyBroken } = fleet.machineAt(host);
   // An agent without a policy cannot determine who owns the guest, so libvirt's hook refuses the start.
   if (operation === "start" && isPolicyBroken) return;

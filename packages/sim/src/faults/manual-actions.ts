@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Fault, forEverMs } from "./faults.ts";
-import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { type FaultTimes, randomDuration, withoutCollisions } from "./plan.ts";
 
 /**
  * Operator actions outside `berth`: promises under class guards, guests that are removed from policy, added again or
@@ -43,7 +43,13 @@ interface ManualAction {
   readonly guests?: readonly GuestSpec[];
 }
 
-const generators: readonly ((context: GeneratorContext) => ManualAction)[] = [virshCommands, virshCommands, dropped, renamed, powerCutWithHostFault];
+const generators: readonly ((context: GeneratorContext) => ManualAction)[] = [
+  virshCommands,
+  virshCommands,
+  dropped,
+  renamed,
+  powerCutWithHostFault,
+];
 
 function virshCommands({ random, at, guest, spec }: GeneratorContext): ManualAction {
   const count = 1 + random.below(3);

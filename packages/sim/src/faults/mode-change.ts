@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { randomDuration, type FaultTimes } from "./plan.ts";
+import { type FaultTimes, randomDuration } from "./plan.ts";
 
 /**
  * In one fleet of six, policy switches a guest between gossip and quorum mode during another fault, and in half of

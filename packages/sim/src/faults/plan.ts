@@ -61,7 +61,12 @@ const weights: readonly (readonly [FaultKind, number])[] = [
 const weightSum = weights.reduce((sum, [, weight]) => sum + weight, 0);
 
 /** Generates a plan of up to `max` faults within `windowMs`, sorted by time. */
-export function generateFaults(context: Omit<GeneratorContext, "lastHost">, max: number, fromMs: number, windowMs: number): Fault[] {
+export function generateFaults(
+  context: Omit<GeneratorContext, "lastHost">,
+  max: number,
+  fromMs: number,
+  windowMs: number,
+): Fault[] {
   const { random, spec } = context;
   const faults: Fault[] = [];
   const count = 1 + random.below(max);

@@ -29,7 +29,9 @@ export function withProfileChanges(spec: FleetSpec, fromMs: number): FleetSpec {
   for (let count = 1 + random.below(3); count > 0; count -= 1) {
     const before = profile;
     profile = random.pick(targets[spec.profile].filter((name) => name !== before));
-    atMs = Math.round(Math.max(atMs + random.between(50, 3_000), random.pick(faultTimesMs) + random.between(-2_000, 2_000)));
+    atMs = Math.round(
+      Math.max(atMs + random.between(50, 3_000), random.pick(faultTimesMs) + random.between(-2_000, 2_000)),
+    );
     longestMs = Math.max(longestMs, grantMs(profiles[profile]));
     faults.push({ atMs, kind: "change-profile", profile });
   }

@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { type FaultTimes, randomDuration, withoutCollisions } from "./plan.ts";
 
 /**
  * Rare faults: an operator clones a host's disk, confirms a host as dead, or resets the quorum after a majority of the

@@ -3,7 +3,7 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { catchUpMs, hasOneWriter, isManualStart } from "./data.ts";
 import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
-import { randomDuration, type FaultTimes } from "./plan.ts";
+import { type FaultTimes, randomDuration } from "./plan.ts";
 
 interface ReplicaWindow {
   readonly times: FaultTimes;

@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { type FaultTimes, randomDuration, withoutCollisions } from "./plan.ts";
 
 /**
  * Blocks UDP in a quarter of all fleets, and gives half of all fleets faults that only the lease threads can survive.

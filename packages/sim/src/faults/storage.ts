@@ -2,7 +2,7 @@ import { type DiskSpec, plainDisk } from "../storage/guest-disk.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { type FaultTimes, randomDuration, withoutCollisions } from "./plan.ts";
 
 /**
  * Assigns each guest a kind of storage, and cuts hosts off from it: one host alone, one host together with a partition,

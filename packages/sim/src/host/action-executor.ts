@@ -56,7 +56,9 @@ export class ActionExecutor {
       case "move":
         this.#moves.set(
           action.guest,
-          this.#ports.move(this.#agent.machine.node, action, (end) => this.#onEnd({ kind: "act-done", act: action, ...end })),
+          this.#ports.move(this.#agent.machine.node, action, (end) =>
+            this.#onEnd({ kind: "act-done", act: action, ...end }),
+          ),
         );
         return;
       case "cancel-move":
@@ -88,7 +90,11 @@ export class ActionExecutor {
         return;
       }
       this.#ports.log(machine.name, `does not start ${action.guest}: ${reason}`);
-      this.#ports.queue.after(1, () => this.#onEnd({ kind: "act-done", act: action, outcome: "failed", reason }), undefined);
+      this.#ports.queue.after(
+        1,
+        () => this.#onEnd({ kind: "act-done", act: action, outcome: "failed", reason }),
+        undefined,
+      );
     });
   }
 

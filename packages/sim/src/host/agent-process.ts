@@ -1,9 +1,9 @@
 import {
+  type BatchTimer,
   commonWake,
   type DeadManFeed,
   type DurableRecord,
   GossipBatcher,
-  type BatchTimer,
   type Host,
   type HostEvent,
   HostLoop,

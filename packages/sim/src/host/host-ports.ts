@@ -105,7 +105,11 @@ export interface HostPorts {
   /** Fences a host off from a guest's disk at the storage. */
   fenceDisk(host: string, guest: string): void;
   /** Starts a live migration from this machine. */
-  move(from: number, action: Extract<Action, { kind: "move" }>, ended: (end: MigrationOutcome) => void): { cancel(): void };
+  move(
+    from: number,
+    action: Extract<Action, { kind: "move" }>,
+    ended: (end: MigrationOutcome) => void,
+  ): { cancel(): void };
   /** Settings that all hosts share. */
   readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
   /** Reports an exception thrown by a protocol state machine. */

@@ -3,7 +3,7 @@ import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 import type { EndedBy, GuestProcess } from "./guest-process.ts";
-import { type CallResult, type Call, LibvirtCalls, type Operation } from "./libvirt-calls.ts";
+import { type Call, type CallResult, LibvirtCalls, type Operation } from "./libvirt-calls.ts";
 
 export type { CallResult, Operation } from "./libvirt-calls.ts";
 

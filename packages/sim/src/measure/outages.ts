@@ -59,7 +59,9 @@ function outageCost(profile: ProfileName, fault: FaultBody, seed: number): Outag
 
 /** Prints the cost of each outage. Always returns true, because there is no target. */
 export function reportOutages(print: (line: string) => void, seeds = 20): boolean {
-  print(`Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`);
+  print(
+    `Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`,
+  );
   const rows: string[][] = [];
   for (const profile of ["fast", "lan", "standard"] as const) {
     for (const { name, fault } of shapes) {

@@ -144,6 +144,8 @@ export function reportOutside(print: (line: string) => void, seeds = 100): boole
     ];
   });
   print(`Outside the assumptions (3 hosts, profile lan, seeds 1 to ${seeds})`);
-  print(table(["fault", "assumption that it breaks", "any invariant broken", "two copies", "overlap p50", "max"], rows));
+  print(
+    table(["fault", "assumption that it breaks", "any invariant broken", "two copies", "overlap p50", "max"], rows),
+  );
   return true;
 }

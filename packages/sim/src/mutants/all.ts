@@ -2,22 +2,22 @@ import { scenarioDirectory } from "../scenario/directories.ts";
 import { runScenario } from "../scenario/scenario.ts";
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
-import { policyChangeMutants } from "./policy-changes.ts";
 import { clockMutants } from "./clock.ts";
 import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
+import { directedMutants } from "./directed.ts";
 import { guestMutants } from "./guest.ts";
 import { leaseExtenderMutants } from "./lease-extender.ts";
 import { lostStoreMutants } from "./lost-store.ts";
 import { maintenanceMutants } from "./maintenance.ts";
+import { manualActionMutants } from "./manual-actions.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
-import { manualActionMutants } from "./manual-actions.ts";
+import { policyChangeMutants } from "./policy-changes.ts";
 import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
 import { replicaMutants } from "./replicas.ts";
 import { storageMutants } from "./storage.ts";
-import { directedMutants } from "./directed.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
 /**

@@ -64,7 +64,11 @@ export const guestMutants: readonly Mutant[] = [
       name: "no-watchdog",
       weakens: "hypervisor processes that cannot be killed, and no watchdog device",
       seeds: 200,
-      generatorOptions: { profile: "lan", timing: "adversarial", kinds: ["unkillable", "partition", "agent-stop", "deaf", "mute"] },
+      generatorOptions: {
+        profile: "lan",
+        timing: "adversarial",
+        kinds: ["unkillable", "partition", "agent-stop", "deaf", "mute"],
+      },
     },
     {},
   ),

@@ -224,7 +224,12 @@ export const maintenanceMutants: readonly Mutant[] = [
     { awaitsPolicy: () => false },
     "plan-policy-spreads",
   ),
-  scenarioMutant("slow-host-is-robbed", "no host is waited for after a power cut", { powerUpMs: () => 0 }, "plan-power-up"),
+  scenarioMutant(
+    "slow-host-is-robbed",
+    "no host is waited for after a power cut",
+    { powerUpMs: () => 0 },
+    "plan-power-up",
+  ),
   scenarioMutant("starts-do-not-wait", "guests start in any order", { startWaits: () => false }, "start-order"),
   scenarioMutant(
     "starts-wait-for-ever",

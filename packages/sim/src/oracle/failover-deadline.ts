@@ -2,7 +2,7 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { isPausedManually, aliasOf, responsiveVoters } from "./liveness.ts";
+import { aliasOf, isPausedManually, responsiveVoters } from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**

@@ -58,18 +58,14 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const data = fleet.oracle.data.get(guest.name);
   const peers = fleet.members().filter(({ isResponsive: answering }) => answering);
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
-  if (
-    data?.isInWindow === true &&
-    executing.length === 1 &&
-    !stuck &&
-    holders.every((each) => isHealthy(fleet, each))
-  )
+  if (data?.isInWindow === true && executing.length === 1 && !stuck && holders.every((each) => isHealthy(fleet, each)))
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && desired.mode === "gossip") return undefined;
   if (executing.length === 0 && holders.some((machine) => isPausedManually(machine, guest.name))) return undefined;
-  if (executing.length === 0 && holders.some((machine) => hasReportedStuck(fleet, machine, guest.name))) return undefined;
+  if (executing.length === 0 && holders.some((machine) => hasReportedStuck(fleet, machine, guest.name)))
+    return undefined;
   if (executing.length !== 1) {
     const where = executing.length === 0 ? "executes nowhere" : `executes on ${executing.join(" and ")}`;
     const could = able.map(({ name }) => name).join(", ");
@@ -80,7 +76,12 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
 
 function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: number): string | undefined {
   const [copy] = fleet.oracle.executions.copiesOf(name);
-  if (replicas === undefined || copy === undefined || copy.process.unkillable || fleet.desiredGuests[index]?.promised !== true)
+  if (
+    replicas === undefined ||
+    copy === undefined ||
+    copy.process.unkillable ||
+    fleet.desiredGuests[index]?.promised !== true
+  )
     return undefined;
   const isAttended = replicas.nodes.every((node) => fleet.machineAt(node).isResponsive);
   return fleet.oracle.replicas.get(name)?.livenessViolation(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);

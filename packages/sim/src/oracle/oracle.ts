@@ -6,7 +6,7 @@ import type { EventQueue } from "../time/event-queue.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
-import { type Copy, type Exemption, ExecutionOracle } from "./executions.ts";
+import { type Copy, ExecutionOracle, type Exemption } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
@@ -181,7 +181,8 @@ export class Oracle {
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
-    if (isPreexisting || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, isPreexisting);
+    if (isPreexisting || this.#owns(machine, process.guest))
+      this.data.get(process.guest)?.began(machine, process, isPreexisting);
     this.replicas.get(process.guest)?.began(machine);
     this.onExecution?.(process.guest, machine.node, true);
   }
@@ -317,7 +318,8 @@ export class Oracle {
    */
   #mustStop(machine: Machine, { exemption }: Copy): boolean {
     return (
-      exemption === "gossip" && this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyReceivedMs
+      exemption === "gossip" &&
+      this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyReceivedMs
     );
   }
 

@@ -35,14 +35,20 @@ const completionMs = 5_000;
 /** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
   "no quorum": (disruption) => disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption),
-  "told by policy": (disruption) => disruption.kind === "end" && promises(disruption).some(({ wanted }) => wanted === "down"),
-  "told by on_isolated": (disruption) => disruption.kind === "end" && promises(disruption).some((promise) => goesDown(disruption, promise)),
+  "told by policy": (disruption) =>
+    disruption.kind === "end" && promises(disruption).some(({ wanted }) => wanted === "down"),
+  "told by on_isolated": (disruption) =>
+    disruption.kind === "end" && promises(disruption).some((promise) => goesDown(disruption, promise)),
   "told while it was frozen": ({ request: order, copy }) => order === "kill" && copy.isEndDeferred === true,
   "told by an operator": (disruption) =>
-    disruption.kind === "end" && (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
-  "told to make room": (disruption) => disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),
+    disruption.kind === "end" &&
+    (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
+  "told to make room": (disruption) =>
+    disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),
   "handed to another host": (disruption) =>
-    disruption.kind === "end" && mustLeave(disruption) && (disruption.copy.isEnding || canRunElsewhere(disruption, disruption.decidedMs)),
+    disruption.kind === "end" &&
+    mustLeave(disruption) &&
+    (disruption.copy.isEnding || canRunElsewhere(disruption, disruption.decidedMs)),
   "its storage is lost": ({ kind, copy }) => kind !== "long pause" && copy.hasLostStore === true,
   "another host has it": (disruption) => {
     if (disruption.copy.isOvertaken || isClaimedElsewhere(disruption)) return true;
@@ -94,7 +100,9 @@ const exceptions: Causes = {
     const { request: order, machine, process } = disruption;
     const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
     const hasClaim = owned?.kind === "owned" && owned.value?.by === "quorum" && owned.value.staleCopy !== true;
-    return order === "kill" && hasNoQuorum(disruption) && (!hasClaim || process.unkillable || process.missedFreeze === true);
+    return (
+      order === "kill" && hasNoQuorum(disruption) && (!hasClaim || process.unkillable || process.missedFreeze === true)
+    );
   },
   "frozen with its locks": (disruption) => {
     const { request: order, machine, process, nowMs, oracle } = disruption;
@@ -145,16 +153,24 @@ function isRestarting({ host: { restart }, copy, nowMs, oracle }: Disruption): b
 function goesDown(disruption: Disruption, { onIsolated }: PromisedGuest): boolean {
   if (onIsolated.kind !== "down" && onIsolated.kind !== "pause-then-down") return false;
   const afterMs = onIsolated.kind === "down" ? 0 : onIsolated.afterMs;
-  return disruption.copy.isEnding || disruption.oracle.reach.of(disruption.machine).leaseDueMs + afterMs <= disruption.nowMs;
+  return (
+    disruption.copy.isEnding || disruption.oracle.reach.of(disruption.machine).leaseDueMs + afterMs <= disruption.nowMs
+  );
 }
 
 function mustLeave(disruption: Disruption): boolean {
-  return disruption.host.instructions.isDrained(disruption.decidedMs) || promises(disruption).some(({ eligible }) => !eligible);
+  return (
+    disruption.host.instructions.isDrained(disruption.decidedMs) ||
+    promises(disruption).some(({ eligible }) => !eligible)
+  );
 }
 
 /** Whether a drain may leave the guest off, because no other host could take it when the drain was requested. */
 function isDrainedDown(disruption: Disruption): boolean {
-  return disruption.host.instructions.isDrained(disruption.decidedMs) && disruption.host.stranded.has(disruption.process.guest);
+  return (
+    disruption.host.instructions.isDrained(disruption.decidedMs) &&
+    disruption.host.stranded.has(disruption.process.guest)
+  );
 }
 
 function canRunElsewhere({ oracle, machine, process }: Disruption, atMs: number): boolean {

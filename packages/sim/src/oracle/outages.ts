@@ -223,7 +223,8 @@ export class OutageOracle implements OutageEvidence {
       other !== machine &&
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(`owned/${guest}`)));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
-    if (process.isFrozen === true) copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
+    if (process.isFrozen === true)
+      copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
       copy.justifiedMs = nowMs;
       return;
@@ -250,10 +251,25 @@ export class OutageOracle implements OutageEvidence {
     if (hasMemory && !isLost) this.#check("end", order, machine, process);
   }
 
-  #disruption(kind: Disruption["kind"], order: Disruption["request"], machine: Machine, process: GuestProcess): Disruption {
+  #disruption(
+    kind: Disruption["kind"],
+    order: Disruption["request"],
+    machine: Machine,
+    process: GuestProcess,
+  ): Disruption {
     const [host, copy] = [this.host(machine), this.copy(machine, process)];
     const { nowMs } = this.fleet.queue;
-    return { kind, request: order, machine, process, host, copy, nowMs, decidedMs: host.promptMs - decisionMs, oracle: this };
+    return {
+      kind,
+      request: order,
+      machine,
+      process,
+      host,
+      copy,
+      nowMs,
+      decidedMs: host.promptMs - decisionMs,
+      oracle: this,
+    };
   }
 
   #check(kind: Disruption["kind"], order: Disruption["request"], machine: Machine, process: GuestProcess): void {

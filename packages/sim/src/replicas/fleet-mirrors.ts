@@ -19,7 +19,8 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
           .some(
             (copy) =>
               copy.node === node &&
-              (copy.exemption !== "wake-up" || oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
+              (copy.exemption !== "wake-up" ||
+                oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
           ),
       fencePeer: (node) => {
         const { agent, isResponsive: answering } = fleet.machineAt(node);

@@ -1,8 +1,8 @@
 import { grantMs, profiles } from "@berth/claims";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
-import { withFormerGuests } from "../faults/former-guests.ts";
 import { withFinalFailure } from "../faults/final-failure.ts";
+import { withFormerGuests } from "../faults/former-guests.ts";
 import { withLostHost } from "../faults/lost-host.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
@@ -95,7 +95,12 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const leaseMs = grantMs(profiles[profile]);
   const unkillable = watchdogMs > 0 || options.kinds?.includes("unkillable") === true;
   const times = { fenceMs, killMs, leaseMs, unkillable };
-  const generated = generateFaults({ random, spec: base, times, kinds: options.kinds }, 8, settleMs(leaseMs), 10 * fenceMs);
+  const generated = generateFaults(
+    { random, spec: base, times, kinds: options.kinds },
+    8,
+    settleMs(leaseMs),
+    10 * fenceMs,
+  );
   const faults = [...(options.extra ?? []), ...generated];
   const spec: FleetSpec = { ...base, faults, tailMs: recoveryMs(leaseMs, fenceMs, hosts) };
   const window = { times, fromMs: settleMs(leaseMs), forMs: 10 * fenceMs };

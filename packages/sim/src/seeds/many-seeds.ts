@@ -1,7 +1,14 @@
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { addTotals, emptyTotals, runBlock, type SeedBlock, type SeedTotals, type SeedWorkerData } from "./seed-worker.ts";
+import {
+  addTotals,
+  emptyTotals,
+  runBlock,
+  type SeedBlock,
+  type SeedTotals,
+  type SeedWorkerData,
+} from "./seed-worker.ts";
 
 /** Totals of a run over many seeds. Failures are sorted by seed. */
 export interface ManySeeds extends SeedTotals {

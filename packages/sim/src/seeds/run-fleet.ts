@@ -60,7 +60,8 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);
   runUntil(world, untilMs);
-  const violation = firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? runFinalFailure(world, spec);
+  const violation =
+    firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? runFinalFailure(world, spec);
   if (violation !== undefined) world.log("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
   return {
     violation,

@@ -1,6 +1,6 @@
 import { faultText } from "../faults/text.ts";
 import type { Violation } from "../oracle/violation.ts";
-import { SimulationLog, renderLine } from "../time/simulation-log.ts";
+import { renderLine, SimulationLog } from "../time/simulation-log.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
@@ -16,7 +16,11 @@ export interface SeedFailure {
 }
 
 /** Runs the fleet of one seed. Returns undefined if there was no violation. */
-export function runSeed(seed: number, options: GeneratorOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
+export function runSeed(
+  seed: number,
+  options: GeneratorOptions = {},
+  world: WorldOptions = {},
+): SeedFailure | undefined {
   const spec = generateFleet(seed, options);
   const { violation } = runFleet(spec, world);
   return violation === undefined ? undefined : { seed, violation, shortest: spec };

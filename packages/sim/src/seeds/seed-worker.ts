@@ -42,7 +42,10 @@ export function addTotals(totals: SeedTotals, more: Readonly<SeedTotals>): void 
 }
 
 /** Runs a block of seeds in this thread. */
-export function runBlock({ first, count }: SeedBlock, { generatorOptions: draw, keepGoing }: SeedWorkerData): SeedTotals {
+export function runBlock(
+  { first, count }: SeedBlock,
+  { generatorOptions: draw, keepGoing }: SeedWorkerData,
+): SeedTotals {
   const totals = emptyTotals();
   for (let seed = first; seed < first + count && (keepGoing || totals.failures.length === 0); seed++)
     addTotals(totals, totalsOf(seed, draw));

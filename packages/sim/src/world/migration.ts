@@ -114,7 +114,9 @@ export class Migration {
   #isLinked(): boolean {
     const { network } = this.#fleet;
     const [from, to] = [this.#from, this.#to];
-    return from.isResponsive && to.isResponsive && network.reaches(from.node, to.node) && network.reaches(to.node, from.node);
+    return (
+      from.isResponsive && to.isResponsive && network.reaches(from.node, to.node) && network.reaches(to.node, from.node)
+    );
   }
 
   /** Completes a phase. Returns the reason if it failed. */
@@ -186,7 +188,8 @@ export class Migration {
   #end(end: MigrationOutcome): void {
     const ticket = this.#ticket;
     const failed = end.outcome === "failed" && this.#agents[0]?.alive === true && this.#isLinked();
-    if (ticket !== undefined) this.#agents[1]?.handle({ kind: "arrival-over", guest: this.#action.guest, ticket, failed });
+    if (ticket !== undefined)
+      this.#agents[1]?.handle({ kind: "arrival-over", guest: this.#action.guest, ticket, failed });
     this.#ended(ticket === undefined ? end : { ...end, ticket });
   }
 }

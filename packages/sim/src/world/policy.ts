@@ -27,7 +27,8 @@ export function promisedGuests(
   for (const [index, guest] of spec.guests.entries()) {
     const desired = desiredGuests[index];
     const holds = desired?.eligible.includes(reader.node) === true;
-    if (desired?.promised === false || (!holds && (unnamed.own || (unnamed.guarded && guest.guarded === true)))) continue;
+    if (desired?.promised === false || (!holds && (unnamed.own || (unnamed.guarded && guest.guarded === true))))
+      continue;
     const mode = desired?.mode ?? guest.mode;
     const identity = spec.guests[guest.twinOf ?? index]?.name ?? guest.name;
     promised.push({

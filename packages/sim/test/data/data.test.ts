@@ -39,12 +39,15 @@ test.each<[string, FaultBody[]]>([
 test.each([
   [1, { staleInWindow: 1, windowsMs: [] }],
   [200, { staleInWindow: 0, windowsMs: [expect.any(Number)] }],
-])("a power cut %i ms after a disk move is counted according to whether a majority had the record", (afterMs, figures) => {
-  const { violation, data } = run([
-    anyHost,
-    { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
-    { atMs: 20_000 + afterMs, kind: "power-loss", host: 0, forMs: forEverMs },
-  ]);
-  expect(violation).toBeUndefined();
-  expect(data).toEqual(figures);
-});
+])(
+  "a power cut %i ms after a disk move is counted according to whether a majority had the record",
+  (afterMs, figures) => {
+    const { violation, data } = run([
+      anyHost,
+      { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
+      { atMs: 20_000 + afterMs, kind: "power-loss", host: 0, forMs: forEverMs },
+    ]);
+    expect(violation).toBeUndefined();
+    expect(data).toEqual(figures);
+  },
+);

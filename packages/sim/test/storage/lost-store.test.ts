@@ -86,7 +86,10 @@ test("a guest does not fail over if fencing its disk requires an operator", () =
 });
 
 test("a fleet-wide storage outage causes no failover, even if it ends later on the owner", () => {
-  const { hosts, trouble, world } = outcome(fleetWithStoreProbes(storageCut([0], 50_000), storageCut(others, 40_000)), 100_000);
+  const { hosts, trouble, world } = outcome(
+    fleetWithStoreProbes(storageCut([0], 50_000), storageCut(others, 40_000)),
+    100_000,
+  );
   expect({ hosts, trouble }).toEqual({ hosts: "h1", trouble: undefined });
   expect(world.oracle.outages.causes).toEqual({});
 });

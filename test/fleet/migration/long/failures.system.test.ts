@@ -31,7 +31,12 @@ afterEach(async ({ task }) => {
 });
 
 /** Starts a slow migration and resolves once it has reached `phase`. */
-async function startSlowMigration(guest: string, title: string, phase = guest === "local" ? "disks" : "memory", more = "") {
+async function startSlowMigration(
+  guest: string,
+  title: string,
+  phase = guest === "local" ? "disks" : "memory",
+  more = "",
+) {
   const [from, to, third] = await route(fleet, guest);
   const incident = await Incident.begin(fleet, `${guest} moves, ${title}`);
   const boots = diskOn(from, guest).boots.length;
@@ -61,7 +66,9 @@ function firewall(host: FleetHost, verdict: string): Promise<AsyncDisposable> {
 
 /** Installs nftables rules until the result is disposed of. Each rule begins with its chain, `in` or `out`. */
 async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Promise<AsyncDisposable> {
-  const chains = ["in", "out"].map((direction) => `add chain inet wall ${direction} { type filter hook ${direction}put priority 0; }`);
+  const chains = ["in", "out"].map(
+    (direction) => `add chain inet wall ${direction} { type filter hook ${direction}put priority 0; }`,
+  );
   const added = rules.map((rule) => `add rule inet wall ${rule}`);
   await libvirtd.run("nft", ["add table inet wall", ...chains, ...added].join("; "));
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
@@ -284,7 +291,12 @@ describe("a guest that is migrating with post-copy", () => {
 
   it("restarts when the link is cut during post-copy", async () => {
     await using _slow = await slowLink(await fleet.ownerOf("shared"));
-    const { from, to, endsOn } = await startSlowMigration("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
+    const { from, to, endsOn } = await startSlowMigration(
+      "shared",
+      "post-copy cut",
+      "post-copy",
+      " --post-copy-after 1s",
+    );
     await using _firewall = await firewall(to, "reject with tcp reset");
     await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "failed" });
     expect(await endsOn(...fleet.hosts)).toBe(1);

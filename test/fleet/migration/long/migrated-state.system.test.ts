@@ -67,43 +67,48 @@ it("copies an overlay with the data of its backing file, keeps it sparse, and ne
   expect(Number.parseInt((await h2.libvirtd.run("du", "-m", top)).stdout, 10)).toBeLessThan(20);
 });
 
-it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk to another host and back", async (kind) => {
-  const name = `saved-${kind}`;
-  const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
-  await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
-  await addGuest({
-    name,
-    devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
-  });
-  const checkpointsOn = async ({ libvirtd }: FleetHost) =>
-    (await libvirtd.virsh("checkpoint-list", name, "--name", "--topological")).split("\n").filter(Boolean);
-  const backsUpSince = async ({ libvirtd }: FleetHost, checkpoint: string) => {
-    const disks = `<disks><disk name='vda' type='file'><target file='${path}.${checkpoint}'/></disk></disks>`;
-    const request = `${fleet.storage}/backup.xml`;
-    writeFileSync(request, `<domainbackup><incremental>${checkpoint}</incremental>${disks}</domainbackup>`);
-    await libvirtd.virsh("backup-begin", name, request);
-    await expect
-      .poll(() => libvirtd.virsh("domjobinfo", name, "--completed"))
-      .toMatch(/Completed\s+Operation: +Backup/);
-  };
-  // The names are not in alphabetical order, so the checkpoints must be restored in parent order.
-  for (const checkpoint of ["wed", "thu", "fri"]) await h1.libvirtd.virsh("checkpoint-create-as", name, checkpoint);
-  const stale = `${fleet.storage}/stale.xml`;
-  writeFileSync(stale, await h1.libvirtd.virsh("checkpoint-dumpxml", name, "wed"));
-  await movesLive(name);
-  expect([await checkpointsOn(h1), await checkpointsOn(h2)]).toEqual([[], ["wed", "thu", "fri"]]);
-  await backsUpSince(h2, "wed");
+it.each(["shared", "local"])(
+  "backup checkpoints follow a guest with a %s disk to another host and back",
+  async (kind) => {
+    const name = `saved-${kind}`;
+    const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
+    await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
+    await addGuest({
+      name,
+      devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
+    });
+    const checkpointsOn = async ({ libvirtd }: FleetHost) =>
+      (await libvirtd.virsh("checkpoint-list", name, "--name", "--topological")).split("\n").filter(Boolean);
+    const backsUpSince = async ({ libvirtd }: FleetHost, checkpoint: string) => {
+      const disks = `<disks><disk name='vda' type='file'><target file='${path}.${checkpoint}'/></disk></disks>`;
+      const request = `${fleet.storage}/backup.xml`;
+      writeFileSync(request, `<domainbackup><incremental>${checkpoint}</incremental>${disks}</domainbackup>`);
+      await libvirtd.virsh("backup-begin", name, request);
+      await expect
+        .poll(() => libvirtd.virsh("domjobinfo", name, "--completed"))
+        .toMatch(/Completed\s+Operation: +Backup/);
+    };
+    // The names are not in alphabetical order, so the checkpoints must be restored in parent order.
+    for (const checkpoint of ["wed", "thu", "fri"]) await h1.libvirtd.virsh("checkpoint-create-as", name, checkpoint);
+    const stale = `${fleet.storage}/stale.xml`;
+    writeFileSync(stale, await h1.libvirtd.virsh("checkpoint-dumpxml", name, "wed"));
+    await movesLive(name);
+    expect([await checkpointsOn(h1), await checkpointsOn(h2)]).toEqual([[], ["wed", "thu", "fri"]]);
+    await backsUpSince(h2, "wed");
 
-  await h2.libvirtd.virsh("checkpoint-delete", name, "wed");
-  await h1.libvirtd.virsh("checkpoint-create", name, stale, "--redefine");
-  await expect.poll(() => agentOf(h2).move("h2", "plan", { guest: name }), waitOptions).toMatchObject({ how: "live" });
-  expect(await berth(h2, `move ${name}`)).toMatchObject({ code: 0 });
-  expect(await checkpointsOn(h1)).toEqual(["thu", "fri"]);
-  await expect.poll(() => h1.libvirtd.virsh("domstate", name)).toBe("running");
-  await backsUpSince(h1, "thu");
-  for (const host of [h1, h2])
-    expect((await agentOf(host).events()).items.map(({ code }) => code)).not.toContain("CHECKPOINTS_LOST");
-});
+    await h2.libvirtd.virsh("checkpoint-delete", name, "wed");
+    await h1.libvirtd.virsh("checkpoint-create", name, stale, "--redefine");
+    await expect
+      .poll(() => agentOf(h2).move("h2", "plan", { guest: name }), waitOptions)
+      .toMatchObject({ how: "live" });
+    expect(await berth(h2, `move ${name}`)).toMatchObject({ code: 0 });
+    expect(await checkpointsOn(h1)).toEqual(["thu", "fri"]);
+    await expect.poll(() => h1.libvirtd.virsh("domstate", name)).toBe("running");
+    await backsUpSince(h1, "thu");
+    for (const host of [h1, h2])
+      expect((await agentOf(host).events()).items.map(({ code }) => code)).not.toContain("CHECKPOINTS_LOST");
+  },
+);
 
 it("a checkpoint without a bitmap is reported, and does not prevent the migration", async () => {
   const [name, file] = ["saved-local", `${fleet.storage}/broken.xml`];
@@ -177,7 +182,9 @@ it("UEFI variables and TPM state migrate with the guest", async () => {
       .replace(">16<", ">128<")
       .replace(/<serial.*<\/serial>/, "<serial type='file'><source path='/run/console'/></serial>");
   await addGuest({ name: "efi", edit, devices: "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>" });
-  await expect.poll(() => readFileSync(h1.libvirtd.outsidePath("/run/console"), "latin1"), waitOptions).toContain("Shell>");
+  await expect
+    .poll(() => readFileSync(h1.libvirtd.outsidePath("/run/console"), "latin1"), waitOptions)
+    .toContain("Shell>");
   await movesLive("efi");
   const variables = (host: FleetHost) => readFileSync(host.disk("/var/lib/libvirt/qemu/nvram/efi_VARS.fd"));
   expect(variables(h1).equals(readFileSync(template))).toBe(false);

@@ -47,7 +47,9 @@ export async function judgeHook(
     );
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {
-    await arrivals.admitManual(guest, owner, () => diskAccess.use(guest, "migration", (acquire) => withTimeout(acquire)(xml)));
+    await arrivals.admitManual(guest, owner, () =>
+      diskAccess.use(guest, "migration", (acquire) => withTimeout(acquire)(xml)),
+    );
     return { kind: "allowed" };
   } catch (error) {
     return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };

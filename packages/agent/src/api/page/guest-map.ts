@@ -5,7 +5,7 @@
 
 import { isStarting } from "../../status/findings/guest-findings.ts";
 import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
-import { counted, html, type Markup, formatDuration } from "./markup.ts";
+import { counted, formatDuration, html, type Markup } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 /**
@@ -41,7 +41,9 @@ export function guestMap(facts: PageFacts): Markup {
   const byHost = Map.groupBy(copies, ({ host }) => host);
   const nowhere = byHost.get(null) ?? [];
   const renderGuests = (hostCopies: readonly GuestItem[]) => {
-    return (size === "l" ? hostCopies : [...hostCopies].sort(byName)).map((copy) => renderGuest(copy, facts, size === "l"));
+    return (size === "l" ? hostCopies : [...hostCopies].sort(byName)).map((copy) =>
+      renderGuest(copy, facts, size === "l"),
+    );
   };
   const hosts = status.hosts.filter(({ hypervisor }) => hypervisor).sort(byName);
   const rows = hosts.map((host) => {

@@ -88,7 +88,10 @@ export function outages(entries: readonly TimelineEntry[], limit = Number.POSITI
   for (const entry of selected) {
     const timeline = timelines.at(-1) ?? [];
     // A new outage begins after a quiet minute, or at the first warning or error in a sequence of routine events.
-    if (entry.ms - (timeline.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs || (isRoutine && entry.level !== "info")) {
+    if (
+      entry.ms - (timeline.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs ||
+      (isRoutine && entry.level !== "info")
+    ) {
       timelines.push([entry]);
       isRoutine = entry.level === "info";
     } else timeline.push(entry);

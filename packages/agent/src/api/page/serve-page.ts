@@ -81,14 +81,18 @@ function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
   return explainGuest(snapshot, guest, host) ?? explainGuest(snapshot, guest);
 }
 
-function timelineEntries(agent: RunningAgent, { self, wallClockMs, journals }: AgentSnapshot): readonly TimelineEntry[] {
+function timelineEntries(
+  agent: RunningAgent,
+  { self, wallClockMs, journals }: AgentSnapshot,
+): readonly TimelineEntry[] {
   const sinceMs = wallClockMs - historyMs;
   const entries: TimelineEntry[] = [];
   // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the page.
   const add = ({ level, code, guest, host }: Omit<TimelineEntry, "by" | "ms">, by: string, ms: number) => {
     entries.push({ level, code, guest, host, by, ms });
   };
-  for (const event of agent.events(0, sinceMs)) if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
+  for (const event of agent.events(0, sinceMs))
+    if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
   for (const [by, events] of journals ?? []) {
     for (const event of events) if (event.atMs >= sinceMs) add(event, by, event.atMs);
   }

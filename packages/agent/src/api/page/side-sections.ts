@@ -3,7 +3,7 @@
 import { listed } from "../../status/findings/finding.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
-import { counted, html, type Markup, formatDuration } from "./markup.ts";
+import { counted, formatDuration, html, type Markup } from "./markup.ts";
 import { type Outage, outages } from "./outages.ts";
 import type { PageFacts } from "./page-facts.ts";
 
@@ -22,7 +22,11 @@ export function recentIncidents({ entries, status }: PageFacts): Markup {
   return html`<section id="story" data-part><h2>Recent incidents</h2>${isQuiet && html`<p>No incidents for ${formatDuration(since)}.</p>`}${reported.map((outage, index) => renderOutage(outage, nowMs, index === 0 && !isQuiet))}</section>`;
 }
 
-function renderOutage({ startMs, endMs, steps: timeline, main, moved }: Outage, nowMs: number, isOpen: boolean): Markup {
+function renderOutage(
+  { startMs, endMs, steps: timeline, main, moved }: Outage,
+  nowMs: number,
+  isOpen: boolean,
+): Markup {
   const took = endMs - startMs > 999 && ` to ${clock(endMs)}`;
   const steps = timeline.slice(0, limits.beats).map(({ ms, level, text }) => {
     return html`<li class="${level}"><time>+${((ms - startMs) / 1000).toFixed(1)} s</time> ${text}`;
@@ -77,7 +81,10 @@ function cell(row: PeerItem, column: PeerItem): Markup {
  * Whether the row's host reaches the column's host. A report that predates the latter's loss of contact proves only
  * past reachability.
  */
-function reachability({ hears, told_age_seconds: reportAge = null }: PeerItem, column: PeerItem): keyof typeof cellLabels {
+function reachability(
+  { hears, told_age_seconds: reportAge = null }: PeerItem,
+  column: PeerItem,
+): keyof typeof cellLabels {
   const reported = hears.find(({ host }) => host === column.name);
   if (reported === undefined) return "dunno";
   if (!reported.up) return "no";

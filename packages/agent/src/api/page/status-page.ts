@@ -6,7 +6,7 @@ import { guestMap } from "./guest-map.ts";
 import { guestReasons } from "./guest-reasons.ts";
 import { html, sprite } from "./markup.ts";
 import { type PageInput, pageFacts } from "./page-facts.ts";
-import { replication, pendingChanges, recentIncidents, connectivity } from "./side-sections.ts";
+import { connectivity, pendingChanges, recentIncidents, replication } from "./side-sections.ts";
 import { furtherFindings, pageTitle, verdict } from "./verdict.ts";
 
 /** Reload interval for browsers without scripts. */

@@ -1,6 +1,6 @@
 /** The banner that shows whether the operator must act, and the list of further findings below it. */
 import type { FindingItem } from "../../status/items/status-items.ts";
-import { counted, html, icon, type Markup, prose, formatDuration } from "./markup.ts";
+import { counted, formatDuration, html, icon, type Markup, prose } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const levelLabels: Readonly<Record<FindingItem["level"] | "well", string>> = {

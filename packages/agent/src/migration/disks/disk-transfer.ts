@@ -6,7 +6,10 @@ import type { Obstacle } from "@berth/drivers/migration-driver";
 import type { Image, OfferedDisk } from "../calls.ts";
 
 /** @param here returns the destination's image at a path */
-export function diskTransfer(disk: OfferedDisk, here: (path: string) => Image | undefined): "there" | "copy" | Obstacle {
+export function diskTransfer(
+  disk: OfferedDisk,
+  here: (path: string) => Image | undefined,
+): "there" | "copy" | Obstacle {
   const { top, below, path } = disk;
   if (disk.access === "read") return missingAmong([top, ...below], here) ?? "there";
   const found = here(path);

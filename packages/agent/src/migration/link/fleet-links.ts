@@ -104,7 +104,8 @@ export class FleetLinks {
     const failure = await this.direct.probe(endpoint).then(() => undefined, reasonOf);
     await exchange.ask(to, "drop", { id });
     return (
-      failure && `port ${endpoint.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
+      failure &&
+      `port ${endpoint.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
     );
   }
 

@@ -3,7 +3,7 @@ import type { KeyObject } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
-import { LinkEnds, type LinkAddress, type Tunnel } from "./link-ends.ts";
+import { type LinkAddress, LinkEnds, type Tunnel } from "./link-ends.ts";
 
 /** A call of a {@link LinkEnds} method, as a message to the thread. */
 export type LinkCommand =

@@ -30,7 +30,11 @@ export class Departure {
   #disks: DiskEntry | undefined;
   #hasLeft = false;
 
-  constructor(context: MigrationContext, { id, guest, to }: Pick<Departure, "id" | "guest" | "to">, procedure: MigrationProcedure) {
+  constructor(
+    context: MigrationContext,
+    { id, guest, to }: Pick<Departure, "id" | "guest" | "to">,
+    procedure: MigrationProcedure,
+  ) {
     this.context = context;
     this.id = id;
     this.guest = guest;

@@ -8,8 +8,8 @@ import type { CallRequest } from "../calls.ts";
 import { channelCount } from "../link/transport.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
-import { ProgressTracker, stalledMs } from "./progress-tracker.ts";
 import { type LiveMethod, preflight } from "./preflight.ts";
+import { ProgressTracker, stalledMs } from "./progress-tracker.ts";
 
 /**
  * Delay before the local process is ended, so that the handover has the machine's resources while the guest is paused.
@@ -39,7 +39,11 @@ export async function sendGuest(
   }
   const { definition, memoryBytes } = method.running;
   const terms = termsOf(departure, method, tuning);
-  departure.updateStatus({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes, transport: method.transport.kind });
+  departure.updateStatus({
+    memory_bytes: memoryBytes,
+    memory_left_bytes: memoryBytes,
+    transport: method.transport.kind,
+  });
   await departure.recordDisks(method.copied);
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
@@ -157,7 +161,11 @@ async function followProgress(
  * Waits in post-copy, while the local process serves memory, until the destination has all of it. @returns the
  * destination's final cookie
  */
-async function awaitPostCopy(departure: Departure, mover: MigrationDriver, sending: OutgoingMigration): Promise<string> {
+async function awaitPostCopy(
+  departure: Departure,
+  mover: MigrationDriver,
+  sending: OutgoingMigration,
+): Promise<string> {
   const { context, id, to } = departure;
   const tracker = new ProgressTracker();
   for (; context.links.isUp(to); await delay(watchMs)) {

@@ -71,7 +71,10 @@ function requireVoters(action: "stop" | "start", snapshot: AgentSnapshot): void 
   if (!own.hypervisor && !snapshot.claims.config.voters.some(({ host }) => host === self))
     throw refusal(`${self} is a witness without a vote, and does not learn of stops`, "run it on another host");
   if (!hasQuorum(snapshot))
-    throw refusal(`${self} has no quorum, which has to record the ${action}`, "see `berth status`, or try another host");
+    throw refusal(
+      `${self} has no quorum, which has to record the ${action}`,
+      "see `berth status`, or try another host",
+    );
 }
 
 /**

@@ -68,7 +68,10 @@ export function storeDocument(stateDir: string, document: PolicyDocument): void 
  * @returns the path of the entry file
  * @throws the same errors as `unpackPolicy`
  */
-export function unpackDocument(stateDir: string, document: PolicyContent & { readonly entry: string }): Promise<string> {
+export function unpackDocument(
+  stateDir: string,
+  document: PolicyContent & { readonly entry: string },
+): Promise<string> {
   return unpackPolicy(document, join(treesPath(stateDir), treeName(document.digest)));
 }
 

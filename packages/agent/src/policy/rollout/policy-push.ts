@@ -8,7 +8,7 @@ import { openFleetHome } from "../../membership/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../../membership/fleet-key.ts";
 import { fleetKeyOf } from "../../membership/fleet-ledger.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
-import { intactDocument, storeDocument, storedNumbers, newestDocument, readDocument } from "./policy-history.ts";
+import { intactDocument, newestDocument, readDocument, storeDocument, storedNumbers } from "./policy-history.ts";
 
 export interface Pusher {
   readonly by: string;
@@ -26,7 +26,11 @@ export type PolicySelector = (newest: PolicyDocument | undefined) => PolicyConte
  *
  * @throws AgentError NOT_AUTHORISED without the fleet key; FLEET_ABSENT, FLEET_INVALID, STATE_FILE_LOCKED
  */
-export async function pushPolicy(stateDir: string, { by, nowMs }: Pusher, select: PolicySelector): Promise<PolicyDocument> {
+export async function pushPolicy(
+  stateDir: string,
+  { by, nowMs }: Pusher,
+  select: PolicySelector,
+): Promise<PolicyDocument> {
   const lock = await lockFleetFiles(stateDir);
   try {
     const { fleet, self, members } = openFleetHome(stateDir);

@@ -22,7 +22,14 @@ import { identityFindings } from "../identity-findings.ts";
 import { loadPolicy } from "../policy-load.ts";
 import { storageFindings } from "../storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
-import { documentsPath, storeDocument, unpackDocument, newestDocument, newestForAll, removeUnusedTrees } from "./policy-history.ts";
+import {
+  documentsPath,
+  newestDocument,
+  newestForAll,
+  removeUnusedTrees,
+  storeDocument,
+  unpackDocument,
+} from "./policy-history.ts";
 import { compareVersions, isPolicyOf, versionOf } from "./policy-push.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */

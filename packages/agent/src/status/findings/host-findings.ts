@@ -196,7 +196,9 @@ export function weakenedProtection({ status }: FindingInput): FindingResult | un
 function gossipSides({ guests, hosts }: FindingInput["status"]): readonly string[] {
   const unreachable = hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor).map(({ name }) => name);
   if (unreachable.length === 0) return [];
-  return atMost(guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${unreachable.join(", ")} may run it as well`));
+  return atMost(
+    guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${unreachable.join(", ")} may run it as well`),
+  );
 }
 
 /** Finds unresponsive hypervisors, on this host and on the peers that report one. */

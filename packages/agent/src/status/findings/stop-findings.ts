@@ -9,7 +9,9 @@ export function stoppedGuests({ status }: FindingInput): FindingResult | undefin
   const names = stopped.map(({ name }) => name);
   return {
     headline: stopped.length === 1 ? `${first.name} is ${stoppedText(first)}` : `Stopped: ${listed(names)}`,
-    lines: atMost(stopped.map((guest) => `${guest.name}: ${stoppedText(guest)}; \`${startCommand(guest.name)}\` starts it`)),
+    lines: atMost(
+      stopped.map((guest) => `${guest.name}: ${stoppedText(guest)}; \`${startCommand(guest.name)}\` starts it`),
+    ),
     guests: names,
     isQuiet: true,
   };

@@ -107,7 +107,11 @@ export class PortMonitor implements Service {
         // Sent after the probes, so that a response proves that the peer was alive during them.
         const response = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
         if (response === undefined && peer.state === "up") return { faults: [] };
-        const inbound = (response?.faults ?? []).map((fault) => ({ ...fault, from: hostId, host: this.#deps.home.self }));
+        const inbound = (response?.faults ?? []).map((fault) => ({
+          ...fault,
+          from: hostId,
+          host: this.#deps.home.self,
+        }));
         const faults = [...inbound, ...this.#diagnose(hostId, probes, response !== undefined)];
         return { faults, by: response?.isProbed === true ? hostId : undefined };
       }),
@@ -162,7 +166,9 @@ export class PortMonitor implements Service {
     if (peer === undefined || endpoints.length === 0) return { isProbed: false, faults: [] };
     const id = randomId();
     const migration = this.#canMigrate(peer) ? await exchange.ask(host, "knock", { id }).catch(unanswered) : undefined;
-    const listed = endpoints.filter(({ ip }) => migration !== undefined && (migration.address === "" || migration.address === ip));
+    const listed = endpoints.filter(
+      ({ ip }) => migration !== undefined && (migration.address === "" || migration.address === ip),
+    );
     const joins = endpoints.filter((one) => !isLoopback(one)).map(({ ip, port }) => ({ ip, port: port + 1 }));
     const probes = await Promise.all([
       probeAs("peers", endpoints),

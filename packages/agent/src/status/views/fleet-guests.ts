@@ -76,7 +76,11 @@ function advertisedCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, Adverti
  * Returns the claim with the highest epoch; epochs never decrease. On a tie, this host's value from the registers wins
  * over gossip.
  */
-function newestClaim(view: GuestView | undefined, said: readonly AdvertisedCopy[], self: HostId): KnownClaim | undefined {
+function newestClaim(
+  view: GuestView | undefined,
+  said: readonly AdvertisedCopy[],
+  self: HostId,
+): KnownClaim | undefined {
   let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, saidBy: self, ageMs: 0 };
   for (const { origin, advert, ageMs } of said) {
     const { owner, inc, epoch, runId, next } = advert;
@@ -129,7 +133,8 @@ export function itemsOf(
   const copies = [...ownCopy(known, snapshot), ...otherCopies(known, snapshot, reachability)].map((copy) =>
     unlessUnknown(known, copy, snapshot),
   );
-  if (copies.length === 0) return missingCopy(known, snapshot, reachability).map((copy) => item(known, copy, snapshot, false));
+  if (copies.length === 0)
+    return missingCopy(known, snapshot, reachability).map((copy) => item(known, copy, snapshot, false));
   return copies.map((copy) =>
     item(
       known,
@@ -206,11 +211,19 @@ function otherCopies(
       // After a crash, a host advertises its old claims until it learns of the failover.
       const isOwner = advert.owner === origin && (claim === undefined || claim.claim.epoch <= advert.epoch);
       if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
-      const { heard: isReachable, silence, ageMs: heardAgeMs } = reachability.get(origin) ?? formerMember(origin, ageMs);
+      const {
+        heard: isReachable,
+        silence,
+        ageMs: heardAgeMs,
+      } = reachability.get(origin) ?? formerMember(origin, ageMs);
       const { uuid, state } = advert;
       // A host with an unresponsive hypervisor still advertises the last state it saw. A cloud guest does not depend on
       // that hypervisor.
-      if (isReachable && reachability.get(origin)?.advert?.hypervisor === false && !(promise && isManagedType(promise.type)))
+      if (
+        isReachable &&
+        reachability.get(origin)?.advert?.hypervisor === false &&
+        !(promise && isManagedType(promise.type))
+      )
         return unknownCopy(origin, uuid, facts.get(origin)?.hypervisorDownMs ?? 0);
       if (isReachable) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
       if (isFencedOff(advert, claim, reachability)) return undefined;
@@ -325,7 +338,8 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   const stopped = stoppedOf(snapshot, guest);
   if (stopped !== undefined) result.stopped = stopped;
   const condition = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);
-  if (condition && copy.state !== "unknown") [result.condition, result.condition_reason] = [condition.condition, condition.why];
+  if (condition && copy.state !== "unknown")
+    [result.condition, result.condition_reason] = [condition.condition, condition.why];
   const loss = snapshot.stores?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest);
   if (loss && copy.state !== "unknown") [result.condition, result.condition_reason] = ["storage-lost", loss.why];
   if (copy.isUnreadable) [result.condition, result.condition_reason] = ["state-unknown", copy.reason ?? ""];

@@ -21,7 +21,8 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
     ...(mayBeHeld(reachability) && heldUntil(hostHold(snapshot.claims, reachability.host), snapshot)),
     ...(reachability.heard && memoryProblems(reachability.host, snapshot)),
     ...(reachability.heard && storesOf(reachability.host, snapshot)),
-    guests: reachability.heard && reachability.member?.hypervisor !== false ? (owned.get(reachability.host) ?? 0) : null,
+    guests:
+      reachability.heard && reachability.member?.hypervisor !== false ? (owned.get(reachability.host) ?? 0) : null,
   }));
 }
 

@@ -21,7 +21,10 @@ export function holdList(snapshot: AgentSnapshot): HoldList {
       serials: Object.fromEntries(orders.map(({ subject, serial }) => [subject, serial])),
     };
   });
-  return { ...envelope("HoldList", snapshot.self, holdItems(snapshot), unreachableItems(reachabilityByHost(snapshot))), hosts };
+  return {
+    ...envelope("HoldList", snapshot.self, holdItems(snapshot), unreachableItems(reachabilityByHost(snapshot))),
+    hosts,
+  };
 }
 
 /** Returns the `held_until` field for a held host or guest. */

@@ -42,7 +42,8 @@ function computeReachability(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reach
   return new Map(
     [...names].sort().map((host) => {
       const identity = { host, self: host === self, member: byName.get(host), peer: peerByName.get(host) };
-      const others = identity.self || identity.peer?.state === "up" ? [] : peersThatReach(host, snapshot, identity.peer);
+      const others =
+        identity.self || identity.peer?.state === "up" ? [] : peersThatReach(host, snapshot, identity.peer);
       const reachability = verdict(identity, others);
       return [host, { ...identity, advert: adverts.get(host), ...reachability, heardBy: others }];
     }),
@@ -62,7 +63,9 @@ const recentMs = 15_000;
 function peersThatReach(host: HostId, { facts, peers }: AgentSnapshot, peer: MemberStatus | undefined): HostId[] {
   const up = peers.flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
   const recent = up.filter((other) => (facts.get(other)?.ageMs ?? 0) < recentMs);
-  const reporting = recent.filter((other) => facts.get(other)?.what.hears.some((entry) => entry.host === host && entry.up));
+  const reporting = recent.filter((other) =>
+    facts.get(other)?.what.hears.some((entry) => entry.host === host && entry.up),
+  );
   return [...new Set([...(peer?.heardBy ?? []), ...reporting])].sort();
 }
 

@@ -30,6 +30,8 @@ export function driftedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["d
 function reportedElsewhere(snapshot: AgentSnapshot): readonly ChangeElsewhere[] {
   const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.troubles ?? [])].flatMap(([host, { pending = [] }]) =>
-    host !== snapshot.self && reachability.get(host)?.heard === true ? pending.map((change) => ({ ...change, host })) : [],
+    host !== snapshot.self && reachability.get(host)?.heard === true
+      ? pending.map((change) => ({ ...change, host }))
+      : [],
   );
 }

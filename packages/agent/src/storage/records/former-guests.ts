@@ -101,7 +101,9 @@ export class FormerGuests implements Service {
    */
   #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
     const { home, network, policy, domains, ownership } = this.#deps;
-    const isFleetReachable = network.members().every(({ member, state }) => state === "up" || member.role === "observer");
+    const isFleetReachable = network
+      .members()
+      .every(({ member, state }) => state === "up" || member.role === "observer");
     if (candidates.length === 0 || !isFleetReachable || (home.hypervisor && !(domains.isReachable && this.#hasPolicy)))
       return [];
     const reported = new Set(ownership.gossip().map(({ entry: { body } }) => body?.kind === "guest" && body.guest));

@@ -4,7 +4,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
-import { type ResponseValue, type FormNode, itemsIn, nodeIn, page, textIn } from "./query-form.ts";
+import { type FormNode, itemsIn, nodeIn, page, type ResponseValue, textIn } from "./query-form.ts";
 
 /** An API error, with its EC2 error code. */
 export class Refusal extends Error {

@@ -1,5 +1,5 @@
 /** The fake region's catalog: instance types, images, and subnets in two zones. */
-import { type ResponseValue, type FormNode, itemsIn, page, textIn } from "./query-form.ts";
+import { type FormNode, itemsIn, page, type ResponseValue, textIn } from "./query-form.ts";
 
 export const types: Readonly<Record<string, readonly [cpus: number, mib: number, architecture: string]>> = {
   "t4g.small": [2, 2048, "arm64"],

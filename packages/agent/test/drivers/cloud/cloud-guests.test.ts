@@ -60,7 +60,9 @@ async function slowCloud(timing: Partial<AccountTiming>): Promise<void> {
 describe("a cloud guest", () => {
   test("appears in a dry run with its type and a cost warning, and nothing is changed", async () => {
     const planText = reasons(await pass(web1("create"), true));
-    expect(planText).toMatch(/an instance of type t3\.small for 2 CPUs and 2048 MiB from ami-01234560 in subnet-0000000a/);
+    expect(planText).toMatch(
+      /an instance of type t3\.small for 2 CPUs and 2048 MiB from ami-01234560 in subnet-0000000a/,
+    );
     expect(planText).toMatch(/costs money while it runs, and its volumes until they are deleted/);
     expect(changes()).toBe(0);
   });

@@ -314,11 +314,14 @@ describe("an existing instance", () => {
   });
 });
 
-test.each(["launch", "start"])("a %s that fails in the cloud is reported immediately, with the cloud's reason", async (kind) => {
-  if (kind === "start") for (const state of ["create", "down"]) await promise(state);
-  cloud.account.startFailure = "Server.InsufficientInstanceCapacity";
-  expect(await promise("create")).toMatchObject(failed("Server.InsufficientInstanceCapacity"));
-});
+test.each(["launch", "start"])(
+  "a %s that fails in the cloud is reported immediately, with the cloud's reason",
+  async (kind) => {
+    if (kind === "start") for (const state of ["create", "down"]) await promise(state);
+    cloud.account.startFailure = "Server.InsufficientInstanceCapacity";
+    expect(await promise("create")).toMatchObject(failed("Server.InsufficientInstanceCapacity"));
+  },
+);
 
 test.each(["AuthFailure", "ExpiredToken"])("the credentials file is read again after %s", async (code) => {
   delete process.env.AWS_ACCESS_KEY_ID;

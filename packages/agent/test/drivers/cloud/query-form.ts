@@ -41,7 +41,13 @@ export function itemsIn<Item extends FormValue = FormValue>(node: FormNode | und
   return list.sort(([left], [right]) => Number(left) - Number(right)).map(([, item]) => item);
 }
 
-export type ResponseValue = string | number | boolean | undefined | readonly ResponseValue[] | { readonly [name: string]: ResponseValue };
+export type ResponseValue =
+  | string
+  | number
+  | boolean
+  | undefined
+  | readonly ResponseValue[]
+  | { readonly [name: string]: ResponseValue };
 
 /** Serializes a response as XML, without its root element. */
 export function writeResponse(response: ResponseValue): string {

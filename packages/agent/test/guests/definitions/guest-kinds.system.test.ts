@@ -116,7 +116,8 @@ test("changes CPU and memory limits of a running guest if the host has cgroups",
 });
 
 test("frees a PCI slot that the policy specifies and libvirt had assigned to another device", async () => {
-  const deviceXml = (address = "") => `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${address}</rng>`;
+  const deviceXml = (address = "") =>
+    `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${address}</rng>`;
   const full = (device: string) =>
     `<domain type='qemu'><name>full</name><memory unit='MiB'>64</memory><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>${device}</devices></domain>`;
   const file = join(directory, "full.xml");

@@ -38,7 +38,18 @@ function host() {
     return join(stateDir, name);
   };
   const stored = () => new StateRecordStore({ stateDir }).guests;
-  return { ...context, stateDir, records, gossip, handled, service, pass: advance, file, stored, gone: join(stateDir, "gone") };
+  return {
+    ...context,
+    stateDir,
+    records,
+    gossip,
+    handled,
+    service,
+    pass: advance,
+    file,
+    stored,
+    gone: join(stateDir, "gone"),
+  };
 }
 
 type Host = ReturnType<typeof host>;

@@ -5,7 +5,7 @@ import type { Obstacle } from "../../migration-driver.ts";
 import { isDaemonError } from "../libvirt-failure.ts";
 import { findShortfalls } from "../libvirt-host-fit.ts";
 import { hostRequirements, machineOf } from "../requirements.ts";
-import { rootOf, childAttribute } from "./running-disks.ts";
+import { childAttribute, rootOf } from "./running-disks.ts";
 
 /** Returns all unmet requirements, except disks, as one obstacle. */
 export async function hostObstacle(connection: Connection, root: XmlElement): Promise<Obstacle | undefined> {
