@@ -6,7 +6,6 @@ export interface CommandModule {
   define(command: Command, session: Session): void;
 }
 
-/** Command group headings, in the order used by the help and the reference. */
 export const commandGroups = [
   "Inspection commands:",
   "Guest commands:",

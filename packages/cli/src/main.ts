@@ -6,12 +6,7 @@ import { Session } from "./core/session.ts";
 import { outputTerminal, processTerminal, type Terminal } from "./core/terminal.ts";
 import { buildProgram } from "./program.ts";
 
-/**
- * Runs one `berth` command line and returns the exit code. User errors and unreachable hypervisors are printed on
- * stderr and never cause a rejection.
- *
- * @param argv the arguments after `berth`
- */
+/** `argv` is what follows `berth`. User errors and unreachable hypervisors go to stderr and never cause a rejection. */
 export async function main(
   argv: readonly string[],
   terminal: Terminal = argv[0] === "check" ? outputTerminal() : processTerminal(),
@@ -38,7 +33,6 @@ export async function main(
   }
 }
 
-/** Returns the subcommand that `argv` selects, or the program itself. */
 function invokedCommand(program: Command, argv: readonly string[]): Command {
   let command = program;
   for (const word of argv) command = subCommand(command, word) ?? command;

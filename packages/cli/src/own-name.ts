@@ -1,8 +1,6 @@
 import { existsSync } from "node:fs";
 
-/**
- * How the user invokes this command. npx works only in a checkout; elsewhere it would look for a package named `berth`.
- */
+/** npx works only in a checkout; elsewhere it would look for a package named `berth`. */
 export const ownName: string = existsSync(new URL("../../../package-lock.json", import.meta.url))
   ? "npx berth"
   : "berth";

@@ -6,10 +6,7 @@ import type { Session } from "./core/session.ts";
 import { colourModes } from "./output/color.ts";
 import { version } from "./version.ts";
 
-/**
- * Builds the commander program. Every subcommand is registered with its name and summary, but only those that `wanted`
- * selects are loaded: usually one, or all of them for a completion script.
- */
+/** Every subcommand is registered with its name and summary, but only those that `wanted` selects are loaded. */
 export async function buildProgram(session: Session, wanted: (entry: CommandEntry) => boolean): Promise<Command> {
   const program = new Command("berth")
     .description("High availability for libvirt guests: keeps guests and networks in the state that policy promises.")
@@ -38,7 +35,6 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
   return program;
 }
 
-/** Turns a summary into a full sentence, for use as the command's description. */
 function sentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
 }

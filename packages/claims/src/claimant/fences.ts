@@ -25,14 +25,12 @@ const confirmTimeoutMs = 30_000;
 /** Minimum delay before a voter that reported the host as alive is asked again; its clock may be a tick behind. */
 const retryMinMs = 5;
 
-/** The state of a FENCE round after a reply. */
 export type FenceStatus =
   | { readonly kind: "open" }
   | { readonly kind: "fenced" }
   /** Too many voters report the host as alive. The fence can be retried from `retryAtMs` (boot time). */
   | { readonly kind: "live"; readonly retryAtMs: number };
 
-/** This host's FENCE rounds, and the fences that it has seen complete. */
 export class Fences {
   readonly #deps: ClaimantDependencies;
   readonly #rounds = new Map<string, Round>();
@@ -51,7 +49,7 @@ export class Fences {
     return this.#rounds.has(key(host, inc));
   }
 
-  /** Sends FENCE to every voter, unless a round is in progress. `confirmedBy` is the operator of a `confirm-dead`. */
+  /** `confirmedBy` is the operator of a `confirm-dead`. */
   ask(host: HostId, inc: number, now: Now, confirmedBy?: string): void {
     if (this.isAsked(host, inc) && confirmedBy === undefined) return;
     const round: Round = { host, inc, acks: [], live: new Map(), confirmedBy, sentMs: now.bootMs, askedMs: now.bootMs };
@@ -73,7 +71,6 @@ export class Fences {
     return false;
   }
 
-  /** Repeats rounds that were not answered within `resendMs`. */
   resend(now: Now, resendMs: number): void {
     for (const [name, round] of this.#rounds) {
       if (round.confirmedBy !== undefined && now.bootMs - round.askedMs >= confirmTimeoutMs) {
@@ -94,10 +91,7 @@ export class Fences {
     return nextMs;
   }
 
-  /**
-   * Retries each voter as soon as its stated delay is over, so that a slightly early request does not cost a full
-   * resend interval.
-   */
+  /** Retries a voter once its stated delay is over, so a slightly early request does not cost a resend interval. */
   askAgain(now: Now): void {
     for (const round of this.#rounds.values()) {
       const ready = [...round.live].filter(([, atMs]) => atMs <= now.bootMs).map(([voter]) => voter);
@@ -157,10 +151,7 @@ export class Fences {
     return { kind: "live", retryAtMs: Math.min(...round.live.values()) };
   }
 
-  /**
-   * Drops open rounds, because replies of the old voter set do not count in the new one. Completed fences were copied
-   * and stay valid.
-   */
+  /** Replies of the old voter set do not count in the new one. Completed fences were copied and stay valid. */
   onConfigChange(): void {
     this.#rounds.clear();
   }

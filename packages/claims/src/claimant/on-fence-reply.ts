@@ -4,10 +4,7 @@ import { accept } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
 import type { FenceStatus } from "./fences.ts";
 
-/**
- * Handles the result of a FENCE round (protocol, step 7). The proposals that wait for it proceed if the owner is
- * fenced, and back off if it is alive.
- */
+/** Proposals that wait for a FENCE proceed if the owner is fenced, and back off if it is alive (protocol, step 7). */
 export function onFenceStatus(claimant: Claiming, reply: FenceReply, status: FenceStatus, now: Now): void {
   if (status.kind === "open") return;
   for (const attempt of [...claimant.attempts.values()]) {

@@ -1,7 +1,4 @@
-/**
- * Handles PREPARE replies (protocol, step 7): finds the highest value accepted within a majority, then decides what may
- * be written.
- */
+/** Handles PREPARE replies (protocol, step 7): the highest value accepted in a majority decides what is written. */
 
 import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
@@ -34,7 +31,6 @@ export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now
   }
 }
 
-/** Counts a rejection, and fails the proposal once a majority is no longer possible. */
 export function onRejected(claimant: Claiming, attempt: Attempt, proposal: Proposal, voter: string, now: Now): void {
   const { length } = claimant.deps.membership.config.voters;
   if (!proposal.rejections.includes(voter)) proposal.rejections.push(voter);
@@ -64,7 +60,6 @@ function onPromise(
   if (rules.isQuorum(membership.voterIds, proposal.promises)) decide(claimant, attempt, proposal, now);
 }
 
-/** Decides, once a majority has promised, what the highest accepted value allows. */
 function decide(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   switch (proposal.intent.kind) {
     case "claim":
@@ -85,10 +80,7 @@ function decide(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: N
   }
 }
 
-/**
- * Accepts if the register is free or names this host's current incarnation. Any other owner is first fenced at a
- * majority.
- */
+/** Accepts if the register is free or names this incarnation. Any other owner is first fenced at a majority. */
 function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
@@ -160,10 +152,7 @@ function decideRefresh(
   accept(claimant, attempt, proposal, now);
 }
 
-/**
- * Writes a release with the next epoch if the claim is still this host's. Another host's claim or a newer one needs no
- * release.
- */
+/** Another host's claim or a newer one needs no release. */
 function decideRelease(
   claimant: Claiming,
   attempt: Attempt,

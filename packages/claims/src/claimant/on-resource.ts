@@ -1,7 +1,4 @@
-/**
- * Decides on a resource claim after PREPARE. The resource is free, held by this guest, or held by another guest, whose
- * own register shows whether that is still valid.
- */
+/** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
@@ -12,13 +9,9 @@ import type { Proposal } from "./proposal.ts";
 import { resourceHolder, resourceText } from "./resource-claims.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 
-/**
- * Retry interval for a resource that a guest on a live host holds. @default 10 s: it becomes free only when an operator
- * stops that guest
- */
+/** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
 const heldRetryMs = 10_000;
 
-/** Decides on a resource claim whose ballot a majority has promised. */
 export function decideResourceClaim(
   claimant: Claiming,
   attempt: Attempt,

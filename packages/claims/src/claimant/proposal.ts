@@ -1,10 +1,8 @@
-/** The claimant's state for one register that it is claiming, releasing or repairing, and the possible outcomes. */
 import type { StateVersion } from "../state-version.ts";
 import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../types.ts";
 import type { ResourceId } from "./resource-claims.ts";
 import type { Unfenced } from "./unfenced.ts";
 
-/** The purpose of a proposal. */
 export type Intent =
   /**
    * Claims the guest. `evenIfReserved`: the 5 s reserved for the host named in a release are over (protocol, step 10).
@@ -16,10 +14,7 @@ export type Intent =
       readonly evenIfReserved: boolean;
       readonly leavesMissing?: boolean;
       readonly ticket?: string;
-      /**
-       * This host cannot boot the guest, so it claims the guest only together with the migrated copy that the ticket
-       * names.
-       */
+      /** This host cannot boot the guest, so it claims it only with the migrated copy that the ticket names. */
       readonly needsTicket?: boolean;
     }
   /**
@@ -45,16 +40,12 @@ export type SideIntent =
   | { readonly kind: "hold"; readonly leader: GuestId }
   | { readonly kind: "look"; readonly leader: GuestId };
 
-/** A proposal in progress for one register. */
 export interface Proposal {
   readonly guest: GuestId;
   readonly intent: Intent | SideIntent;
   /** The resource claims that are taken together with the guest: all or none. */
   resources: readonly ResourceId[];
-  /**
-   * `looking`: the register of the resource's holder is being read. `ready`: the value can be written once the whole
-   * group is ready.
-   */
+  /** `looking`: the register of the resource's holder is being read. `ready`: waits for the rest of its group. */
   phase: "preparing" | "looking" | "fencing" | "ready" | "accepting";
   readonly promises: VoterId[];
   readonly rejections: VoterId[];
@@ -85,7 +76,6 @@ export type Ended =
   | {
       readonly kind: "chosen";
       readonly value: ClaimValue;
-      /** True if every voter is known to have acknowledged the value. */
       readonly everywhere: boolean;
     }
   /** The register shows a live owner, a reservation for another host, or that this host lost its claim. */

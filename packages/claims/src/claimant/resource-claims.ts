@@ -11,13 +11,9 @@ import type { ClaimValue, GuestId, PromisedGuest } from "../types.ts";
 /** The name of a resource's register. It contains a slash, which libvirt forbids in guest names. */
 export type ResourceId = string;
 
-/**
- * A guest and its resource claims must fit into one message. Further disks are protected only by the storage's own
- * locks.
- */
+/** A guest and its resource claims must fit into one message. Only the storage's own locks protect further disks. */
 const resourcesMax = 31;
 
-/** Returns the registers that a claim takes in addition to the guest's own. */
 export function resourcesOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
   const resources = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
   return [...new Set(resources)].slice(0, resourcesMax);
@@ -41,7 +37,6 @@ export function resourceHolder(value: ClaimValue | undefined): ResourceHolder | 
     : { runId: value.runId.slice(0, cut), guest: value.runId.slice(cut + 1) };
 }
 
-/** Describes a resource for log messages. */
 export function resourceText(resource: ResourceId): string {
   return resource.startsWith("uuid/") ? `its UUID ${resource.slice("uuid/".length)}` : "one of its writable disks";
 }

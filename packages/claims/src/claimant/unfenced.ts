@@ -7,9 +7,7 @@
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 
-/**
- * A former owner that may still reach the disks. A newer incarnation of that host has no I/O of the old one in flight.
- */
+/** A former owner that may still reach the disks. Its newer incarnations have no I/O of the old one in flight. */
 export interface Unfenced {
   readonly host: HostId;
   readonly inc: number;
@@ -17,13 +15,9 @@ export interface Unfenced {
 
 /** Occurs neither in host ids nor in the `host/life/count` of a run. */
 const separator = "\t";
-/**
- * Limit on the encoded list, because a voter's reply carries {@link guestsPerMessage} guests. A single host is always
- * allowed.
- */
+/** Limits the encoded list, because a reply carries {@link guestsPerMessage} guests. One host is always allowed. */
 const lengthMax = 256;
 
-/** Returns the run id without the appended hosts and state version. */
 export function runName(runId: string): string {
   const cut = runId.indexOf(separator);
   return cut < 0 ? runId : runId.slice(0, cut);
@@ -37,7 +31,6 @@ export function unfencedOf(runId: string): readonly Unfenced[] {
   });
 }
 
-/** Returns the run id with its list of unfenced hosts replaced by `hosts`. */
 export function withUnfenced(runId: string, hosts: readonly Unfenced[]): string {
   const named = [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(separator);
   return withStateVersion(named, stateVersionOf(runId));
@@ -60,10 +53,7 @@ export function unfencedAfter(
   return ifWithinLimit([...before.filter(isGone), ...owner.filter(({ host }) => host !== self)]);
 }
 
-/**
- * Merges the unfenced hosts of several registers, keeping each host's newest incarnation. Undefined if they do not fit
- * into one claim.
- */
+/** Keeps each host's newest incarnation. Undefined if the hosts do not fit into one claim. */
 export function allUnfenced(lists: readonly (readonly Unfenced[] | undefined)[]): readonly Unfenced[] | undefined {
   const hosts = new Map<HostId, Unfenced>();
   for (const entry of lists.flatMap((list) => list ?? []))

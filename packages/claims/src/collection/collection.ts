@@ -202,9 +202,7 @@ export class Collection {
     return voter?.active === true && rules.mayCollect(this.#guard?.isChanging === true);
   }
 
-  /**
-   * Whether this host has no state of the guest. False until it has seen its policy, its domains and its state records.
-   */
+  /** False until this host has seen its policy, its domains and its state records. */
   #hasForgotten(guest: GuestId): boolean {
     const { rules, here, all, gossip, holds } = this.#deps;
     const isInformed = !here.hypervisor || (here.policySeen && here.observedOnce && here.hypervisorUp);

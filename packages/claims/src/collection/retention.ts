@@ -8,7 +8,6 @@ export function forgetAfterMs(retentionMs: number): number {
   return Math.min(retentionMs, 600_000);
 }
 
-/** Interval at which a voter scans for registers to delete. */
 export function sweepPeriodMs(retentionMs: number): number {
   return Math.min(retentionMs, 3_600_000);
 }

@@ -30,7 +30,6 @@ const bootTimes = { killMs: 500, stopMs: 1_000, pollMs: 100 };
 /** Observation interval once all guests are confirmed stopped, to detect a manual resume. */
 const idleObserveMs = 500;
 
-/** The dead-man's state machine: call `step` with each event, then `takeReady`. */
 export class DeadMan {
   readonly #rules: Rules;
   #bootId = "";
@@ -142,22 +141,17 @@ export class DeadMan {
     return this.#feed?.guests ?? this.#bootGuests.map(asFeedGuest);
   }
 
-  /** Updates the set of guests to stop, keeping the state of those that are already watched. */
   #watch(now: Now): void {
     const before = this.#watched;
     this.#watched = new Map();
     for (const guest of this.#listed()) {
       const known = before.get(guest.guest) ?? newlyWatched(guest, this.#sinceMs(before.size === 0, now));
-      // The dead-man's own last observation takes precedence over the file: an operator may have started another
-      // process.
+      // The dead-man's last observation overrides the file, because an operator may have started another process.
       this.#watched.set(guest.guest, { ...known, guest, process: known.process ?? guest.process });
     }
   }
 
-  /**
-   * Returns the time from which K1 and K count: the deadline, or for a guest that is listed after it, the time of
-   * listing.
-   */
+  /** K1 and K count from the deadline, or from the time of listing for a guest that is listed after it. */
   #sinceMs(first: boolean, now: Now): number {
     if (this.#feed === undefined) return this.#startedMs;
     if (!first || this.#feed.deadline.bootMs === 0) return now.bootMs;
@@ -307,7 +301,6 @@ export class DeadMan {
     if (!wasKilled) this.#log("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
   }
 
-  /** Issues the next `suspend` or `let-go` for a guest, unless a call is in progress. */
   #call(watched: Watched): void {
     if (watched.call !== undefined) return;
     const kind = watched.drainedMs === undefined || watched.hasReleasedDisks ? "suspend" : "let-go";

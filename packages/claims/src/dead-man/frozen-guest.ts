@@ -1,7 +1,4 @@
-/**
- * Decides what happens to a guest that the dead-man has frozen instead of killing it. That state survives lease changes
- * and dead-man restarts.
- */
+/** A guest that the dead-man froze instead of killing stays frozen across lease changes and dead-man restarts. */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { FrozenGuest, FrozenState } from "./types.ts";

@@ -1,4 +1,3 @@
-/** The inputs and outputs of the dead-man, a separate state machine that runs in its own process. */
 import type { DeadManFeed, LogEvent } from "../ready.ts";
 import type { GuestId, ProcessIdentity } from "../types.ts";
 
@@ -11,14 +10,10 @@ export interface DeadManObservation {
   readonly guest: GuestId;
   readonly state: "running" | "paused" | "off" | "unknown";
   readonly process?: ProcessIdentity;
-  /**
-   * The guest's disks are remote and this host's kernel is the storage client, so requests in flight outlive the
-   * process.
-   */
+  /** This host's kernel is the client of the guest's remote disks, so requests in flight outlive the process. */
   readonly kernelStorage?: boolean;
 }
 
-/** The result of a hypervisor call. A failed call is repeated at the next poll. */
 export type CallOutcome = "done" | "failed";
 
 export interface FrozenGuest {
@@ -39,10 +34,7 @@ export type FrozenState =
   | { readonly kind: "executing" }
   | {
       readonly kind: "frozen";
-      /**
-       * `waits`: the process has requests in the kernel, or one of its mounts does not respond. `unknown`: inspect
-       * again.
-       */
+      /** `waits`: the process has requests in the kernel, or a mount does not respond. `unknown`: inspect again. */
       readonly storage: "responds" | "waits" | "unknown";
       /**
        * The process can be waiting only for a replica on this host, which holds back its writes until the guest is

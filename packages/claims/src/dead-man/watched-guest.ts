@@ -1,29 +1,21 @@
-/** The dead-man's state for a guest that must stop, and the choice of its next step. */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { ProcessIdentity } from "../types.ts";
 import type { DeadManCall, DeadManObservation } from "./types.ts";
 
-/**
- * A suspend that takes longer than this is hung at the storage. @default 250 ms: eighty times its usual duration, and
- * half of K1
- */
+/** A slower suspend is hung at the storage. @default 250 ms: eighty times its usual duration, and half of K1 */
 export const severMs = 250;
 
 /** The state of one guest while the lease is expired. */
 export interface Watched {
   readonly guest: FeedGuest;
-  /**
-   * The time (boot time) from which `on_isolated` counts: the deadline, or when the dead-man first had to watch the
-   * guest.
-   */
+  /** When `on_isolated` starts to count (boot time): the deadline, or when the guest first had to be watched. */
   readonly sinceMs: number;
   /** The time from which K1 and K count: `sinceMs`, or when the guest was last observed fully stopped. */
   unstoppedMs: number;
   state: DeadManObservation["state"] | undefined;
   process: ProcessIdentity | undefined;
   kernelStorage: boolean;
-  /** The hypervisor call in progress. */
   call: DeadManCall | undefined;
   /** A suspend was issued at an earlier poll, so the next step may be a freeze or kill. */
   suspendAsked: boolean;
@@ -32,9 +24,7 @@ export interface Watched {
   hasReleasedDisks: boolean;
   /** A freeze is attempted only once; after that the guest is killed. */
   freezeTried: boolean;
-  /** `DISK_HELD` has been logged for this guest. */
   isHeldLogged: boolean;
-  /** `KILLED` has been logged for this process. */
   isKillLogged: boolean;
   /** The guest was killed or frozen with requests in flight that outlive its process. */
   hasOrphanedWrites: boolean;
@@ -59,7 +49,6 @@ export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
   };
 }
 
-/** What the dead-man does next with a guest. */
 export type Step =
   /** The guest can no longer reach its disks, and other hosts can use them. */
   | { readonly kind: "clean" }
@@ -103,13 +92,11 @@ export function nextStep(watched: Watched, rules: Rules, nowMs: number, { killMs
   return freezes ? { kind: "freeze" } : { kind: "kill", why: whyKilled(stopped, drained) };
 }
 
-/** Resets the progress of a stop, after the guest has resumed or its process has changed. */
 export function forgetStop(watched: Watched): void {
   watched.drainedMs = undefined;
   watched.hasReleasedDisks = false;
 }
 
-/** True for `on_isolated: down`, and for `pause_then_down` once its delay has passed. */
 export function mustGoDown({ onIsolated }: FeedGuest, lateMs: number): boolean {
   if (onIsolated.kind === "down") return true;
   return onIsolated.kind === "pause-then-down" && lateMs >= onIsolated.afterMs;

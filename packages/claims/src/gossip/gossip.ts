@@ -22,35 +22,22 @@ import { GossipStore, liveMax } from "./store.ts";
 
 /** Interval at which digests go to one random peer while adverts are changing. */
 export const gossipMs = 2_000;
-/**
- * Digest interval after {@link activePeriodMs} without a change. @default 10 s: digests repair lost updates, and there
- * are none to lose
- */
+/** Digest interval after {@link activePeriodMs} without a change. @default 10 s: there are no updates to lose */
 const quietMs = 10_000;
-/**
- * For this long after the last change, digests are sent every {@link gossipMs}, so each host sends and receives ten.
- */
+/** Digests are sent every {@link gossipMs} for this long after a change, so each host sends and receives ten. */
 const activePeriodMs = 20_000;
 /** A store with more entries than this is compared only every {@link floodedMs} while guest adverts keep arriving. */
 const largeStore = 128;
 const floodedMs = 60_000;
-/**
- * Interval at which a fully connected host republishes its advert, for operators and for failures that links do not
- * show.
- */
+/** A fully connected host republishes its advert this often, for operators and for failures that links do not show. */
 const repeatMs = 30_000;
 /** Above this fleet size the republish interval grows, so that the rate of adverts at each host stays constant. */
 const repeatHosts = 15;
-/**
- * A host whose advert arrived within this time without a direct link may also depend on relayed adverts from this host.
- */
+/** A host without a direct link whose advert arrived within this time may need this host's adverts relayed too. */
 const unlinkedMs = 60_000;
 /** Due work waits this long for another wake-up, usually the lease renewal. */
 const slackMs = 1_000;
-/**
- * From this fleet size on, host adverts are refreshed more slowly, so that total traffic grows linearly instead of
- * quadratically.
- */
+/** From this fleet size on, host adverts are refreshed more slowly, so that traffic grows only linearly. */
 const refreshHosts = 30;
 /** Entries named in one summary: 400 of at most 150 bytes stay below 64 KiB. */
 const summaryEntries = 400;
@@ -61,19 +48,14 @@ export interface GossipDependencies {
   readonly random: Random;
 }
 
-/** One host's gossip: publishes its own adverts, and stores and repairs those of other hosts. */
 export class Gossip {
   readonly store = new GossipStore({ onOverflow: (origin) => this.#logOverflow(origin) });
   readonly #deps: GossipDependencies;
   readonly #self: HostId;
-  /**
-   * The run number in this host's entries: the agent run's, or a higher one if peers still hold entries from before a
-   * disk wipe.
-   */
+  /** The agent's run number, or a higher one if peers still hold this host's entries from before a disk wipe. */
   #runNumber: number;
   readonly #peers = new Set<HostId>();
   readonly #lastSeenMs = new Map<HostId, number>();
-  /** The connected peers. */
   #linked: ReadonlySet<HostId> = new Set();
   /**
    * The peers that have sent their current host advert directly since they connected. Until then, a link does not show
@@ -84,7 +66,6 @@ export class Gossip {
   readonly #directRecipients = new Map<string, HostId>();
   readonly #publishedJson = new Map<string, string>();
   readonly #arrivedMs = new WeakMap<GossipEntry, number>();
-  /** The hosts for which `GOSSIP_FLOODED` has been logged. */
   readonly #overfull = new Set<HostId>();
   #updates: GossipEntry[] = [];
   #seq = 0;
@@ -126,7 +107,7 @@ export class Gossip {
     return entry === undefined ? undefined : this.#arrivedMs.get(entry);
   }
 
-  /** Publishes an advert, or withdraws it if `body` is null. Does nothing if the advert is unchanged. */
+  /** A null `body` withdraws the advert. */
   advertise(key: string, body: HostAdvert | GuestAdvert | null, now: Now): void {
     const text = body === null ? "" : JSON.stringify(body);
     if ((this.#publishedJson.get(key) ?? "") === text) return;
@@ -156,7 +137,6 @@ export class Gossip {
     });
   }
 
-  /** Returns the new entries of other hosts since the last call. */
   takeUpdates(): readonly GossipEntry[] {
     const updates = this.#updates;
     this.#updates = [];
@@ -196,18 +176,12 @@ export class Gossip {
     if (peer !== undefined) this.#sendDigest(peer);
   }
 
-  /**
-   * In a large fleet, the minimum interval between two republishes or digests. A host advert stays valid for more than
-   * twice as long.
-   */
+  /** Minimum gap between republishes or digests in a large fleet. A host advert stays valid over twice as long. */
   get #minIntervalMs(): number {
     return this.store.hosts.size > repeatHosts ? this.#deps.membership.config.profile.fenceMs / 2 : 0;
   }
 
-  /**
-   * While updates are in flight the digests always differ, and comparing a large store costs more than the updates
-   * themselves.
-   */
+  /** Digests always differ while updates are in flight, and comparing a large store costs more than the updates. */
   #isFlooded(now: Now): boolean {
     return now.bootMs - this.#lastGuestChangeMs < 2 * gossipMs && this.store.all().length > largeStore;
   }
@@ -228,10 +202,7 @@ export class Gossip {
     return false;
   }
 
-  /**
-   * Starts a full exchange, which both sides do on connect. The peer may have begun a new agent run that is not known
-   * yet.
-   */
+  /** Both sides start a full exchange on connect. The peer may have begun an agent run that is not known yet. */
   onConnected(peer: HostId, now: Now): void {
     if (peer === this.#self) return;
     this.#peers.add(peer);
@@ -337,10 +308,7 @@ export class Gossip {
     this.#deps.outbox.send(peer, { kind: "gossip-digest", ...this.#header(), digests: this.store.digests });
   }
 
-  /**
-   * Lists this host's entries in the differing buckets. A bucket is never split across messages, so an unlisted entry
-   * is known to be missing.
-   */
+  /** A bucket is never split across messages, so an unlisted entry is known to be missing. */
   #sendSummary(peer: HostId, buckets: readonly number[]): void {
     let batch: number[] = [];
     let have: Version[] = [];

@@ -12,7 +12,6 @@ export class SortedKeys {
     this.#keys = keys.toSorted(compareKeys);
   }
 
-  /** The highest key, which is evicted in favor of any lower one. */
   get last(): string | undefined {
     return this.#keys.at(-1);
   }
@@ -26,7 +25,6 @@ export class SortedKeys {
     if (this.#keys[at] === key) this.#keys.splice(at, 1);
   }
 
-  /** Returns the index at which the key is, or would be inserted. */
   #indexOf(key: string): number {
     let [low, high] = [0, this.#keys.length];
     while (low < high) {

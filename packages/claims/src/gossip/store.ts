@@ -31,14 +31,12 @@ export const tombstonesMax = 16_384;
  */
 export const liveMax = 2 * 10_000;
 
-/** A guest advert with the host that published it. */
 export interface ReceivedAdvert {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
 }
 
 export interface GossipStoreInit {
-  /** Limit on guest adverts per origin. @default {@link liveMax} */
   readonly guestsMax?: number;
   /** Called when an origin exceeds the limit for the first time in its agent run. */
   readonly onOverflow?: (origin: HostId) => void;
@@ -47,7 +45,6 @@ export interface GossipStoreInit {
 /** Bookkeeping for one origin. `life` is the number of its newest agent run. */
 interface Origin {
   readonly life: number;
-  /** The number of its guest adverts. */
   guests: number;
   /** Present once the origin has exceeded the limit. */
   sortedKeys?: SortedKeys;
@@ -98,10 +95,7 @@ export class GossipStore {
     return key === "host" || key <= (known.sortedKeys.last ?? "");
   }
 
-  /**
-   * Evicts the highest key of an origin that is at the limit. Returns false if the new entry itself has the highest
-   * key.
-   */
+  /** Returns false if the new entry itself has the highest key. */
   #evictHighest(known: Origin, { origin, key }: GossipEntry): boolean {
     if (known.sortedKeys === undefined) {
       known.sortedKeys = new SortedKeys(this.#guestKeysOf(origin));
@@ -132,17 +126,14 @@ export class GossipStore {
     return this.#entries.get(entryId(origin, key));
   }
 
-  /** The advert of each host about itself. */
   get hosts(): ReadonlyMap<HostId, HostAdvert> {
     return this.#hosts;
   }
 
-  /** Returns the adverts about one guest, by origin. */
   guest(guest: GuestId): ReadonlyMap<HostId, GuestAdvert> {
     return this.#byGuest.get(guest) ?? emptyAdverts;
   }
 
-  /** Returns all adverts with this UUID, regardless of the guest names. */
   uuid(uuid: string): readonly ReceivedAdvert[] {
     const adverts: ReceivedAdvert[] = [];
     for (const id of this.#byUuid.get(uuid) ?? []) {
@@ -156,7 +147,6 @@ export class GossipStore {
     return [...this.#digests];
   }
 
-  /** Buckets whose digest differs from a peer's. */
   differing(digests: readonly number[]): readonly number[] {
     const buckets: number[] = [];
     for (let b = 0; b < bucketCount; b += 1) if (digests[b] !== this.#digests[b]) buckets.push(b);
@@ -219,10 +209,7 @@ export class GossipStore {
   }
 }
 
-/**
- * Whether an entry's key matches its body. Under arbitrary keys, an origin could store many adverts per guest, or many
- * large host adverts.
- */
+/** Under arbitrary keys, an origin could store many adverts per guest, or many large host adverts. */
 function hasMatchingKey({ key, body }: GossipEntry): boolean {
   if (body === null) return true;
   return key === (body.kind === "host" ? "host" : guestKey(body.guest));
@@ -238,7 +225,6 @@ export function entryId(origin: HostId, key: string): string {
   return `${origin}\n${key}`;
 }
 
-/** Removes an item from the collection under `key`, and the collection itself once it is empty. */
 function drop<K, T>(sets: Map<K, { delete(key: T): boolean; readonly size: number }>, key: K, item: T): void {
   const set = sets.get(key);
   set?.delete(item);

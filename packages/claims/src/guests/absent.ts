@@ -1,5 +1,3 @@
-/** Decides whether and when this host claims a promised guest that it neither owns nor runs. */
-
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import { runName } from "../claimant/unfenced.ts";
 import { holdReason } from "../hold/held-guests.ts";
@@ -19,12 +17,9 @@ import { ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
-/** Interval at which to check whether another host still runs an unclaimed copy. */
 const pollMs = 1_000;
-/** Interval at which to check whether enough memory has become free. */
 const memoryPollMs = 5_000;
 
-/** Evaluates a guest that is absent here: waits, claims it, or releases an orphaned claim of this host. */
 export function evaluateAbsent(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (!context.here.observedOnce || context.claimant.isProposing(g.guest)) return;
   if (isOrphan(context, g, promise)) {
@@ -50,10 +45,7 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   if (claim(context, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
 }
 
-/**
- * Whether another host has the guest, as far as is known. @param silentMs from when to try a claim although the voters
- * do not report the owner as late
- */
+/** @param silentMs from when to try a claim although the voters do not report the owner as late */
 function isOwnedElsewhere(
   context: ControllerContext,
   g: GuestState,
@@ -91,10 +83,7 @@ function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest
   return false;
 }
 
-/**
- * The memory check for a guest that needs no plan: one requested by an operator, handed to this host, or previously its
- * own.
- */
+/** For a guest that needs no plan: one requested by an operator, handed to this host, or previously its own. */
 function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
   // A guest that ran here may return even if memory is overcommitted, because it was before too.
   const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
@@ -128,9 +117,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   return true;
 }
 
-/**
- * Whether an operator has requested the guest here or confirmed its owner dead, so that the owner is not waited for.
- */
+/** An operator has requested the guest here or confirmed its owner dead. */
 function skipsOwnerWait({ here }: ControllerContext, { claimRequested, known }: GuestState): boolean {
   return claimRequested || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
@@ -148,8 +135,7 @@ export function claimDueMs(context: ControllerContext, g: GuestState): number {
   if (known.owner === self) return 0;
   const presentInc = known.owner === null ? 0 : (context.gossip.store.hosts.get(known.owner)?.inc ?? 0);
   if (context.rules.isOutlived(known, presentInc)) return leftToOwnerMs(context, g);
-  // A fence that this host saw a majority acknowledge (`confirm-dead`) counts even while quarantined voters do not
-  // report it.
+  // A fence that this host saw a majority acknowledge (`confirm-dead`) counts even if quarantined voters omit it.
   if (known.owner !== null && claimant.fences.isFenced(known.owner, known.inc)) return 0;
   if (known.owner !== null) {
     const fenceableMs = holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc);
@@ -170,10 +156,7 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
   return Math.max(knownSinceMs, seenMs) + reservedMs;
 }
 
-/**
- * Whether the register names this host although it neither owns the guest nor may run it. A crash during a claim leaves
- * this state.
- */
+/** A crash during a claim leaves the register naming this host, which neither owns the guest nor may run it. */
 function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
   if (g.known?.owner !== context.self || g.claim.is === "released") return false;
   return promise.wanted === "down" || !promise.eligible || context.here.draining || !context.here.hypervisor;
@@ -186,7 +169,6 @@ function releaseOrphan(context: ControllerContext, g: GuestState, now: Now): voi
   context.wakeGuest(g, now.bootMs);
 }
 
-/** Explains why the guest cannot be claimed yet. */
 function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   if (g.known === undefined) return "its state is not known yet";
   const leftS = Math.ceil((leftToOwnerMs(context, g) - now.bootMs) / 1_000);

@@ -11,19 +11,13 @@ import { effectivePromise, type GuestState, isUnknown } from "./state.ts";
 
 /** Timeout of an action: ten times the duration of a slow start. */
 const actionTimeoutMs = 60_000;
-/** Default of `PromisedGuest.shutdownMs`. */
 const shutdownDefaultMs = 60_000;
-/**
- * Latest start of a resume after its decision when there is no lease to bound it: in gossip mode with `on_isolated:
- * run`.
- */
+/** Latest start of a resume after its decision when no lease bounds it (gossip mode with `on_isolated: run`). */
 const resumeBeginMs = 5_000;
 /** Delay after a failed action; it doubles with each further failure. */
 const failedPauseMs = 500;
 const failedPauseMaxMs = 4_000;
-/**
- * After this many consecutive failures without an observed change, the process counts as stuck and an alarm is raised.
- */
+/** After this many consecutive failures without an observed change, the process counts as stuck. */
 export const failuresBeforeAlarm = 5;
 /** Retry interval for a suspend or destroy that had no effect or has failed many times. */
 const forceRetryMs = 1_000;
@@ -34,16 +28,12 @@ export function shutdownMsOf(g: GuestState): number {
   return effectivePromise(g)?.shutdownMs ?? shutdownDefaultMs;
 }
 
-/**
- * The timeout of the current action. A shutdown gets the guest's shutdown time; a migration has none, because it may
- * copy disks.
- */
+/** A migration has no timeout, because it may copy disks. */
 function timeoutMsOf(g: GuestState): number {
   if (g.action?.kind === "move") return Number.POSITIVE_INFINITY;
   return g.action?.kind === "shutdown" ? Math.max(actionTimeoutMs, shutdownMsOf(g)) : actionTimeoutMs;
 }
 
-/** Whether an action that is not forced may begin. */
 export function canBeginAction(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) g.action = undefined;
   const retryAtMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
@@ -112,10 +102,7 @@ export function force(
   context.wakeGuest(g, now.bootMs + forceRetryMs);
 }
 
-/**
- * Records the result of an action. Failures while the hypervisor is down, and actions that never began, do not count
- * against the guest's process.
- */
+/** Failures while the hypervisor is down, and actions that never began, do not count against the guest's process. */
 export function onActionDone(
   g: GuestState,
   { act: action, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
@@ -148,16 +135,12 @@ export function onActionDone(
   g.startProblem = outcome === "failed" ? (reason ?? "no reason given").replaceAll(/\s+/g, " ") : undefined;
 }
 
-/** Delay before a failed forced action is retried: none at first, and {@link forceRetryMs} after repeated failures. */
 function failedRetryMs({ failures }: GuestState, hypervisorUp: boolean): number {
   if (!hypervisorUp) return hypervisorDownRetryMs;
   return failures < failuresBeforeAlarm ? 0 : forceRetryMs;
 }
 
-/**
- * Updates the action state from a new observation. A guest that is observed running or gone has no resume left in
- * flight.
- */
+/** A guest that is observed running or gone has no resume left in flight. */
 export function onObservation(g: GuestState): void {
   if (isUnknown(g)) {
     // The guest may have executed, and a resume may still take effect.

@@ -18,10 +18,8 @@ import { survivor } from "./survivor-order.ts";
 
 /** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
 export const bidMs = 3_000;
-/** Retry interval for a claim that does not succeed, for example for lack of a quorum. */
 const retryMs = 1_000;
 
-/** Begins an adoption and persists it. See `Claim` for `ours`. */
 export function beginAdoption(context: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
   setClaim(context, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
 }

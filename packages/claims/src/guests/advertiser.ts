@@ -1,5 +1,3 @@
-/** Publishes the adverts of this host and its guests, and applies those of other hosts. */
-
 import type { GossipEntry } from "../messages.ts";
 import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
@@ -21,7 +19,6 @@ export class Advertiser {
     this.#duplicates = new DuplicateWatch(context);
   }
 
-  /** Marks the guest's advert as possibly changed. */
   changed(guest: GuestId): void {
     this.#toAdvertise.add(guest);
   }
@@ -31,7 +28,6 @@ export class Advertiser {
     this.#context.gossip.advertise(guestKey(guest), null, now);
   }
 
-  /** Publishes the adverts that may have changed. */
   publish(hostChanged: boolean, now: Now): void {
     const { all, gossip } = this.#context;
     for (const guest of this.#toAdvertise) {
@@ -68,10 +64,7 @@ export class Advertiser {
     this.#policies.set(host, policy);
   }
 
-  /**
-   * When a host begins a new agent run, re-advertises the claims that it is known to hold, because it may have
-   * forgotten them.
-   */
+  /** A host in a new agent run may have forgotten its claims, so those that it is known to hold are re-advertised. */
   #onHostAdvert(entry: GossipEntry): void {
     if (entry.origin === this.#context.self || this.#runNumbers.get(entry.origin) === entry.life) return;
     this.#runNumbers.set(entry.origin, entry.life);

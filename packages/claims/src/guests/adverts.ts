@@ -1,5 +1,3 @@
-/** Builds this host's adverts, and learns claims from those of other hosts. */
-
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
@@ -15,10 +13,7 @@ import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
 const memoryStepKib = 65_536;
 
-/**
- * Returns the advert of a guest that this host owns, runs (promised or not) or has just released; null if there is
- * nothing to report.
- */
+/** Covers guests that this host owns, runs (promised or not) or has just released; null if nothing is to report. */
 export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
   // An incoming migrated copy is not advertised until it is claimed, so that it does not count as a duplicate.
   if (g.arrival !== undefined) return null;
@@ -114,7 +109,6 @@ export function learnFromGossip(
   return true;
 }
 
-/** Returns the hosts that advertise this UUID as running, including this host, sorted by name. */
 export function hostsRunning(context: ControllerContext, uuid: string, now: Now): readonly string[] {
   const running = context.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
   const current = running.filter(
@@ -125,8 +119,7 @@ export function hostsRunning(context: ControllerContext, uuid: string, now: Now)
 }
 
 /**
- * Whether an advert was sent before its claim passed to another host, and so describes a run that has ended. The advert
- * counts again once its origin is seen alive after that change.
+ * An advert sent before its claim passed to another host describes an ended run, until its origin is seen alive again.
  */
 function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);

@@ -1,7 +1,4 @@
-/**
- * `balance: auto`: once the fleet has been healthy and steady for a while, the fullest host moves guests away, by live
- * migration only.
- */
+/** `balance: auto`: once the fleet has been healthy and steady for a while, the fullest host live-migrates guests. */
 import { balance } from "../placement/balance.ts";
 import type { Now } from "../time.ts";
 import type { ControllerContext } from "./context.ts";
@@ -12,7 +9,6 @@ import { buildPlacementSnapshot } from "./placement-input.ts";
 const steadyMs = 600_000;
 const checkIntervalMs = 60_000;
 
-/** Requests this host's balancing migrations, if they are due. */
 export function autoBalance(context: ControllerContext, now: Now): void {
   const { self, here, all, holds, startupBarrier, outbox, rules } = context;
   if (!here.balances || now.bootMs < Math.max(here.balanceMs, here.startedMs + steadyMs)) return;

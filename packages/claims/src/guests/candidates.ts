@@ -1,5 +1,3 @@
-/** Decides whether this host may claim a guest at all. */
-
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { type ControllerContext, deadManAlive } from "./context.ts";
@@ -7,20 +5,14 @@ import { cordonBlocksClaim, drainBlocksClaim } from "./drain-terms.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
-/**
- * Whether this host may claim a guest that it found running. The guest's class is ignored, because the claim must
- * precede any action on it.
- */
+/** The guest's class is ignored, because the claim must precede any action on a guest that was found running. */
 export function mayAdopt(context: ControllerContext, now: Now): boolean {
   const { here, holder, rules, membership } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing || here.switchingOff) return false;
   return rules.leaseSuffices(holder.remainingMs(now), membership.config);
 }
 
-/**
- * This host retries a guest that it released if no other host has taken it for this long, because the start failure may
- * have been temporary.
- */
+/** A released guest that no host has taken for this long is retried here; its start failure may be temporary. */
 const untakenMs = 10_000;
 
 /** Returns until when (boot time) this host leaves a guest that it could not start to other hosts. */
@@ -28,10 +20,6 @@ export function avoidsUntilMs(g: GuestState): number {
   return g.known?.owner === null ? Math.min(g.avoidUntilMs, g.knownSinceMs + untakenMs) : g.avoidUntilMs;
 }
 
-/**
- * Whether this host may claim the guest now: it is eligible, not drained or cordoned, and has a hypervisor, a dead-man
- * and enough lease time.
- */
 export function mayClaim(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = context;
   if (promise.wanted === "down" || !promise.eligible || drainBlocksClaim(context, g.guest, now) || !here.hypervisor)

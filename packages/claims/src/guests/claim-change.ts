@@ -1,14 +1,11 @@
-/**
- * The only place where a claim changes, so that the store, the dead-man's list and gossip are updated in the same
- * batch.
- */
+/** The only place where a claim changes, so that the store, the dead-man's list and gossip change in one batch. */
 import type { DurableRecord } from "../records.ts";
 import type { GuestId } from "../types.ts";
 import type { Claim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** Changes the claim. The old record is deleted before the new one is written. */
+/** The old record is deleted before the new one is written. */
 export function setClaim(context: ControllerContext, g: GuestState, claim: Claim): void {
   const before = g.claim;
   const gone = recordOf(g.guest, before);

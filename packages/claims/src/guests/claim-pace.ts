@@ -13,7 +13,6 @@ import type { Profile } from "../types.ts";
 const step = 8;
 const sizeMin = 6;
 
-/** Limits how many claims this host may begin. */
 export class ClaimPace {
   #size = step;
   #begun = 0;
@@ -34,10 +33,7 @@ export class ClaimPace {
     this.#begun += 1;
   }
 
-  /**
-   * Call whenever no claim is in progress. The pause is extended while the host is busy: guests are starting, or
-   * renewals are late.
-   */
+  /** Call whenever no claim is in progress. `isBusy` (guests are starting, or renewals are late) extends the pause. */
   idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isBusy = false): void {
     const tookMs = now.bootMs - this.#beganMs;
     if (this.#begun === 0) return;

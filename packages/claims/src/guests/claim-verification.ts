@@ -16,10 +16,7 @@ import type { GuestState } from "./state.ts";
  */
 const verifyIntervalMs = 30_000;
 
-/**
- * Returns when (boot time) the claim is due for verification; undefined if there is no other owner, or the owner
- * advertises the claim.
- */
+/** Boot time; undefined if there is no other owner, or the owner advertises the claim. */
 export function verifyDueMs(context: ControllerContext, g: GuestState): number | undefined {
   const owner = g.known?.owner ?? null;
   if (owner === null || owner === context.self) return undefined;
@@ -46,7 +43,6 @@ export function retryVerificationAt(g: GuestState, retryAtMs: number): void {
   if (g.lastVerifiedMs > 0) g.lastVerifiedMs = retryAtMs - verifyIntervalMs;
 }
 
-/** Reads the guest's register at a majority, and restarts the verification interval. */
 export function verifyClaim(context: ControllerContext, g: GuestState, now: Now): void {
   g.lastVerifiedMs = now.bootMs;
   context.claimant.propose(g.guest, { kind: "refresh" });

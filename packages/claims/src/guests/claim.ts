@@ -1,4 +1,3 @@
-/** This host's relation to a guest's claim: exactly one of five states. */
 import type { OwnedClaim, ReleasedClaim } from "../records.ts";
 import type { HostId } from "../types.ts";
 

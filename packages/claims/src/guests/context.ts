@@ -1,5 +1,3 @@
-/** The context shared by this directory: the host's other state machines, and its local state. */
-
 import type { Claimant } from "../claimant/claimant.ts";
 import type { StartObstacle } from "../events.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -39,13 +37,10 @@ export interface ControllerContext {
   awaitSlot(g: GuestState, kind: BatchKind): void;
   /** Forgets that the guest was ever promised, so that it counts as new to Berth if it is promised again. */
   forgetName(g: GuestState): void;
-  /** Requests a rewrite of the dead-man's file in this batch. */
   feedChanged(): void;
-  /** Marks the guest's advert as possibly changed. */
   advertChanged(g: GuestState): void;
 }
 
-/** Returns the state of a guest, creating it if the guest is not tracked yet. */
 export function stateOf({ all }: Pick<ControllerContext, "all">, guest: GuestId): GuestState {
   const found = all.get(guest);
   if (found !== undefined) return found;
@@ -62,7 +57,6 @@ export interface LocalState {
   hypervisorUp: boolean;
   weight: number;
   memoryFreeKib: number;
-  /** Limit on the total memory of this host's guests. */
   memoryForGuestsKib: number;
   draining: boolean;
   drainTerms: DrainTerms;
@@ -96,7 +90,6 @@ export interface LocalState {
   readonly confirmedOff: Map<HostId, number>;
   /** The destinations of this host's migrations in progress. */
   readonly moving: Set<HostId>;
-  /** A policy has been received in this agent run. */
   policySeen: boolean;
   /** When this agent run began (boot time). */
   startedMs: number;
@@ -128,13 +121,9 @@ export interface LocalState {
   balanceMs: number;
 }
 
-/**
- * Limit on concurrent starts. @default 96, one ballot's worth: steps stay short, and no queued start reaches its
- * timeout
- */
+/** @default 96, one ballot's worth: steps stay short, and no queued start reaches its timeout */
 const startingMax = guestsPerMessage;
 
-/** Returns how many more claims or starts may begin. */
 export function freeSlots(here: LocalState, kind: BatchKind): number {
   return kind === "claiming" ? here.claimPace.freeSlots : Math.max(0, startingMax - here.starting);
 }

@@ -1,4 +1,3 @@
-/** The advertised copies of a guest, and how fresh those adverts are. */
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
@@ -32,10 +31,7 @@ export function copiesOf(context: ControllerContext, g: GuestState, promise: Pro
   return copies;
 }
 
-/**
- * Whether the host was seen alive recently enough to trust its adverts: within three refresh intervals, or D_A if that
- * is longer.
- */
+/** A host's adverts are trusted if it was seen alive within three refresh intervals, or D_A if that is longer. */
 export function isFresh(context: ControllerContext, host: string, now: Now): boolean {
   return isRecent(context, context.gossip.lastSeenMs(host), now);
 }
@@ -49,10 +45,7 @@ function isRecent(context: ControllerContext, seenMs: number | undefined, now: N
   return seenMs !== undefined && now.bootMs - seenMs < freshMs(context);
 }
 
-/**
- * Whether the voters still grant the host a lease. If so, the guests that it last advertised are still running, however
- * old the advert is.
- */
+/** While a host has a lease, the guests that it last advertised are still running, however old the advert is. */
 function holdsLease(
   { gossip, startupBarrier, holder, membership }: ControllerContext,
   host: string,
@@ -76,10 +69,7 @@ export function runsElsewhere(context: ControllerContext, g: GuestState, now: No
   return false;
 }
 
-/**
- * Whether another host advertises that it owns this guest, with the same UUID. The local copy was then started
- * manually, whatever this host's policy contains.
- */
+/** If another host advertises that it owns this guest and UUID, the local copy was started manually. */
 export function isStrayCopy(context: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of context.gossip.store.guest(g.guest))
     if (host !== context.self && advert.owner === host && advert.mode === "quorum" && isFresh(context, host, now))

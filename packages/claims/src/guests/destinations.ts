@@ -1,7 +1,4 @@
-/**
- * Chooses destinations for the guests that leave this host in an orderly way. Guests that leave for the same reason are
- * planned together, so that they do not all choose the same empty host.
- */
+/** Guests that leave for the same reason are planned together, so that they do not all choose the same empty host. */
 
 import { canGoLive } from "../move/departure.ts";
 import { planLeaving } from "../placement/plan.ts";
@@ -19,7 +16,6 @@ import type { GuestState } from "./state.ts";
  * Each evaluation of the guest renews it for this long.
  */
 const destinationValidMs = 12_000;
-/** Retry interval if no destination was found. */
 const noDestinationRetryMs = 500;
 
 /** Returns the planned destination of an owned guest; undefined if no other host can take it. */
@@ -36,7 +32,6 @@ function isDestinationValid(context: ControllerContext, g: GuestState, now: Now)
   return planned.host === undefined || canTake(context, g, planned.host);
 }
 
-/** Whether a host that was chosen for the guest is still fit to take it. */
 export function canTake(context: ControllerContext, g: GuestState, host: HostId): boolean {
   const { guest, promise } = g;
   const obstacle = obstacleOn(context, host, guest);

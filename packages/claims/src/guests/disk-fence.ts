@@ -41,7 +41,6 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   return true;
 }
 
-/** Handles the result of the disk fence command. */
 export function onDiskFenced(
   context: ControllerContext,
   g: GuestState,
@@ -66,7 +65,6 @@ export function onDiskFenced(
   context.outbox.log({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 
-/** Whether a former owner can no longer write: an operator confirmed it dead, or it advertises a newer incarnation. */
 function isCutOff(context: ControllerContext, former: Unfenced): boolean {
   return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
 }

@@ -49,10 +49,7 @@ export function offerTerms(context: ControllerContext, terms: DrainTerms, now: N
   else context.here.offeredTerms = { terms, untilMs: now.bootMs + offerMs };
 }
 
-/**
- * Begins a drain. Without terms, the caller is assumed to accept the current situation: only the guests that are
- * `stranded` now may stay down.
- */
+/** Without terms, the caller accepts the current situation: only guests that are `stranded` now may stay down. */
 export function beginDrain(context: ControllerContext, stranded: () => readonly GuestId[], now: Now): void {
   const { here } = context;
   const { offeredTerms: offered, draining: isRepeated } = here;
@@ -85,17 +82,13 @@ export function noteHandedOver(context: ControllerContext, guest: GuestId, now: 
   storeTerms(context, here.drainTerms);
 }
 
-/**
- * Whether the drain keeps this host from claiming the guest. A guest that was just handed over and may not stay down is
- * exempt.
- */
+/** A guest that was just handed over and may not stay down is exempt. */
 export function drainBlocksClaim(context: ControllerContext, guest: GuestId, now: Now): boolean {
   const { here, rules } = context;
   if (!here.draining) return false;
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(context, guest) !== "down");
 }
 
-/** Whether placement must skip this host. */
 export function isClosed({ draining, cordon }: LocalState): boolean {
   return draining || cordon !== undefined;
 }
@@ -123,7 +116,6 @@ export function noteReleased(context: ControllerContext, guest: GuestId): void {
   if (cordon?.has(guest) === false) storeCordon(context, [...cordon, guest]);
 }
 
-/** Removes a guest from the cordon's list once another host has taken it. */
 export function noteTakenElsewhere(context: ControllerContext, { guest, known }: GuestState): void {
   const { cordon } = context.here;
   if (cordon?.has(guest) !== true || (known?.owner ?? context.self) === context.self) return;

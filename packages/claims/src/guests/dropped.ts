@@ -42,9 +42,7 @@ function isPolicyDifferentElsewhere({ startupBarrier, gossip, here }: Controller
   return adverts.some((advert) => (hostTags(advert).policy ?? here.policy) !== here.policy);
 }
 
-/**
- * Whether policy promises the guest's UUID or one of its disks under another name, which would start as a second copy.
- */
+/** Policy promises the guest's UUID or one of its disks under another name, which would start as a second copy. */
 function isRenamed({ all }: ControllerContext, g: GuestState): boolean {
   const uuid = g.observed?.uuid;
   const disks = new Set(g.lastPromise?.disks);

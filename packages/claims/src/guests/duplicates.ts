@@ -1,4 +1,3 @@
-/** Raises an alarm when the same UUID runs on two hosts, even if no policy promises the guest. */
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import { hostsRunning } from "./adverts.ts";
@@ -13,7 +12,6 @@ export class DuplicateWatch {
     this.#context = context;
   }
 
-  /** Checks a UUID after one of its adverts or observations has changed. */
   check(uuid: string, guest: GuestId, now: Now): void {
     const hosts = hostsRunning(this.#context, uuid, now).join(", ");
     if (!hosts.includes(", ")) {

@@ -1,8 +1,3 @@
-/**
- * Evaluates one guest: compares policy, the register, the observed state and the lease, and issues at most one action.
- * Each case has its own file.
- */
-
 import { evaluateArrival } from "../move/arrival.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
@@ -67,10 +62,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
   if (!isActive(g)) evaluateAbsent(context, g, promise, now);
 }
 
-/**
- * Adopts a guest that is promised for the first time and already running. Checked once, when both policy and
- * observation are known.
- */
+/** Checked once, when both policy and observation are known. */
 function adoptIfNew(context: ControllerContext, g: GuestState, now: Now): void {
   if (!g.isNew || !context.here.observedOnce) return;
   g.isNew = false;

@@ -1,4 +1,3 @@
-/** Handles a failure inside a guest whose process keeps running. It counts as a crash. */
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
 import { canBeginAction, force } from "./actions.ts";
@@ -22,7 +21,6 @@ export function onGuestFault(
   context.touch(g);
 }
 
-/** Nothing else is happening to the guest, and this host would start it again. */
 function mayRestart(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { here, holder } = context;
   const isRunning = g.promise?.wanted === "running" && g.phase === "running" && g.observed?.state === "running";

@@ -25,8 +25,7 @@ export function buildFeed(
   const { inc } = context.holder.identity;
   if (!context.here.policySeen || !context.here.observedOnce) {
     if (earlier === undefined) return undefined;
-    // Once fenced, drop `owned` without waiting for the list of domains: frozen guests can block the hypervisor
-    // indefinitely.
+    // Once fenced, drop `owned` without awaiting the list of domains: frozen guests can block the hypervisor forever.
     const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
     return { ...earlier, ...times, inc, deadline, guests };
   }

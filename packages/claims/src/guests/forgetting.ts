@@ -14,7 +14,6 @@ import { type GuestState, isActive } from "./state.ts";
 /** Limit on formerly promised names that are remembered in addition to the current ones. The most recent are kept. */
 export const promisedNamesMax = 10_000;
 
-/** Whether the guest has been unused long enough to drop its state. */
 export function isForgettable(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.promise !== undefined || !isQuiet(context, g)) {
     g.quietSinceMs = undefined;
@@ -24,7 +23,6 @@ export function isForgettable(context: ControllerContext, g: GuestState, now: No
   return now.bootMs - g.quietSinceMs >= forgetAfterMs(context.here.retentionMs);
 }
 
-/** Whether the guest has no local process, claim or pending work. */
 function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean {
   if (!here.policySeen || !here.observedOnce || isActive(g)) return false;
   const kept = [g.action, g.forced, g.release, g.earlierFeedEntry, g.arrival];
@@ -32,10 +30,7 @@ function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean 
   return !g.resumeInFlight && !g.awaitsObservation && !g.claimRequested && !claimant.isProposing(g.guest);
 }
 
-/**
- * Moves the current names to the end of `ever`, and drops the oldest names above the limit. Returns true if a name is
- * new.
- */
+/** Moves the current names to the end of `ever` and drops the oldest above the limit. True if a name is new. */
 export function rememberNames(ever: Set<GuestId>, present: ReadonlySet<GuestId>): boolean {
   let isNew = false;
   for (const name of present) {

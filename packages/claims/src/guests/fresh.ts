@@ -31,9 +31,7 @@ export function awaitsOthers(context: ControllerContext, placementKey: string, n
   });
 }
 
-/**
- * Whether a live host has a different policy, or is late with a renewal, as happens while it evaluates a large policy.
- */
+/** A live host lags if it has a different policy, or is late with a renewal, as while it evaluates a large policy. */
 function lags({ gossip, holder, membership, here }: ControllerContext, host: HostId, now: Now): boolean {
   const hostAdvert = gossip.store.hosts.get(host);
   if (hostAdvert === undefined || hostAdvert.draining) return false;

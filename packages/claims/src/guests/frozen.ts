@@ -10,7 +10,6 @@ export function isFrozen({ here }: ControllerContext, g: GuestState): boolean {
   return here.frozen.has(g.guest);
 }
 
-/** Applies the list of frozen guests from a dead-man heartbeat. */
 export function noteFrozen(context: ControllerContext, guests: readonly GuestId[]): void {
   const before = context.here.frozen;
   if (before.size === 0 && guests.length === 0) return;

@@ -26,7 +26,6 @@ import { type Copy, survivor } from "./survivor-order.ts";
 
 /** How long a claim is advertised before the guest starts, so that a competing claim can arrive. */
 const bidMs = 500;
-/** Interval at which to check for a higher-ranked copy. */
 const pollMs = 1_000;
 /** Time from the first contact with a returning host until its adverts have been exchanged. */
 const updateMs = 1_500;
@@ -123,10 +122,7 @@ function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise
   return !isEntitled(context, promise, now) || now.bootMs < context.startupBarrier.lastLeaseMs + updateMs;
 }
 
-/**
- * Whether to wait before yielding. A returning host is reachable before its adverts are current, and the copy that it
- * last advertised may be long gone.
- */
+/** A returning host is reachable before its adverts are current, and the copy that it advertised may be long gone. */
 function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
   const isRecent = now.bootMs - (context.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
   if (g.observed?.state !== "running" || isRecent) return false;
@@ -136,10 +132,7 @@ function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, n
   return true;
 }
 
-/**
- * Whether another host has run the guest since this copy was paused. Its memory is then stale and must not be resumed
- * on newer disks.
- */
+/** If another host has run the guest since this copy was paused, its memory is stale and must not be resumed. */
 function isSuperseded(context: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
@@ -154,10 +147,7 @@ function hasOutlastedRival(g: GuestState): boolean {
   return g.observed?.state === "running" && (g.known?.epoch ?? 0) > (ownedClaim(g)?.epoch ?? 0);
 }
 
-/**
- * Claims the guest by advertising it. The claim is persisted like any other, so that a restarted agent recognizes its
- * own copy.
- */
+/** Claims by advertising. The claim is persisted, so that a restarted agent recognizes its own copy. */
 function claim(context: ControllerContext, g: GuestState, now: Now): void {
   const { inc } = context.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
@@ -177,7 +167,6 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
   g.claimRequested = false;
 }
 
-/** Gives way to the copy on `host`: suspends the local copy, destroys it, then drops the claim. */
 function yieldTo(context: ControllerContext, g: GuestState, host: string, now: Now): void {
   setPhase(g, "losing", `the copy on ${host} stays`);
   if (g.claim.is === "adopting") setClaim(context, g, free);
@@ -198,10 +187,7 @@ function yieldTo(context: ControllerContext, g: GuestState, host: string, now: N
   g.knownSinceMs = now.bootMs;
 }
 
-/**
- * Returns the copies on other hosts. A copy that is only claimed or is paused counts as not started, so a running copy
- * never yields to it.
- */
+/** A copy that is only claimed or is paused counts as not started, so a running copy never yields to it. */
 function otherCopies(context: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
@@ -223,10 +209,7 @@ function isAlive({ gossip, startupBarrier, self }: ControllerContext, g: GuestSt
   return (gossip.lastSeenMs(host) ?? 0) > Math.max(startupBarrier.firstSeenMs(host), claimedMs);
 }
 
-/**
- * Whether the advert is a claim of an earlier incarnation without a running copy. Its host has reincarnated and no
- * longer owns the guest.
- */
+/** A claim of an earlier incarnation without a running copy: its host no longer owns the guest. */
 function isOutdatedClaim({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
 }

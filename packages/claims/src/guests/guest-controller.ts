@@ -44,9 +44,7 @@ export class GuestController {
    * next heartbeat re-evaluates them.
    */
   readonly #awaitingDeadMan = new Set<GuestId>();
-  /** The dead-man's file must be written again. */
   feedDirty = true;
-  /** This host's advert may have changed. */
   hostDirty = true;
 
   constructor(context: Omit<ControllerContext, "all" | Callbacks>) {
@@ -95,7 +93,6 @@ export class GuestController {
     return promise?.diskFence !== undefined || promise?.acquiresDisks === true;
   }
 
-  /** Re-evaluates the guests that one of these hosts is known to own. */
   touchOwnedBy(hosts: ReadonlySet<HostId>): void {
     for (const g of this.context.all.values()) {
       const owner = g.known?.owner ?? null;
@@ -113,7 +110,6 @@ export class GuestController {
     this.#awaitingDeadMan.clear();
   }
 
-  /** Retries pending claims immediately after the lease was gained or lost. */
   onLeaseChange(): void {
     for (const g of this.context.all.values()) if (g.claim.is !== "owned") g.nextTryMs = 0;
     this.hostDirty = true;
@@ -159,7 +155,6 @@ export class GuestController {
     }
   }
 
-  /** Handles an operator command for one guest. */
   onCommand(command: Extract<OperatorCommand, { readonly guest: GuestId }>, now: Now): void {
     const g = stateOf(this.context, command.guest);
     if (command.kind === "move" && g.claim.is === "owned" && command.to !== this.context.self)
@@ -176,20 +171,18 @@ export class GuestController {
     this.context.touch(g);
   }
 
-  /** Records an operator's confirmation that a host is off. */
   onConfirmedOff(host: HostId, inc = this.newestIncarnation(host)): void {
     confirmOff(this.context, host, inc);
     this.touchAll();
   }
 
-  /** Returns the newest known incarnation of a host. */
   newestIncarnation(host: HostId): number {
     let inc = this.context.gossip.store.hosts.get(host)?.inc ?? 1;
     for (const g of this.context.all.values()) if (g.known?.owner === host) inc = Math.max(inc, g.known.inc);
     return inc;
   }
 
-  /** Handles a new configuration. Its profile may differ, and the dead-man's file contains the profile's times. */
+  /** The new profile may differ, and the dead-man's file contains the profile's times. */
   onConfigChange(now: Now): void {
     this.feedDirty = true;
     // Refresh the claims soon, for any new voter that missed the copy.
@@ -203,10 +196,7 @@ export class GuestController {
     return clearOldIncarnation(this.context, now);
   }
 
-  /**
-   * Evaluates every guest that is due or was touched. While `clearing`, an old incarnation is being stopped and owned
-   * guests are skipped.
-   */
+  /** While `clearing`, an old incarnation is being stopped and owned guests are skipped. */
   run(now: Now, clearing: boolean): void {
     const { all, claimant, here, holder, membership } = this.context;
     for (const name of this.#queue.take(all, now)) {
@@ -228,7 +218,6 @@ export class GuestController {
     autoBalance(this.context, now);
   }
 
-  /** Publishes the adverts that changed. */
   advertise(now: Now): void {
     const loadChanged = this.#load.takeChanged();
     this.#advertiser.publish(this.hostDirty || loadChanged, now);

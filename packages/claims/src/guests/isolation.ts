@@ -9,7 +9,6 @@ import type { ControllerContext } from "./context.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
-/** Applies `on_isolated` to an owned guest while this host has no lease. */
 export function isolate(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   g.isolatedSinceMs ??= now.bootMs;
   if (!isActive(g)) {

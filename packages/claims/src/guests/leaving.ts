@@ -1,8 +1,3 @@
-/**
- * Decides whether an owned guest should leave this host, and how: by live migration if possible, otherwise by a
- * shutdown and restart.
- */
-
 import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
 import { settleMs } from "../placement/startup-barrier.ts";
@@ -17,11 +12,8 @@ import { crashNote } from "./runs.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
-/** After this many failed starts the guest is handed to another host. */
 const startFailuresMax = 3;
-/** How long a host avoids a guest that it could not start. */
 const avoidMs = 60_000;
-/** Interval at which a guest that must leave checks for a ready destination. */
 const strandedPollMs = 1_000;
 
 /** Takes the next step for a guest that must leave. Returns false if the guest stays, at least for now. */
@@ -59,10 +51,7 @@ export function leave(context: ControllerContext, g: GuestState, promise: Promis
   return false;
 }
 
-/**
- * Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if
- * it is off.
- */
+/** Shuts down a guest that does not migrate, if the terms allow it. Otherwise it stays, and is restarted if off. */
 function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
   const next = validDestination(context, g, leaving.next, now);
   const request = g.departure?.request;
@@ -91,7 +80,6 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
   return false;
 }
 
-/** Returns `host`, or a new destination if `host` can no longer take the guest. */
 function validDestination(
   context: ControllerContext,
   g: GuestState,
@@ -161,10 +149,7 @@ function nextHost(context: ControllerContext, g: GuestState, now: Now): HostId |
   return g.action?.kind === "move" ? g.action.to : destinationOf(context, g, now);
 }
 
-/**
- * Whether to wait for a destination. A drain stops no guest just because the other hosts are held or have missed a
- * renewal.
- */
+/** A drain stops no guest just because the other hosts are held or have missed a renewal. */
 function awaitsDestination(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.departure?.request !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
   context.wakeGuest(g, now.bootMs + 500);
@@ -205,10 +190,7 @@ function reasonToLeave(
   return betterElsewhere(context, g, promise, destination, now);
 }
 
-/**
- * Checks the reasons to leave that apply only if another host can take the guest: running on the wrong host is better
- * than not running.
- */
+/** These reasons apply only if another host can take the guest: running on the wrong host beats not running. */
 function betterElsewhere(
   { rules }: ControllerContext,
   g: GuestState,

@@ -9,13 +9,10 @@ import { type Counted, effectivePromise, type GuestState, isActive } from "./sta
 
 const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 
-/** Keeps {@link LocalState.load} and the related counters up to date. */
 export class LoadCounter {
   readonly #claimant: Pick<Claimant, "isProposing">;
   readonly #here: LocalState;
-  /**
-   * The values last advertised. A claim counts as load before it is won, so changes are detected against these values.
-   */
+  /** A claim counts as load before it is won, so changes are detected against the values last advertised. */
   #advertised = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0 };
 
   constructor(deps: { readonly claimant: Pick<Claimant, "isProposing">; readonly here: LocalState }) {
@@ -23,7 +20,6 @@ export class LoadCounter {
     this.#here = deps.here;
   }
 
-  /** Updates the counters for one guest. */
   count(g: GuestState): void {
     const claiming = g.phase === "claiming" && this.#claimant.isProposing(g.guest);
     const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;

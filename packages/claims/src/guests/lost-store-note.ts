@@ -1,7 +1,4 @@
-/**
- * Prefix of the note, written in place of the run id, with which an owner releases a guest that it could not stop
- * because its store was lost.
- */
+/** Starts the note, in place of the run id, with which an owner releases a guest that a lost store made unstoppable. */
 import type { HostId } from "../types.ts";
 
 const prefix = "lost store on ";

@@ -92,20 +92,14 @@ function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, Stor
   return losses;
 }
 
-/**
- * Returns the guest's store that was lost first. A guest keeps using a share that was unmounted or a key that was
- * deleted, so `lacks` alone is not a loss.
- */
+/** The store lost first. A guest keeps using an unmounted share or a deleted key, so `lacks` alone is not a loss. */
 function lostStoreOf({ here, self }: ControllerContext, g: GuestState, { disks }: StoreUser): Span | undefined {
   const isLost = ({ is }: Span) => is === "hangs" || (is === "lacks" && g.runs.diskAgainMs > 0);
   const spans = disks.flatMap(({ store = "" }) => here.stores.byHost.get(self)?.get(store) ?? []);
   return spans.filter(isLost).sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
-/**
- * Returns how long `host` has reached all of the guest's stores while this host had lost one; undefined unless it
- * reaches them now.
- */
+/** How long `host` has reached all the guest's stores while this host had lost one; undefined unless it does now. */
 function overlapMs(
   { here }: ControllerContext,
   host: HostId,
@@ -176,10 +170,7 @@ function chooseHosts(
   return [...due.keys()].map((guest) => [guest, placements.get(guest)?.host ?? undefined]);
 }
 
-/**
- * Whether the dead-man is being asked to freeze the guest permanently. The request can be withdrawn until the freeze is
- * confirmed.
- */
+/** The dead-man is being asked to freeze the guest permanently. This can be withdrawn until it confirms. */
 export function isSurrendering(g: GuestState): boolean {
   return g.storeLoss?.next !== undefined;
 }
@@ -199,7 +190,6 @@ export function awaitsSurrender(context: ControllerContext, g: GuestState, now: 
   return true;
 }
 
-/** Applies the list of surrendered guests from a dead-man heartbeat. */
 export function noteSurrendered(context: ControllerContext, guests: readonly GuestId[]): void {
   const before = context.here.surrendered;
   if (before.size === 0 && guests.length === 0) return;

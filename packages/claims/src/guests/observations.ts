@@ -1,5 +1,3 @@
-/** Applies the hypervisor's observations, and the results of actions, to the guests' state. */
-
 import type { HostEvent } from "../events.ts";
 import { onMoveDone } from "../move/departure.ts";
 import type { Action } from "../ready.ts";
@@ -13,12 +11,10 @@ import { onDiskFenced } from "./disk-fence.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
-/** Applies the complete list of domains. A guest that is not listed is off. */
 export function applyObservations(context: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
   const seen = new Set<GuestId>();
   for (const observation of observed) {
     const { guest, state, autostart } = observation;
-    // Ignore untracked domains that are off and have no autostart.
     if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
     applyObservation(context, stateOf(context, guest), observation, now);
@@ -100,10 +96,7 @@ export function applyActionResult(
   context.outbox.log({ level: "warning", code: "ACT_FAILED", guest: action.guest, text });
 }
 
-/**
- * Raises an alarm, because no other host may have the guest while its process exists. Only an operator or a host reset
- * can resolve that.
- */
+/** No other host may have the guest while its process exists. Only an operator or a host reset can resolve that. */
 function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, { kind }: Action): void {
   const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
   outbox.log({ level: "alarm", code: "GUEST_STUCK", guest, text });

@@ -1,5 +1,3 @@
-/** Applies the outcome of a proposal to the guest's state. */
-
 import type { Outcome } from "../claimant/proposal.ts";
 import { runName } from "../claimant/unfenced.ts";
 import type { Now } from "../time.ts";
@@ -24,8 +22,7 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       onSettled(g, outcome.value, now);
       return;
     case "elsewhere":
-      // A host that only read the register keeps its retry delay, because back-to-back PREPAREs would preempt a
-      // claimant forever.
+      // A host that only read the register keeps its delay: back-to-back PREPAREs would preempt a claimant forever.
       g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
       onElsewhere(context, g, outcome.intent, outcome.value, now);
       if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
@@ -138,10 +135,7 @@ function onElsewhere(
     setClaim(context, g, { is: "lost", to: value.owner });
 }
 
-/**
- * Drops a claim that the register no longer shows, because of `confirm-dead` or a fence that this host has not learned
- * of.
- */
+/** The register no longer shows the claim, because of `confirm-dead` or a fence that this host has not learned of. */
 function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
   setClaim(context, g, free);
   context.outbox.log({

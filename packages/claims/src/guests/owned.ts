@@ -34,7 +34,6 @@ export function refreshDueMs(now: Now, everyMs: number): number {
   return (Math.floor(now.bootMs / everyMs) + 1) * everyMs;
 }
 
-/** Interval at which a guest whose class no longer holds here checks for another host. */
 const ineligiblePollMs = 500;
 /**
  * Retry intervals for a start that waits. @default 1 s for another host's lock, where each try costs one short-lived
@@ -42,7 +41,6 @@ const ineligiblePollMs = 500;
  */
 const startRetryMs = { disk: 1_000, memory: 10_000 };
 
-/** Evaluates an owned guest: isolates, releases, starts or resumes it, or leaves it as it is. */
 export function evaluateOwned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (context.rules.mustSuspend(isEntitled(context, promise, now))) {
     watchMove(context, g, true, now);
@@ -125,9 +123,7 @@ function isInGossipMode(g: GuestState): boolean {
   return (g.promise ?? g.lastPromise)?.mode === "gossip";
 }
 
-/**
- * Starts the guest paused (protocol, step 8). The dead-man's file lists the guest in the same batch, before the action.
- */
+/** Starts the guest paused (protocol, step 8). The dead-man's file lists it in the same batch, before the action. */
 function start(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const { here } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now)) {
@@ -170,7 +166,6 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
   );
 }
 
-/** Returns why and until when a start is delayed by earlier failures or crashes; undefined if it may begin. */
 function startWait(
   { rules }: ControllerContext,
   g: GuestState,
@@ -193,10 +188,7 @@ function startWait(
  */
 const resumesMax = 30;
 
-/**
- * Checks lease and claim again, then resumes the guest (protocol, step 8). The dead-man knows the process before it is
- * resumed.
- */
+/** Checks lease and claim again (protocol, step 8). The dead-man knows the process before it is resumed. */
 function resume(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const leased = isEntitled(context, promise, now);
   const claim = ownedClaim(g);

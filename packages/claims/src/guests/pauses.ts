@@ -16,7 +16,6 @@ import { type GuestState, setPhase } from "./state.ts";
 const diskPauseMs = 5_000;
 /** Limit on that delay, so that the guest continues soon after space becomes available. */
 const diskPauseMaxMs = 30_000;
-/** Interval at which a guest that stays paused is checked again. */
 const pollMs = 1_000;
 /** A heartbeat that is read this long after a pause was certainly written after the pause. */
 const heartbeatMs = 600;

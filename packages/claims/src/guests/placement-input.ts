@@ -1,8 +1,3 @@
-/**
- * Builds the placement snapshot from gossip, the voters' lists of late hosts, and this host's plans that are still
- * valid.
- */
-
 import type { HostAdvert } from "../messages.ts";
 import { hostTags, isDraining } from "../placement/host-tags.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../placement/snapshot.ts";
@@ -112,10 +107,7 @@ function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert)
   return context.rules.shunsLateHost(isLate(context, host, advert)) ? "is unreachable from the voters" : undefined;
 }
 
-/**
- * Whether a majority has missed a renewal of the host. It may be failing together with the host whose guests are being
- * placed.
- */
+/** A host whose renewal a majority has missed may be failing together with the one whose guests are being placed. */
 export function isLate(
   { holder, membership }: ControllerContext,
   host: HostId,

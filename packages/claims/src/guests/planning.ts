@@ -24,29 +24,18 @@ import {
 import { type GuestState, setPhase } from "./state.ts";
 import type { PlanRequests, Vacancy } from "./vacancy.ts";
 
-/**
- * A plan is valid for this long, plus some time for each of its guests: many claims take a while, and competing claims
- * only slow them down.
- */
+/** A plan's validity grows with its guests: many claims take a while, and competing claims only slow them down. */
 const planValidMs = 1_000;
 const planValidEachMs = 30;
 const planValidMaxMs = 30_000;
 /** A host that did not claim its planned guest is excluded for this long. */
 const excludedMs = 60_000;
-/** Interval at which a guest without a suitable host is planned again. */
 const unplacedRetryMs = 2_000;
-/**
- * Guests that become free or are claimed within this time belong to one plan, because hosts plan at slightly different
- * times.
- */
+/** Guests freed or claimed within this time belong to one plan, because hosts plan at slightly different times. */
 const batchWindowMs = 2_000;
-/** Interval at which to check whether never-claimed guests still wait for other hosts. */
 const freshPollMs = 100;
 
-/**
- * Records that any host may claim the guest from `dueMs` on. This applies even if this host cannot run the guest,
- * because all hosts must plan the same guests.
- */
+/** Applies even if this host cannot run the guest, because all hosts must plan the same guests. */
 export function noteVacant(g: GuestState, dueMs: number): Vacancy {
   const { epoch = 0, owner = null, next } = g.known ?? {};
   if (g.vacancy?.epoch !== epoch)
@@ -94,7 +83,7 @@ function validUntilMs(plans: PlanRequests, { planned, dueMs }: Vacancy): number 
   return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
 }
 
-/** Whether this host should claim the guest now. If not, sets the guest's phase and schedules its next evaluation. */
+/** If false, also sets the guest's phase and schedules its next evaluation. */
 export function isOwnTurn(
   context: ControllerContext,
   g: GuestState,
@@ -153,7 +142,6 @@ function displaceGuests(
   }
 }
 
-/** Computes the plan that this step's evaluations requested, if it is due. */
 export function makePlan(context: ControllerContext, now: Now): void {
   const { plans } = context.here;
   if (!plans.isUrgent && now.bootMs < plans.nextMs) return;
@@ -205,10 +193,7 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
   }
 }
 
-/**
- * Reserves the guest for its owner if that host has begun a new incarnation. The host may still need to get its lease
- * or read its policy.
- */
+/** An owner that has begun a new incarnation may still need to get its lease or read its policy. */
 function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
   const { vacancy, known, promise } = g;
   const host = known?.owner ?? "";

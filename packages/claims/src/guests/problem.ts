@@ -1,7 +1,4 @@
-/**
- * Explains, for reports, why an owned guest is not running as promised. A promise does not count as kept just because
- * no action is pending.
- */
+/** Explains why an owned guest is not running. A promise does not count as kept just because no action is pending. */
 import { lossText } from "./lost-store.ts";
 import { awaitsText, runsText } from "./runs.ts";
 import { type GuestState, isActive } from "./state.ts";

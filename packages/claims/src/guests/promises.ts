@@ -1,7 +1,4 @@
-/**
- * Tracks the promises of this host's policy, and every name that it has ever promised. A running guest that was never
- * promised predates Berth.
- */
+/** Every name that was ever promised is tracked, because a running guest that was never promised predates Berth. */
 import { hashText } from "../placement/rendezvous.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../types.ts";
@@ -22,7 +19,6 @@ export class Promises {
     this.#context = context;
   }
 
-  /** Restores the names that were promised in earlier agent runs. */
   restore(names: readonly GuestId[]): void {
     for (const name of names) this.#everPromised.add(name);
   }
@@ -31,7 +27,6 @@ export class Promises {
     if (this.#everPromised.delete(guest)) this.#persist();
   }
 
-  /** Replaces the complete set of promises. */
   replace(promised: readonly PromisedGuest[], now: Now): void {
     const { all, here, advertChanged } = this.#context;
     here.policySeen = true;
@@ -97,7 +92,6 @@ export class Promises {
         learnFromGossip(this.#context, g, { origin, body }, now);
   }
 
-  /** Records the promised names as known, once the first observation has arrived. */
   onFirstObservation(): void {
     const promised = [...this.#context.all.values()].filter((g) => g.promise !== undefined);
     this.#remember(new Set(promised.map((g) => g.guest)));

@@ -25,15 +25,11 @@ export function onReadiness(
   }
 }
 
-/**
- * Whether an obstacle excludes its host from placement. A pending first check does not: it takes only milliseconds, and
- * all hosts must compute the same plan.
- */
+/** A pending first check does not exclude a host: it takes milliseconds, and all hosts must compute the same plan. */
 export function excludes(obstacle: StartObstacle | undefined): obstacle is StartObstacle {
   return obstacle !== undefined && obstacle.kind !== "unchecked";
 }
 
-/** Why `host` cannot start the guest; undefined if it can. */
 export function obstacleOn({ here }: ControllerContext, host: HostId, guest: GuestId): StartObstacle | undefined {
   return here.obstacles.get(host)?.get(guest);
 }
@@ -43,7 +39,6 @@ export function ownObstacle(context: ControllerContext, g: GuestState): string |
   return isActive(g) ? undefined : obstacleOn(context, context.self, g.guest)?.why;
 }
 
-/** Returns the guest's obstacles by host, for placement; undefined if there are none. */
 export function obstaclesOf({ here }: ControllerContext, guest: GuestId): PlacementGuest["obstacles"] {
   let found: Record<HostId, StartObstacle> | undefined;
   for (const [host, byGuest] of here.obstacles) {

@@ -1,7 +1,4 @@
-/**
- * Restores the guests' state from the previous agent run: the claims in the store, and the dead-man's list if the boot
- * is the same.
- */
+/** Restores the previous agent run's state: the stored claims, and the dead-man's list if the boot is the same. */
 
 import { runName } from "../claimant/unfenced.ts";
 import type { DeadManFeed } from "../ready.ts";
@@ -41,10 +38,7 @@ export function recoverGuests(
   }
 }
 
-/**
- * Restores a release or adoption unless the guest is owned. An older agent may have left such a record next to a newer
- * claim.
- */
+/** An older agent may have left the record of a release or adoption next to a newer claim. */
 function restoreUnlessOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
   const g = stateOf(context, guest);
   if (g.claim.is !== "owned") g.claim = claim;

@@ -1,16 +1,11 @@
-/** The history of a guest's runs on this host, used by `runs.ts` and `pauses.ts`. */
-
 /** Times are boot time. */
 export interface Runs {
   /** Since when the guest has had a process on this host; undefined while it is off. */
   sinceMs: number | undefined;
   /** When the guest was last observed running; undefined if this agent run has not seen this process run. */
   runningMs: number | undefined;
-  /** When the current pause was first observed. */
   pausedMs: number;
-  /** When this host last issued a suspend for the guest. */
   suspendedMs: number;
-  /** When this host's last migration of the guest ended. */
   migrationEndedMs: number;
   /** The number of consecutive runs that ended by themselves soon after starting. */
   short: number;
@@ -18,17 +13,13 @@ export interface Runs {
   hasTriedElsewhere: boolean;
   /** An operator ended the last run, which is no evidence against this host. */
   endedManually: boolean;
-  /**
-   * Set if this run is about to end as a crash: KVM halted the guest, its guest agent is unresponsive, or its watchdog
-   * expired.
-   */
+  /** Why this run is about to end as a crash. `halted`: by KVM. `silent`: its guest agent is unresponsive. */
   failure: "halted" | "silent" | "watchdog" | undefined;
   /** Until when a shutdown of this run may be the response to a request from Berth. */
   askedUntilMs: number;
   /** This run is up, as defined by the guest's promise. */
   isUp: boolean;
   endedMs: number;
-  /** How the last run ended, as status text. */
   ended: string;
   /** The number of consecutive resumes after an I/O error. */
   diskTries: number;

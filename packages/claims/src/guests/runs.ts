@@ -1,7 +1,4 @@
-/**
- * Tracks how the runs of an owned guest begin, pause and end, to decide when Berth restarts or resumes it. A guest that
- * keeps crashing is restarted with backoff, and tried once on another host.
- */
+/** A guest that keeps crashing is restarted with backoff, and tried once on another host. */
 
 import type { StartAwaits } from "../events.ts";
 import { fitsOneMessage } from "../hold/hold-messages.ts";
@@ -16,10 +13,7 @@ import type { GuestState } from "./state.ts";
 /** A run that ends by itself within this time counts as short. @default 10 min */
 const shortMs = 600_000;
 
-/**
- * The note in the release of a guest that leaves because it keeps crashing. The next host does not pass the guest on
- * again.
- */
+/** The note in the release of a guest that keeps crashing. The next host does not pass the guest on again. */
 export const crashNote = "crashing";
 
 const endings: Readonly<Record<string, string>> = {
@@ -74,9 +68,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   });
 }
 
-/**
- * Records a watchdog reset: the process continues but the guest reboots, so one run has crashed and the next begins.
- */
+/** After a watchdog reset the process continues but the guest reboots, so one run has crashed and the next begins. */
 export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestState, now: Now): void {
   const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
@@ -87,10 +79,7 @@ export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestS
   outbox.log({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
 
-/**
- * Issues a stop order if the promise requires one after a shutdown from inside the guest. Returns false if the guest is
- * to be restarted.
- */
+/** Issues a stop order if the promise requires one after a shutdown from inside. False if the guest is to restart. */
 function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }: GuestState, now: Now): boolean {
   if (promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down") return false;
   const order = { guest, by: "the guest itself", serial: 0 };
@@ -105,7 +94,6 @@ function noteSaved(context: ControllerContext, g: GuestState): void {
   if (claim !== undefined) setClaim(context, g, { is: "owned", claim: { ...claim, saved: true } });
 }
 
-/** Clears the claim's `saved` flag once the guest has a process, and its `pausedByHand` flag once it runs. */
 function clearClaimFlags(context: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
   const claim = ownedClaim(g);
   if (claim?.saved !== true && (claim?.pausedByHand !== true || state !== "running")) return;
@@ -114,9 +102,7 @@ function clearClaimFlags(context: ControllerContext, g: GuestState, state: Guest
   setClaim(context, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
-/**
- * Clears `pausedByHand` before a fresh boot, because a manual pause of the previous run does not apply to the new one.
- */
+/** A manual pause of the previous run does not apply to a fresh boot. */
 export function forgetPause(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.pausedByHand !== true) return;
@@ -124,10 +110,7 @@ export function forgetPause(context: ControllerContext, g: GuestState): void {
   setClaim(context, g, { is: "owned", claim: rest });
 }
 
-/**
- * Whether an owned guest ended without being stopped by the agent or the dead-man. The dead-man stops nothing while the
- * lease is valid.
- */
+/** Neither the agent nor the dead-man stopped the guest. The dead-man stops nothing while the lease is valid. */
 function endedByItself({ holder, holds }: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
   if (g.action?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
@@ -144,10 +127,7 @@ export function forgetFailures(g: GuestState): void {
   g.startFailures = 0;
 }
 
-/**
- * Resets the failure history after `berth retry` or a changed definition, because earlier failures no longer predict
- * the next start.
- */
+/** After `berth retry` or a changed definition, earlier failures no longer predict the next start. */
 export function retry(context: ControllerContext, g: GuestState, now: Now): void {
   forgetFailures(g);
   g.isImmovable = false;
@@ -157,17 +137,14 @@ export function retry(context: ControllerContext, g: GuestState, now: Now): void
   if (isKept) force(context, g, "destroy", "it was preserved after a crash; retrying", now);
 }
 
-/** Describes recent crashes for status; empty if the guest is not crashing repeatedly. */
 export function runsText({ runs }: GuestState): string {
   return runs.short > 1 ? `it ${runs.ended} soon after each of its last ${runs.short} starts` : "";
 }
 
-/** Formats a duration as whole seconds, at least 1. */
 export function seconds(ms: number): string {
   return `${Math.max(1, Math.round(ms / 1_000))} s`;
 }
 
-/** Describes what a start waits for, for status. */
 export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartAwaits): string {
   if (awaits === "memory")
     return "its memory was saved to a file manually; `virsh restore` resumes it from there, `virsh start` boots it";

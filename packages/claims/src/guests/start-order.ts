@@ -12,7 +12,6 @@ import { type GuestState, isUnknown, setPhase } from "./state.ts";
 
 const pollMs = 250;
 
-/** Whether the guest's start must wait for its dependencies. */
 export function awaitsDependencies(
   context: ControllerContext,
   g: GuestState,
@@ -27,8 +26,7 @@ export function awaitsDependencies(
   g.startWait = wait;
   if (wait.isOver) return false;
   for (const { guest, stage } of stages) {
-    // The timeout restarts once when a dependency begins to run. A dependency that is itself waiting has its own
-    // timeout.
+    // The timeout restarts once when a dependency begins to run. One that is itself waiting has its own timeout.
     if (wait.begun.has(guest) || stage === "off") continue;
     if (stage === "booting" || context.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
     if (stage === "booting") wait.begun.add(guest);

@@ -7,15 +7,11 @@ import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** Returns the state version in this host's claim; undefined if there is no claim or no state record. */
 export function claimedVersion(g: GuestState): StateVersion | undefined {
   return stateVersionOf(ownedClaim(g)?.runId);
 }
 
-/**
- * Whether the guest has no state record under this claim. An agent that exited during a start, or a start that was
- * reported as failed, leaves a paused copy without one.
- */
+/** An agent that exited during a start, or a start reported as failed, leaves a paused copy without a state record. */
 export function needsRecord(g: GuestState): boolean {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || claim.staleCopy === true || g.action?.kind === "start-paused") return false;

@@ -1,5 +1,3 @@
-/** This host's state for one guest: its promise, observed state, claim and pending actions. */
-
 import type { Unfenced } from "../claimant/unfenced.ts";
 import type { LockedDisk, StartAwaits } from "../events.ts";
 import type { GuestPhase } from "../host.ts";
@@ -20,9 +18,7 @@ export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromi
 /** Kept in memory only. */
 export interface GuestState {
   readonly guest: GuestId;
-  /**
-   * Absent once policy no longer promises the guest. `lastPromise` keeps the previous promise while the guest is owned.
-   */
+  /** Absent once policy no longer promises the guest. `lastPromise` keeps it while the guest is owned. */
   promise: PromisedGuest | undefined;
   lastPromise: PromisedGuest | undefined;
   /** Absent before this agent run's first observation, and while the guest is off. */
@@ -35,7 +31,6 @@ export interface GuestState {
   outrankedSinceMs: number | undefined;
   /** When the guest was removed from policy (boot time). */
   droppedMs: number;
-  /** The guest's contribution to this host's load, as last counted (`load.ts`). */
   counted: Counted;
   /** The earliest time (boot time) for the next proposal. */
   nextTryMs: number;
@@ -85,7 +80,6 @@ export interface GuestState {
         readonly byDrain?: true;
       }
     | undefined;
-  /** An operator has requested the guest for this host. */
   claimRequested: boolean;
   stoppingSinceMs: number | undefined;
   isolatedSinceMs: number | undefined;
@@ -95,14 +89,12 @@ export interface GuestState {
   /** What the start waits for, if another host would have to wait too. */
   awaits: StartAwaits | undefined;
   lockedDisk: LockedDisk | undefined;
-  /** The guest's previous owner. */
   takenFrom: HostId | undefined;
   /**
    * Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest
    * has run here.
    */
   fencedOwners: readonly Unfenced[];
-  /** Set while the guest runs here and one of its stores does not respond. */
   storeLoss: StoreLoss | undefined;
   readonly runs: Runs;
   /** The number of consecutive suspends, resumes and destroys that failed without an observed change. */
@@ -116,9 +108,7 @@ export interface GuestState {
   earlierFeedEntry: FeedGuest | undefined;
   /** Until when (boot time) this host leaves the guest to others, after failing to start it or releasing it. */
   avoidUntilMs: number;
-  /**
-   * Since when (boot time) the guest has had no promise, claim, process or pending work; undefined while it has any.
-   */
+  /** Since when (boot time) the guest has had no promise, claim, process or pending work. */
   quietSinceMs: number | undefined;
   phase: GuestPhase;
   reason: string;
@@ -182,20 +172,15 @@ export function newGuestState(guest: GuestId): GuestState {
   };
 }
 
-/** Whether the hypervisor has a process for the guest. */
 export function isActive(g: GuestState): boolean {
   return g.observed !== undefined && g.observed.state !== "off";
 }
 
-/**
- * Whether the hypervisor cannot tell the guest's state. Such a guest is fenced like a running one, and nothing else is
- * done to it.
- */
+/** A guest whose state the hypervisor cannot tell is fenced like a running one, and nothing else is done to it. */
 export function isUnknown(g: GuestState): boolean {
   return g.observed?.unknownReason !== undefined;
 }
 
-/** Returns the current promise, or the last promise of a guest that is still owned. */
 export function effectivePromise(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;
 }
@@ -209,12 +194,10 @@ export function setPhase(g: GuestState, phase: GuestPhase, reason: string): void
   g.reason = reason;
 }
 
-/** Returns the guest's known owner, if it has one. */
 export function ownerOf(g: GuestState): { readonly host: HostId; readonly inc: number } | undefined {
   return g.known === undefined || g.known.owner === null ? undefined : { host: g.known.owner, inc: g.known.inc };
 }
 
-/** Gossip key of a guest. */
 export function guestKey(guest: GuestId): string {
   return `guest/${guest}`;
 }

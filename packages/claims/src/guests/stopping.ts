@@ -14,23 +14,17 @@ import { noteHandedOver, noteReleased } from "./drain-terms.ts";
 import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
-/** Why a guest leaves this host, and its destination. */
 export interface Leaving {
   readonly why: string;
   readonly next: string | undefined;
-  /** The guest should migrate live if it can. */
   readonly live?: true;
   /** See `ReleasedClaim.word`. */
   readonly word?: string;
 }
 
-/**
- * Interval at which an ignored shutdown request is repeated. It shrinks so that six requests fit into a short shutdown
- * time. @default 10 s
- */
+/** An ignored shutdown request is repeated this often, or faster so that six fit into a short shutdown time. */
 const shutdownRetryMs = 10_000;
 
-/** Stops an owned guest, then releases it. */
 export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   if (!context.here.observedOnce) return;
   const shutdownMs = shutdownMsOf(g);
@@ -97,10 +91,7 @@ export function releaseClaim(
   proposeRelease(context, g, now);
 }
 
-/**
- * Sends the release to the voters, repeatedly and across restarts, until a majority has it. A claim made in gossip mode
- * is released by advert only.
- */
+/** Repeats, also across restarts, until a majority has the release. A gossip-mode claim is released by advert only. */
 export function proposeRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is !== "released") return;
   const released = g.claim.claim;

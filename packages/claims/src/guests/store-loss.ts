@@ -1,4 +1,3 @@
-/** The state that `lost-store.ts` keeps for stores, and for a guest that has lost one. */
 import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
 import type { HostId } from "../types.ts";
 
@@ -19,7 +18,6 @@ export interface StoreKnowledge {
 export interface StoreLoss {
   readonly problem: string;
   readonly lateWrites: LateWrites;
-  /** Status text for what will happen to the guest. */
   readonly outlook: string;
   /** The chosen destination. The decision expires at `untilMs`. */
   readonly next?: HostId;

@@ -5,7 +5,6 @@
 import { rendezvousScore } from "../placement/rendezvous.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 
-/** The fields of a guest's copy that the survivor order compares. */
 export interface Copy {
   readonly host: HostId;
   /** The registers name this host as the owner. */

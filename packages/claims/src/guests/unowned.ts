@@ -13,10 +13,8 @@ import type { ControllerContext } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
-/** Interval at which the register is read for an unowned copy that this host cannot claim. */
 const retryMs = 5_000;
 
-/** Evaluates an unowned copy: adopts, suspends or destroys it, or reads its register. */
 export function evaluateUnowned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "adopting" && adopt(context, g, promise, g.claim, now)) return;
   if (g.observed?.state === "running") force(context, g, "suspend", "this host does not own it", now);

@@ -1,4 +1,3 @@
-/** The state of a guest while any host may claim it. */
 import type { Placement } from "../placement/plan.ts";
 import type { HostId } from "../types.ts";
 
@@ -6,7 +5,6 @@ import type { HostId } from "../types.ts";
 export interface Vacancy {
   /** The epoch that was known when the guest began to wait. */
   readonly epoch: number;
-  /** From when the guest may be claimed. */
   dueMs: number;
   /** No host has had the guest, so waiting causes no outage. */
   readonly isFresh: boolean;
@@ -25,7 +23,6 @@ export interface Planned extends Placement {
   readonly progress?: { tookMs: number; readonly takers: Set<HostId> };
 }
 
-/** The plans that evaluations have requested. */
 export interface PlanRequests {
   /** When (boot time) each host was last seen to claim a guest that was planned for it. */
   readonly tookMs: Map<HostId, number>;

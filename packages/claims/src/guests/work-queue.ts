@@ -33,10 +33,7 @@ export class WorkQueue {
     this.#dirty.add(guest);
   }
 
-  /**
-   * Sets the guest's wake time. The earliest request of one evaluation wins, and replaces that of the previous
-   * evaluation.
-   */
+  /** The earliest request of one evaluation wins, and replaces that of the previous evaluation. */
   wake(guest: GuestId, atMs: number): void {
     const current = this.#current?.guest === guest ? this.#current : undefined;
     if (current !== undefined) current.wakeMs = Math.min(current.wakeMs, atMs);
@@ -47,7 +44,6 @@ export class WorkQueue {
     this.#awaitingSlot[kind].add(guest);
   }
 
-  /** Runs one evaluation of the guest. */
   evaluate(guest: GuestId, work: () => void): void {
     this.#current = { guest, wakeMs: Number.POSITIVE_INFINITY };
     work();
@@ -77,10 +73,7 @@ export class WorkQueue {
     return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
   }
 
-  /**
-   * Queues a few guests at each step, so that every guest is evaluated periodically and a missed wake-up cannot stall
-   * it.
-   */
+  /** Queues a few guests at each step, so that a missed wake-up cannot stall a guest. */
   #sweepSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
     const count = Math.floor((Math.min(sweptMax, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
     if (this.#sweptMs !== undefined && count < 1 && all.size > 0) return;
@@ -93,7 +86,6 @@ export class WorkQueue {
     }
   }
 
-  /** Queues as many waiting guests as there are free slots. */
   #admit(waiting: Set<GuestId>, slots: number): void {
     let remaining = slots;
     for (const name of waiting) {

@@ -1,18 +1,12 @@
-/** The effect of holds on the evaluation of one guest. */
 import type { ControllerContext } from "../guests/context.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 
-/**
- * Whether the guest is held, so that Berth neither starts, stops nor moves it. It still pauses when its host's lease
- * expires, and resumes with the next lease.
- */
+/** Berth neither starts, stops nor moves a held guest. It still pauses and resumes with its host's lease. */
 export function isHeld({ holds, rules }: ControllerContext, { guest }: GuestState): boolean {
   return rules.leavesHeldAlone(holds.ofGuest(guest) !== undefined);
 }
 
-/**
- * Returns why a hold keeps this host from claiming the guest, regardless of its owner's state; undefined if none does.
- */
+/** Why a hold keeps this host from claiming the guest, regardless of its owner's state; undefined if none does. */
 export function holdReason(
   { self, holds, rules, here, gossip, holder, membership }: ControllerContext,
   g: GuestState,
@@ -41,7 +35,6 @@ export function isSwitchedOff({ here, all }: ControllerContext): boolean {
   );
 }
 
-/** Whether the guest has a claim or a local copy that a long lease would protect. */
 export function hasCopyOrClaim(g: GuestState): boolean {
   return g.claim.is === "owned" || (isActive(g) && g.promise !== undefined);
 }

@@ -1,16 +1,11 @@
-/**
- * The messages and stored types of holds (protocol, step 15). They are never sent to hosts whose release lacks holds.
- */
+/** Messages and stored types of holds (protocol, step 15). They are never sent to hosts whose release lacks holds. */
 import type { GuestId, HostId, VoterId } from "../types.ts";
 
 export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
 
 const restartSuffix = " (restart)";
 
-/**
- * Returns the subject that announces an agent restart (`restart-grace.ts`). No host has such a name, so release
- * 0.2.0+500fbbe only relays it.
- */
+/** Announces an agent restart (`restart-grace.ts`). No host has such a name, so 0.2.0+500fbbe only relays it. */
 export function restartSubject(host: HostId): HoldSubject {
   return `host/${host}${restartSuffix}`;
 }
@@ -23,10 +18,7 @@ export const holdMaxMs = 24 * 3_600_000;
 /** Limit on active holds, and on ended holds that are remembered, so that all fit into one message. */
 export const holdsMax = 64;
 
-/**
- * An operator's hold order. It only states intent: guests keep running because of the long lease that each host obtains
- * for it.
- */
+/** An order only states intent: guests keep running because of the long lease that each host obtains for it. */
 export interface HoldOrder {
   readonly subject: HoldSubject;
   /** Of two orders for one subject, the higher serial wins. */
@@ -40,10 +32,7 @@ export interface HoldOrder {
   readonly owner?: HostId;
 }
 
-/**
- * Size limit of the active stop orders, enough for about 200, and likewise of the lifted ones. All share one message
- * with the holds.
- */
+/** Limit on active stop orders (about 200), and likewise on lifted ones. All share one message with the holds. */
 const stopBytesMax = 20_000;
 
 export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]): boolean {
@@ -51,7 +40,6 @@ export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]
   return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMax;
 }
 
-/** An operator's order to keep a guest off, regardless of policy. */
 export interface StopOrder {
   readonly guest: GuestId;
   /** Of two orders for one guest, the higher serial wins. */
@@ -61,7 +49,6 @@ export interface StopOrder {
   readonly remainingMs?: number;
 }
 
-/** The sender's stop orders, if any. They are omitted for hosts whose release lacks stop orders. */
 export interface WithStops {
   readonly stops?: readonly StopOrder[];
 }
@@ -101,14 +88,8 @@ export interface StoredLease {
   readonly remainingMs: number;
 }
 
-/**
- * Interval at which the remaining time is persisted. A restart continues from the stored value, so it can only lengthen
- * the time.
- */
+/** How often the remaining time is persisted. A restart continues from that value, so it can only add time. */
 export const persistIntervalMs = 60_000;
 
-/**
- * Another host's remaining time for the same order is adopted if it is shorter by more than this allowance for message
- * delay.
- */
+/** Allowance for message delay: another host's remaining time for an order is adopted if it is shorter by more. */
 export const skewMs = 2_000;

@@ -29,7 +29,6 @@ export function ordersText(orders: readonly HoldOrder[]): string {
   return orders.map(({ subject, serial, remainingMs }) => `${subject} ${serial} ${remainingMs > 0}`).join("\n");
 }
 
-/** This host's table of hold orders, shared with its voter. */
 export class HoldOrders {
   readonly #outbox: Outbox;
   #orders = new Map<HoldSubject, TrackedOrder>();
@@ -98,7 +97,6 @@ export class HoldOrders {
     }));
   }
 
-  /** Adds a local order, with a serial above all known orders for its subject. */
   order(order: HoldOrder, now: Now): void {
     this.merge([{ ...order, serial: Math.max(order.serial, (this.#orders.get(order.subject)?.serial ?? 0) + 1) }], now);
   }

@@ -1,7 +1,4 @@
-/**
- * The voter's side of a hold. Long leases are persisted, because a quarantine of D_A after a restart does not cover a
- * lease of hours (protocol, step 15).
- */
+/** Long leases are persisted, because a restart's quarantine of D_A does not cover hours (protocol, step 15). */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
@@ -13,10 +10,7 @@ interface Grant extends Omit<StoredLease, "remainingMs"> {
   readonly expires: Deadline;
 }
 
-/**
- * One voter's long leases. An expired lease is kept for its attempt number, so that a delayed request cannot set it
- * again.
- */
+/** An expired lease is kept for its attempt number, so that a delayed request cannot set it again. */
 export class LongGrants {
   readonly #deps: { readonly rules: Rules; readonly outbox: Outbox };
   readonly #grants = new Map<HostId, Grant>();
@@ -37,7 +31,6 @@ export class LongGrants {
     return expires === undefined ? 0 : Math.max(0, voterRemainingMs(expires, now));
   }
 
-  /** Returns the hosts with an unexpired long lease. */
   holders(now: Now): readonly HostId[] {
     return [...this.#grants.keys()].filter((host) => this.remainingMs(host, now) > 0);
   }

@@ -17,8 +17,7 @@ import type { HoldOrders } from "./hold-orders.ts";
 /** Limit on the requests whose replies are still accepted. */
 const attemptsMax = 8;
 /**
- * Retry interval for the remaining voters once a majority has replied. They may be down, or run a release without
- * holds.
+ * Retry interval for the other voters once a majority has replied. They may be down, or run a release without holds.
  */
 const stragglerMs = 30_000;
 
@@ -32,7 +31,6 @@ export interface LongLeaseDependencies {
   readonly holds: HoldOrders;
 }
 
-/** Sends the hold orders to the voters, and keeps this host's lease as long as the orders require. */
 export class LongLease {
   readonly #deps: LongLeaseDependencies;
   readonly #attempts = new Map<number, { readonly until: Deadline | undefined; readonly acks: VoterId[] }>();

@@ -18,9 +18,7 @@ import { restartSubject } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";
 
-/**
- * Each change of the orders makes every host send a new request. The last voter of a quorum stays this long to reply.
- */
+/** Every host sends a new request when the orders change. The last voter of a quorum stays this long to reply. */
 const lingerMs = 250;
 
 interface Dependencies {
@@ -57,10 +55,7 @@ export class RestartGrace {
     deps.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
   }
 
-  /**
-   * Begins a planned stop. A host without guests takes no long lease, which would only delay its own reboot and voter
-   * changes.
-   */
+  /** A host without guests takes no long lease, which would only delay its own reboot and voter changes. */
   begin({ forMs, stamp }: { readonly forMs: number; readonly stamp: number }, hasGuests: boolean, now: Now): void {
     const { hypervisor, holder, longLease } = this.#deps;
     if (hypervisor && !holder.isLeased(now)) return;
@@ -120,10 +115,7 @@ export class RestartGrace {
     );
   }
 
-  /**
-   * Returns the long lease once a majority replies, and ends the other hosts' long leases once they have reached this
-   * voter.
-   */
+  /** Returns the long lease once a majority replies, and ends those of other hosts once they reach this voter. */
   #return(now: Now): void {
     const { self, rules, holder, holds, longLease, voter } = this.#deps;
     if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByCurrent(now))) return;

@@ -15,7 +15,6 @@ interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {
   readonly untilMs: number;
 }
 
-/** This host's table of stop orders, shared with its voter. */
 export class StopOrders {
   readonly #outbox: Outbox;
   #orders = new Map<GuestId, TrackedOrder>();
@@ -36,7 +35,6 @@ export class StopOrders {
     this.#schedule(now);
   }
 
-  /** No guest was ever stopped. */
   get isEmpty(): boolean {
     return this.#orders.size === 0;
   }
@@ -55,7 +53,6 @@ export class StopOrders {
     );
   }
 
-  /** Returns the `stops` field of a message. It is omitted if no guest was ever stopped. */
   field(now: Now = this.#ticked): { readonly stops?: readonly StopOrder[] } {
     return this.isEmpty ? {} : { stops: this.list(now) };
   }
@@ -69,7 +66,6 @@ export class StopOrders {
     });
   }
 
-  /** Adds a local order, with a serial above all known orders for its guest. */
   order(order: StopOrder, now: Now): void {
     this.merge([{ ...order, serial: Math.max(order.serial, (this.#orders.get(order.guest)?.serial ?? 0) + 1) }], now);
   }

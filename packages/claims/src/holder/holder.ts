@@ -34,7 +34,6 @@ export interface HolderDependencies {
   readonly membership: Membership;
 }
 
-/** What a RENEW reply changed. */
 export interface RenewResult {
   /** The lease has become long enough to claim under, or this voter has started to refuse the incarnation. */
   readonly changed: boolean;
@@ -42,7 +41,6 @@ export interface RenewResult {
   readonly late: ReadonlySet<HostId>;
 }
 
-/** One host's lease and incarnation. */
 export class Holder {
   readonly #deps: HolderDependencies;
   readonly #host: HostId;
@@ -62,10 +60,7 @@ export class Holder {
   #hasGivenUp = false;
   #nextRenewMs = 0;
   #paused = false;
-  /**
-   * The number of the configuration that granted the last renewal; undefined before the first renewal of this agent
-   * run.
-   */
+  /** The number of the configuration that granted the last renewal; undefined before this agent run's first. */
   #grantedBy: number | undefined;
   /** Since when (boot time) the lease has been held without a gap. */
   #heldSinceMs = 0;
@@ -95,12 +90,10 @@ export class Holder {
     return this.#paused;
   }
 
-  /** Records a long lease that a majority has granted. */
   hold(until: Deadline): void {
     this.#heldUntil = until;
   }
 
-  /** Shortens the long lease so that it ends at `until` at the latest. */
   cutHold(until: Deadline): void {
     if (this.#heldUntil !== undefined) this.#heldUntil = earlier(this.#heldUntil, until);
   }
@@ -121,13 +114,11 @@ export class Holder {
     this.#deps.outbox.commandExtender({ kind: "own", lease });
   }
 
-  /** Whether there is a lease and neither clock has reached its end. */
   isLeased(now: Now): boolean {
     const { validUntil } = this;
     return validUntil !== undefined && !this.#deps.rules.holderPassed(validUntil, now);
   }
 
-  /** Whether the current configuration has granted a renewal in this agent run. */
   get wasGrantedByCurrent(): boolean {
     return this.#grantedBy === this.#deps.membership.config.number;
   }
@@ -137,10 +128,7 @@ export class Holder {
     return this.isLeased(now) && this.wasGrantedByCurrent;
   }
 
-  /**
-   * Whether the lease was regained twice within a short time and has not been renewed since, so that it may be lost
-   * again. Never true after a single loss.
-   */
+  /** The lease was regained twice within a short time and has not been renewed since, so it may be lost again. */
   isUnstable(now: Now): boolean {
     const [last, before] = this.#regained;
     if (last === undefined || before === undefined || this.#validUntil === undefined) return false;
@@ -152,10 +140,7 @@ export class Holder {
     return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#deps.membership.config.profile.fenceMs;
   }
 
-  /**
-   * Whether a renewal was not granted before the next was due, which suggests that the voters or this host are
-   * overloaded.
-   */
+  /** A renewal was not granted before the next was due, which suggests that the voters or this host are overloaded. */
   isStrained(now: Now): boolean {
     const { fenceMs, renewMs } = this.#deps.membership.config.profile;
     const until = later(this.#renewedUntil ?? this.#validUntil ?? now, this.#heldUntil ?? now);
@@ -188,17 +173,12 @@ export class Holder {
     return this.#paused ? Number.POSITIVE_INFINITY : this.#nextRenewMs;
   }
 
-  /**
-   * Suspends renewals while old guests are not confirmed off. A new boot must not get a lease before then (protocol,
-   * step 9).
-   */
+  /** A new boot must not get a lease until its old guests are confirmed off (protocol, step 9). */
   pause(paused: boolean): void {
     this.#paused = paused;
   }
 
-  /**
-   * Renews if that is due, or will be within `aheadMs`. An early renewal is as valid as any other (protocol, step 3).
-   */
+  /** Renews up to `aheadMs` early. An early renewal is as valid as any other (protocol, step 3). */
   tick(now: Now, aheadMs = 0): void {
     this.#checkSplitVoters(now);
     if (this.#paused || now.bootMs + aheadMs < this.#nextRenewMs) return;
@@ -231,14 +211,11 @@ export class Holder {
     });
   }
 
-  /** Makes a renewal due immediately: after a new configuration, a new incarnation, or a reconnect. */
   renewSoon(): void {
     this.#nextRenewMs = 0;
   }
 
-  /**
-   * Repeats a renewal that may have been lost with the link to a voter. Sends nothing if the last renewal was granted.
-   */
+  /** Repeats a renewal that may have been lost with the link to a voter, unless the last one was granted. */
   onConnected(host: HostId, now: Now): void {
     const { voters, profile } = this.#deps.membership.config;
     const isGranted =
@@ -348,10 +325,7 @@ export class Holder {
     });
   }
 
-  /**
-   * Begins a new incarnation with its own nonce, and persists it before use. Call only once all guests are confirmed
-   * off.
-   */
+  /** The new incarnation has its own nonce and is persisted before use. Call only once all guests are confirmed off. */
   reincarnate(init: { readonly nonce: string; readonly bootId: string }): Identity {
     const inc = Math.max(this.#identity.inc, this.#fencedInc) + 1;
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };

@@ -26,7 +26,6 @@ export class OverdueHosts {
     return differing(before ?? new Map(), list);
   }
 
-  /** Updates one host's entry from a voter's FENCE reply. */
   correct(voter: VoterId, late: LateHost, now: Now): void {
     const list = this.#byVoter.get(voter) ?? new Map<HostId, LateEntry>();
     list.set(late.host, { inc: late.inc, fromMs: fromMs(late, list.get(late.host), now) });
@@ -66,10 +65,7 @@ export class OverdueHosts {
     return isGone ? voters.filter((voter) => entryAt(voter) === undefined) : [];
   }
 
-  /**
-   * Whether a majority of `voters` would already have fenced the host at their first reply, so that it was gone before
-   * this agent run began.
-   */
+  /** A majority of `voters` would have fenced the host at their first reply, so it was gone before this agent run. */
   wasGone(voters: readonly VoterId[], host: HostId): boolean {
     const sure = voters.filter((voter) => this.#goneAtFirst.get(voter)?.has(host) === true);
     return sure.length >= majority(voters.length);

@@ -5,7 +5,6 @@
 import { type Deadline, later } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 
-/** Identifies a lease: one incarnation of a host, under one configuration. */
 interface LeaseName {
   readonly cfg: number;
   readonly inc: number;
@@ -40,7 +39,6 @@ export interface Extension extends LeaseName {
   readonly attempt: number;
 }
 
-/** This host's lease after an extension. */
 export interface ExtendedLease {
   readonly bootId: string;
   readonly inc: number;
@@ -51,10 +49,7 @@ export type ExtenderReport =
   | ({ readonly kind: "own" } & ExtendedLease)
   | ({ readonly kind: "grant" } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
 
-/**
- * Returns the dead-man's file with the extended deadline, if that is later and belongs to the same boot and
- * incarnation.
- */
+/** The extended deadline applies only if it is later and belongs to the same boot and incarnation. */
 export function withExtension<Feed extends Omit<ExtendedLease, "inc"> & { readonly inc?: number }>(
   feed: Feed | undefined,
   lease: ExtendedLease | undefined,

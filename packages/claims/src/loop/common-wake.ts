@@ -1,9 +1,6 @@
 import type { HostEvent } from "../events.ts";
 
-/**
- * The fraction of the renewal interval that the common wake-up looks ahead. @default 0.9, so that a wake-up that is up
- * to 10% late causes no double renewal
- */
+/** Look-ahead as a fraction of the renewal interval. @default 0.9: waking up to 10% late causes no double renewal */
 const aheadShare = 0.9;
 
 /**

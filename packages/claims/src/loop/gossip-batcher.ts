@@ -18,24 +18,15 @@ export interface BatchTimer {
   after(ms: number, work: () => void): () => void;
 }
 
-/**
- * The batching delay on a host without overload. @default 20 ms: longer than a claim takes, and 1% of the digest
- * interval
- */
+/** The delay without overload. @default 20 ms: longer than a claim takes, and 1% of the digest interval */
 export const gossipDelayMs = 20;
-/**
- * The maximum delay. @default 2 s: one digest interval, which leaves two more before a silent host's adverts become
- * stale
- */
+/** @default 2 s: one digest interval, which leaves two more before a silent host's adverts become stale */
 export const gossipDelayMaxMs = 2_000;
 /** A timer that fires later than this indicates an overloaded event loop; less is ordinary jitter. */
 const lateMs = 25;
 /** The delay is this multiple of the timer's lateness, so that publishing takes at most a tenth of the loop's time. */
 const latenessFactor = 10;
-/**
- * Every publication is work for every host. Above this fleet size the delays grow in proportion, by at most
- * {@link scaleMax}.
- */
+/** Every publication is work for every host, so above this fleet size delays grow, by at most {@link scaleMax}. */
 const fewHosts = 10;
 const scaleMax = 8;
 /** After this long without a publication, the delay is reset to its minimum. */
@@ -58,7 +49,6 @@ export class GossipBatcher {
     this.#timer = timer;
   }
 
-  /** Queues a push for the next publication. */
   add(push: GossipPush): void {
     this.#head = push;
     for (const entry of push.entries) {
@@ -73,7 +63,6 @@ export class GossipBatcher {
     this.#cancelTimer = this.#timer.after(this.#delayMs, () => this.#fire());
   }
 
-  /** Publishes the queued entries immediately, in as many messages as needed, under the newest configuration. */
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

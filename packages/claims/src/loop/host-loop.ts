@@ -38,10 +38,7 @@ export interface LoopPorts {
 /** An agent that has executed no batch for this long is stuck. It gives up its lease, so that its guests fail over. */
 export const stuckMs = 60_000;
 
-/**
- * Whose leases must wait until a record of this kind is durable: those of all hosts, of the host that it names, or of
- * none.
- */
+/** Whose leases wait until a record of this kind is durable: those of all hosts, of the host it names, or of none. */
 const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none">> = {
   ...{ identity: "all", config: "all", "voter-disk": "all", "voter-active": "all", "voter-host": "host" },
   ...{ owned: "none", released: "none", adopting: "none", promised: "none", draining: "none", holds: "none" },
@@ -67,7 +64,6 @@ interface Batch {
   readonly number: number;
 }
 
-/** Drives a host's state machine for one agent run. */
 export class HostLoop {
   readonly #machine: Pick<Host, "step" | "takeReady">;
   readonly #ports: LoopPorts;
@@ -137,10 +133,7 @@ export class HostLoop {
     this.#executeWritten();
   }
 
-  /**
-   * A fence, a seal or a new configuration revokes the lease extender's grants immediately, including those in pending
-   * batches.
-   */
+  /** A fence, a seal or a new configuration revokes the extender's grants at once, even those in pending batches. */
   #revokeGrants(records: readonly DurableRecord[]): void {
     const isAll = records.some(({ kind }) => kind === "voter-sealed" || kind === "voter-active" || kind === "config");
     const hosts = isAll

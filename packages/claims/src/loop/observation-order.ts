@@ -27,10 +27,7 @@ export class ObservationOrder {
     else deliver();
   }
 
-  /**
-   * Ends an observation, successful or not: calls `deliver`, then delivers the held results. @returns whether to
-   * observe again soon
-   */
+  /** Call whether or not the observation succeeded. @returns whether to observe again soon */
   end(deliver: () => void): boolean {
     this.#observing = false;
     deliver();

@@ -1,7 +1,4 @@
-/**
- * The destination's side of a live migration: expects a copy, keeps it paused, and either claims it once the owner
- * confirms the migration or destroys it.
- */
+/** An incoming copy stays paused until it is claimed, after the owner confirms the migration, or is destroyed. */
 
 import { runName } from "../claimant/unfenced.ts";
 import { claimDueMs } from "../guests/absent.ts";
@@ -14,10 +11,6 @@ import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
 
-/**
- * The owner's confirmation normally arrives by gossip within milliseconds. Otherwise the register is read at this
- * interval.
- */
 const confirmationPollMs = 1_000;
 /** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */
 const confirmationTimeoutMs = 8_000;
@@ -52,7 +45,6 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
     : `${self} does not have enough free memory`;
 }
 
-/** Handles a migration offer, or the end of the transfer. */
 export function onArrival(context: ControllerContext, event: ArrivalEvent, now: Now): void {
   const g = context.all.get(event.guest);
   if (g === undefined) return;
@@ -100,10 +92,7 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
   return true;
 }
 
-/**
- * Claims the migrated copy. Without the ticket the guest would have to boot here, so a host that cannot start it
- * requires the ticket and fences nobody.
- */
+/** Without the ticket the guest must boot here, so a host that cannot start it needs the ticket and fences nobody. */
 function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): void {
   const needsTicket = !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
@@ -128,10 +117,7 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
     : undefined;
 }
 
-/**
- * Returns how long to wait for the confirmation. A source that has neither restarted nor reported the guest since may
- * still be writing its release to a slow disk.
- */
+/** A source that has neither restarted nor reported the guest since may still be writing its release to a slow disk. */
 function timeoutMs(
   { gossip }: ControllerContext,
   g: GuestState,

@@ -1,4 +1,3 @@
-/** The source's side of a live migration: begins it, cancels it in time, and hands over the claim when it completes. */
 import type { HostEvent } from "../events.ts";
 import { beginAction, canBeginAction } from "../guests/actions.ts";
 import { ownedClaim } from "../guests/claim.ts";
@@ -10,10 +9,7 @@ import { claimLeaseMs } from "../profile.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 
-/**
- * Limit on concurrent outgoing migrations, each to a different host. More would only share the link and converge more
- * slowly.
- */
+/** Concurrent outgoing migrations, each to a different host. More would only share the link and converge slower. */
 const movesMax = 2;
 /** Interval at which the cancellation of a migration that continues is repeated. */
 const againMs = 1_000;
@@ -50,7 +46,6 @@ function spareLeaseMs({ holder, membership }: ControllerContext, now: Now): numb
   return Math.floor(holder.remainingMs(now) - claimLeaseMs(membership.config.profile));
 }
 
-/** Whether a guest that must leave does so by live migration. */
 export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
   return live === true && next !== undefined && canGoLive(g);
 }
@@ -105,7 +100,6 @@ export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: st
   outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
 }
 
-/** Handles the hypervisor's result of a migration. */
 export function onMoveDone(
   context: ControllerContext,
   g: GuestState,

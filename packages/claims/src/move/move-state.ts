@@ -8,12 +8,8 @@
  */
 import type { GuestId, HostId } from "../types.ts";
 
-/** The events of a migration at its destination. */
 export type ArrivalEvent =
-  /**
-   * The owner offers the guest. Unless `Host.refusesArrival` returns a reason, the guest's view has a ticket
-   * afterwards.
-   */
+  /** The owner offers the guest. Unless `Host.refusesArrival` gives a reason, the guest's view then has a ticket. */
   | { readonly kind: "arrival"; readonly guest: GuestId; readonly from: HostId; readonly pausedByHand?: boolean }
   /** The transfer has ended. `failed`: the owner is known to keep the guest; otherwise its confirmation is awaited. */
   | { readonly kind: "arrival-over"; readonly guest: GuestId; readonly ticket: string; readonly failed: boolean };
@@ -34,15 +30,9 @@ export interface Arrival {
   dropped: { readonly why: string; readonly sinceMs: number } | undefined;
 }
 
-/**
- * The outgoing migration state of an owned guest. It is cleared with the claim, or when there is no more reason to
- * leave.
- */
+/** Cleared with the claim, or when the guest has no more reason to leave. */
 export interface Departure {
-  /**
-   * An operator's migration request. `boots`: if the guest cannot migrate live, it is shut down and started on the
-   * destination.
-   */
+  /** An operator's request. `boots`: a guest that cannot migrate live is shut down and started on the destination. */
   request?: { readonly to: HostId | undefined; readonly boots: boolean } | undefined;
   /** The guest cannot migrate live and is restarted instead. */
   boots?: true;
@@ -66,8 +56,5 @@ export interface DrainTerms {
   readonly bootAtMs?: number;
 }
 
-/**
- * How long a complete copy is kept for a handover that is only slow: it takes several syncs on the source, the voters
- * and the destination.
- */
+/** How long a complete copy waits for a slow handover, which takes several syncs on source, voters and destination. */
 export const slowHandoverMs = 30_000;

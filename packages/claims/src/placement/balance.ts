@@ -9,10 +9,7 @@ import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./sn
 
 /** A host sheds guests while its promised memory is more than ten percentage points above the fleet's mean. */
 const fullnessAbove = 0.1;
-/**
- * A host also sheds guests while it has more than this multiple of its share of them, because small guests barely
- * affect memory.
- */
+/** A host also sheds guests above this multiple of its share of them, because small guests barely affect memory. */
 const shareAbove = 1.25;
 
 export interface BalanceMove {
@@ -22,7 +19,6 @@ export interface BalanceMove {
   readonly why: string;
 }
 
-/** A measure by which a host can be overloaded. */
 interface Measure {
   /** The host's level, optionally with `guest` added or removed. */
   readonly level: (hostLoad: HostLoad, guest?: PlacementGuest, by?: 1 | -1) => number;
@@ -88,9 +84,7 @@ function bestMove(from: HostLoad, hostLoads: readonly HostLoad[], { level }: Mea
   return found;
 }
 
-/**
- * Whether the destination may run the guest, violates no more affinity rules, and ends up no fuller than the source is.
- */
+/** The destination may run the guest, violates no more affinity rules, and ends up no fuller than the source is. */
 function isNoWorse(guest: PlacementGuest, from: HostLoad, to: HostLoad): boolean {
   if (!conditions.every(({ holds }) => holds(to, guest)) || to.fullness(guest.memoryKib) > from.fullness())
     return false;

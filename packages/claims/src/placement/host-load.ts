@@ -1,4 +1,3 @@
-/** A host's load during planning, updated as each guest is placed. */
 import type { HostId } from "../types.ts";
 import { hashText } from "./rendezvous.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
@@ -6,7 +5,6 @@ import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapsho
 export class HostLoad {
   readonly of: PlacementHost;
   readonly guests = new Set<PlacementGuest>();
-  /** The hash of the host's name, for breaking ties. */
   readonly hash: number;
   /** The number of guests that the host should have according to its weight. */
   readonly share: number;
@@ -24,7 +22,6 @@ export class HostLoad {
     this.#weighedKib = of.weight > 0 ? (of.capacityKib * of.weight) / fleet.weightMost : 0;
   }
 
-  /** Memory for further guests. */
   get leftKib(): number {
     return Math.min(this.#freeKib, this.of.capacityKib - this.promisedKib);
   }
@@ -34,7 +31,6 @@ export class HostLoad {
     return this.#weighedKib > 0 ? (this.promisedKib + moreKib) / this.#weighedKib : Number.POSITIVE_INFINITY;
   }
 
-  /** Counts the host's guests in these groups. */
   members(kind: "apart" | "with", groups: readonly string[]): number {
     return groups.reduce((sum, group) => sum + (this.#groups.get(`${kind}=${group}`) ?? 0), 0);
   }
@@ -58,7 +54,6 @@ export class HostLoad {
   }
 }
 
-/** Returns the load of every host in the snapshot, sorted by name. */
 export function hostLoadsOf({ hosts, guests }: PlacementSnapshot): ReadonlyMap<HostId, HostLoad> {
   const weights = hosts.filter(({ closed }) => closed === undefined).map(({ weight }) => weight);
   const total = weights.reduce((sum, weight) => sum + weight, 0);

@@ -4,22 +4,17 @@
  */
 import type { HostAdvert } from "../messages.ts";
 
-/** An advert's placement keys, separated from its tags. */
 export interface HostTags {
   readonly matches: ReadonlySet<string>;
   readonly prefers: ReadonlySet<string>;
   /** Undefined if the host does not advertise it. */
   readonly capacityKib: number | undefined;
-  /**
-   * A fingerprint of the guests that the host's policy wants. Empty until it has a policy, and undefined if not
-   * advertised.
-   */
+  /** A fingerprint of the guests that the host's policy wants. Empty without a policy; undefined if not advertised. */
   readonly policy: string | undefined;
 }
 
 const cache = new WeakMap<HostAdvert, HostTags>();
 
-/** Encodes the tags as placement keys. */
 export function encodeTags(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
 }
@@ -43,7 +38,6 @@ export function isDraining(advert: HostAdvert): boolean {
   return isCordoned(advert) ? advert.matches.includes(drainTag) : advert.draining;
 }
 
-/** Parses an advert's keys and tags. The result is cached per advert. */
 export function hostTags(advert: HostAdvert): HostTags {
   const known = cache.get(advert);
   if (known !== undefined) return known;

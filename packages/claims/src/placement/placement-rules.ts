@@ -10,7 +10,6 @@ import type { HostLoad } from "./host-load.ts";
 import { hashText, mix } from "./rendezvous.ts";
 import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 
-/** A hard requirement on a host. */
 export interface Condition {
   readonly name: string;
   readonly holds: (hostLoad: HostLoad, guest: PlacementGuest) => boolean;
@@ -18,7 +17,6 @@ export interface Condition {
   readonly whyNot: (hostLoads: readonly HostLoad[], guest: PlacementGuest) => string;
 }
 
-/** A soft criterion that ranks hosts. */
 export interface Preference {
   readonly name: string;
   /** The lowest cost wins. Undefined if the preference does not apply to the guest. */
@@ -30,7 +28,6 @@ export interface Preference {
 /** Hosts that differ by less count as equally full, so that slightly stale adverts rarely change the plan. */
 const fullnessStep = 0.05;
 
-/** The order in which guests are placed: by priority, then largest first, then by name. */
 export function guestOrder(a: PlacementGuest, b: PlacementGuest): number {
   return priorityOf(b) - priorityOf(a) || b.memoryKib - a.memoryKib || (a.guest < b.guest ? -1 : 1);
 }
@@ -70,7 +67,6 @@ export const conditions: readonly Condition[] = [
   },
 ];
 
-/** The preferences that come from a promise's affinity rules. */
 export const affinity: readonly Preference[] = [
   {
     name: "apart",
@@ -127,10 +123,7 @@ export const preferences: readonly Preference[] = [
   },
 ];
 
-/**
- * Whether a running guest may be stopped for another. Only priority 0 yields, and never to priority 0, so guests cannot
- * displace each other back and forth.
- */
+/** Only priority 0 yields, and never to priority 0, so guests cannot displace each other back and forth. */
 export function givesWay(running: PlacementGuest, to: PlacementGuest): boolean {
   return priorityOf(running) === 0 && priorityOf(to) > 0 && running.isPinned !== true;
 }

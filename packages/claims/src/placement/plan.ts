@@ -1,4 +1,3 @@
-/** Applies the placement rules to guests in sequence, so that each placement counts for the next. */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { affinity, type Condition, type PlacementRules, placementRules } from "./placement-rules.ts";
@@ -16,7 +15,6 @@ export interface Placement {
   readonly lacksMemory?: true;
 }
 
-/** By guest, in the order in which they were placed. */
 export type Plan = ReadonlyMap<GuestId, Placement>;
 
 /** Places these guests of the snapshot as if they had no host. */
@@ -43,9 +41,7 @@ export function planLoss(snapshot: PlacementSnapshot, lost: readonly HostId[]): 
   );
 }
 
-/**
- * Plans an orderly move of these guests off their host. No held host is chosen, and no other guest is stopped for them.
- */
+/** No held host is chosen, and no other guest is stopped for these guests. */
 export function planLeaving(
   snapshot: PlacementSnapshot,
   names: readonly GuestId[],

@@ -20,10 +20,7 @@ export function mix(value: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/**
- * Returns a host's score for a guest; only the order of scores matters. A weight of 0 or less scores 0, which ranks
- * last.
- */
+/** Only the order of scores matters. A weight of 0 or less scores 0, which ranks last. */
 export function rendezvousScore(host: HostId, guest: GuestId, weight: number): number {
   if (weight <= 0) return 0;
   const u = (mix(Math.imul(hashText(host), 0x9e3779b1) ^ hashText(guest)) + 0.5) / 4_294_967_296;

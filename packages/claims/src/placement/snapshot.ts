@@ -5,7 +5,6 @@
 import type { StartObstacle } from "../events.ts";
 import type { AffinityRules, GuestId, HostId } from "../types.ts";
 
-/** The priority of a guest whose promise names none. */
 export const defaultPriority = 50;
 
 export interface PlacementHost {
@@ -15,7 +14,6 @@ export interface PlacementHost {
   readonly capacityKib: number;
   /** Memory that is neither used nor promised, as advertised by the host. */
   readonly freeKib: number;
-  /** The placement keys that the host matches. */
   readonly matches: ReadonlySet<string>;
   /** The classes that guests prefer and that the host matches. */
   readonly prefers: ReadonlySet<string>;
@@ -34,7 +32,6 @@ export interface PlacementGuest {
   readonly host: HostId | null;
   /** The host's advertised load does not include the guest yet. */
   readonly isExpected?: boolean;
-  /** Hosts that are excluded for this guest. */
   readonly avoids?: readonly HostId[];
   /** Why the guest cannot start, by host. */
   readonly obstacles?: Readonly<Record<HostId, Omit<StartObstacle, "guest">>>;
@@ -42,7 +39,6 @@ export interface PlacementGuest {
   readonly isPinned?: boolean;
 }
 
-/** The fleet as one host knows it. */
 export interface PlacementSnapshot {
   readonly hosts: readonly PlacementHost[];
   readonly guests: readonly PlacementGuest[];

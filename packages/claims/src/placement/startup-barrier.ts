@@ -14,10 +14,7 @@ import type { Membership } from "../membership.ts";
 import type { Now } from "../time.ts";
 import type { FleetHost, HostId } from "../types.ts";
 
-/**
- * After its start, a host waits this long before it claims guests that it knows nothing about: the 3 s bid window of an
- * adoption, plus one round of gossip.
- */
+/** Wait after a start before claiming unknown guests: the 3 s bid window of an adoption, plus one round of gossip. */
 export const settleMs = 4_000;
 /**
  * The additional time for which missing members keep their guests.
@@ -51,7 +48,6 @@ export class StartupBarrier {
     this.#startedMs = now.bootMs;
   }
 
-  /** Replaces the list of members. */
   onMembers(hosts: readonly FleetHost[]): void {
     this.#listed = new Set(hosts.map(({ host }) => host));
     this.#others = hosts.filter(({ host, hypervisor }) => hypervisor && host !== this.#self);
@@ -66,12 +62,10 @@ export class StartupBarrier {
     if (leased && !this.#cameUpMs.has(host)) this.#cameUpMs.set(host, now.bootMs);
   }
 
-  /** Returns when the host's advert was first received in this agent run. */
   firstSeenMs(host: HostId): number {
     return this.#firstSeenMs.get(host) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** This host has gained or regained its lease. */
   onLease(now: Now): void {
     this.#firstLeaseMs = Math.min(this.#firstLeaseMs, now.bootMs);
     this.#lastLeaseMs = now.bootMs;
@@ -96,28 +90,19 @@ export class StartupBarrier {
     return Math.max(this.#startedMs + settleMs, this.#firstLeaseMs) + comeUpMs;
   }
 
-  /**
-   * Returns when the last of the other hosts was first seen. A host that is not seen counts as seen `timeoutMs` after
-   * this host's start.
-   */
+  /** When the last other host was first seen. An unseen host counts as seen `timeoutMs` after this host's start. */
   allSeenMs(timeoutMs: number): number {
     const limitMs = this.#startedMs + timeoutMs;
     const seenMs = this.#others.map(({ host }) => Math.min(limitMs, this.#firstSeenMs.get(host) ?? limitMs));
     return Math.max(this.#startedMs, ...seenMs);
   }
 
-  /**
-   * Removed hosts are never placement candidates, whatever they last advertised. Without a member list, every host
-   * counts.
-   */
+  /** Removed hosts are never candidates, whatever they last advertised. Without a member list, every host counts. */
   isMember(host: HostId): boolean {
     return this.#listed?.has(host) ?? true;
   }
 
-  /**
-   * Returns from when the host could claim unowned guests: it has come up and waited for adverts. Undefined until it
-   * has come up.
-   */
+  /** From when the host could claim unowned guests, having waited for adverts. Undefined until it has come up. */
   readyMs(host: HostId): number | undefined {
     const cameUpMs = this.#cameUpMs.get(host);
     return cameUpMs === undefined ? undefined : Math.max(cameUpMs, (this.#firstSeenMs.get(host) ?? 0) + settleMs);
@@ -139,15 +124,11 @@ export class StartupBarrier {
     return Math.max(this.#powerUpMs, this.isMissing(owner) ? this.endsMs : 0);
   }
 
-  /** Whether the host is missing and still has time to come up. */
   awaits(host: HostId, now: Now): boolean {
     return now.bootMs < this.endsMs && this.isMissing(host);
   }
 
-  /**
-   * Returns the hosts that have this placement key as a name; undefined if it is no host's name, so that any host may
-   * match.
-   */
+  /** Undefined if the key is no host's name, so that any host may match. */
   namedBy(placementKey: string): ReadonlySet<HostId> | undefined {
     return this.#named.get(placementKey);
   }

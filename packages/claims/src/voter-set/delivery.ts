@@ -1,7 +1,4 @@
-/**
- * Tracks which pages of a copy one new voter has. Only a few are in flight at a time, so that renewals never queue
- * behind many.
- */
+/** Only a few pages of a copy are in flight to a new voter at a time, so that renewals never queue behind many. */
 
 const inFlightMax = 4;
 
@@ -13,7 +10,6 @@ export class Delivery {
     return this.#stored.size >= pageCount;
   }
 
-  /** The pages to send now. */
   take(pageCount: number): readonly number[] {
     const due: number[] = [];
     for (let page = 0; page < pageCount && this.#inFlight.size < inFlightMax; page += 1) {
@@ -35,10 +31,7 @@ export class Delivery {
     this.#inFlight.clear();
   }
 
-  /**
-   * Handles a voter's report of missing pages. If it had acknowledged all, it dropped them when an earlier change
-   * activated it.
-   */
+  /** A voter that reports missing pages after acknowledging all dropped them when an earlier change activated it. */
   onIncomplete(pageCount: number): void {
     if (this.has(pageCount)) this.#stored.clear();
     this.retry();

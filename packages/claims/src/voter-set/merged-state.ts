@@ -3,7 +3,6 @@ import type { GuestId, HostId, KnownHost, Register } from "../types.ts";
 import { addsTo, mergeHost, mergeRegister } from "../voter/merge.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 
-/** The registers of several old voters, merged as their pages arrive. */
 export class MergedState {
   readonly #registers = new Map<GuestId, Register>();
   #unpaged = new Map<GuestId, Register>();

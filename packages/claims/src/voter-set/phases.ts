@@ -1,4 +1,3 @@
-/** The phases of a voter change, in order: what each sends, and which replies end it. */
 import type {
   InstallReply,
   Message,
@@ -13,7 +12,6 @@ import type { ChangeContext } from "./context.ts";
 import { Delivery } from "./delivery.ts";
 import { MergedState } from "./merged-state.ts";
 
-/** A voter change in progress. */
 export interface Change {
   readonly old: Pick<Configuration, "number" | "voters">;
   next: Configuration;
@@ -33,12 +31,10 @@ export interface Change {
     | "rejected";
   /** Resend periods since the phase began or a page arrived. */
   idlePeriods: number;
-  /** The voters that have replied in this phase. */
   responders: VoterId[];
   rejections: VoterId[];
   best: { readonly ballot: Ballot; readonly next: Configuration } | undefined;
   readonly wanted: Configuration;
-  /** The voters of the new set that are activated. */
   readonly activated: VoterId[];
   readonly snapshots: Map<VoterId, { readonly hosts: SnapshotPage["hosts"][]; cursor: string; whole: boolean }>;
   readonly merged: MergedState;
@@ -46,9 +42,7 @@ export interface Change {
   readonly deliveries: Map<VoterId, Delivery>;
 }
 
-/**
- * Resend periods without a page until the change goes on without a baseline: releases up to 0.2.0+500fbbe serve none.
- */
+/** Resend periods without a page until the change skips the baseline: releases up to 0.2.0+500fbbe serve none. */
 const baselinePeriods = 6;
 /** Resend periods without a page until a change that has sealed nobody is abandoned. */
 const abandonPeriods = 20;
@@ -81,8 +75,7 @@ export function onResendPeriod({ rules }: ChangeContext, change: Change): boolea
   for (const delivery of change.deliveries.values()) delivery.retry();
   const isServed = rules.isQuorum(ids(old.voters), [...snapshots.keys()]);
   if (phase === "precopying" && !isServed && change.idlePeriods > baselinePeriods) enter(change, "writing");
-  // A majority suffices, but wait for the others while they make progress, so that the new set tolerates a failure from
-  // the start.
+  // A majority suffices, but wait while the others make progress, so the new set tolerates a failure at once.
   if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.responders))
     enter(change, "writing");
   return (phase !== "precopying" && phase !== "preinstalling") || change.idlePeriods <= abandonPeriods;
@@ -92,7 +85,6 @@ function ids(voters: readonly Voter[]): readonly VoterId[] {
   return voters.map(({ voter }) => voter);
 }
 
-/** Sends the current phase's request to every voter that has not replied. */
 export function sendPhase(deps: ChangeContext, change: Change): void {
   const { membership, holder, outbox } = deps;
   const header = { fleet: membership.fleet, life: holder.identity.life, cfg: change.old.number };
@@ -152,7 +144,6 @@ export function deliveryTo({ deliveries }: Change, voter: VoterId): Delivery {
   return delivery;
 }
 
-/** Sends the next pages that a voter lacks. */
 export function sendPages({ membership, holder, outbox }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const header = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
@@ -162,14 +153,12 @@ export function sendPages({ membership, holder, outbox }: ChangeContext, change:
   }
 }
 
-/** Asks one voter to serve the new configuration. */
 export function sendActivate({ membership, holder, outbox, holds }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const header = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
   outbox.send(voter.host, { kind: "activate", ...header, next, copy, pageCount: pages.length, ...holds.stops.field() });
 }
 
-/** Handles one reply, which may advance the change to its next phase. */
 export function onChangeReply(deps: ChangeContext, change: Change, from: HostId, reply: VoterReply): void {
   if (reply.cfg !== change.old.number) return;
   const set =
@@ -217,10 +206,7 @@ function advance(
   if (deps.rules.isQuorum(ids(set), change.responders)) enter(change, phase);
 }
 
-/**
- * Handles a reply to the proposal of the next configuration. The highest accepted proposal wins over this host's own,
- * which is then dropped.
- */
+/** The highest accepted proposal wins over this host's own, which is then dropped. */
 function onProposed(deps: ChangeContext, change: Change, reply: ProposeConfigReply): void {
   const expected = change.phase === "choosing" ? "prepare" : change.phase === "writing" ? "accept" : undefined;
   if (reply.phase !== expected || reply.ballot.n !== change.ballot.n) return;

@@ -67,10 +67,7 @@ function activatedVoterState({ voter }: ChangeContext): VoterState | undefined {
   return voter?.state.activeCfg === undefined ? undefined : voter.state;
 }
 
-/**
- * Refuses while a surviving host has a hold: its long lease would keep its guests running while the new voters give
- * them away.
- */
+/** Refuses while a survivor has a hold: its long lease would keep guests running that the new voters give away. */
 function whyNotNow(
   { self, voter, holds, members }: ChangeContext,
   dead: readonly HostId[],

@@ -11,13 +11,11 @@ import type { HostId, Voter, VoterId } from "../types.ts";
 import type { ChangeContext } from "./context.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 
-/** The remaining work of a change whose new set is already serving. */
 export class Stragglers {
   readonly #deps: ChangeContext;
   readonly #change: Change;
   readonly #active: Set<VoterId>;
 
-  /** @param active voters that are known to be activated */
   constructor(deps: ChangeContext, change: Change, active: readonly VoterId[]) {
     this.#deps = deps;
     this.#change = change;
@@ -33,7 +31,6 @@ export class Stragglers {
     return true;
   }
 
-  /** Handles a reply: the voter is active, lacks the copy, or has stored another page. */
   onReply(from: HostId, reply: VoterReply): void {
     const voter = this.#remaining().find((v) => v.voter === reply.voter && v.host === from);
     if (voter === undefined || !("copy" in reply) || reply.copy !== this.#change.copy) return;

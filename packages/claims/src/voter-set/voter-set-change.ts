@@ -19,13 +19,10 @@ import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from
 import { changeFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
-/** Resend interval for unanswered requests. */
 const resendMs = 500;
 
-/** Retry interval for voters that missed the copy. */
 const stragglersMs = 5_000;
 
-/** Begins voter changes on this host, and completes those that other hosts left unfinished. */
 export class VoterSetChange {
   readonly #deps: ChangeContext;
   #change: Change | undefined;
@@ -101,10 +98,7 @@ export class VoterSetChange {
     this.nextWakeMs = this.#change === undefined ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
   }
 
-  /**
-   * `completed`: the new configuration was adopted in this step. `not-mine`: the reply belongs to another state
-   * machine.
-   */
+  /** `completed`: the new configuration was adopted in this step. `not-mine`: another state machine's reply. */
   onReply(from: HostId, reply: VoterReply, now: Now): "completed" | "handled" | "not-mine" {
     const change = this.#change;
     if (isChangeReply(reply)) this.#stragglers?.onReply(from, reply);
@@ -146,8 +140,7 @@ export class VoterSetChange {
     this.nextWakeMs = Number.POSITIVE_INFINITY;
     const { pendingChange, config } = this.#deps.membership;
     if (this.#change !== undefined && !onResendPeriod(this.#deps, this.#change)) this.#abandon();
-    // A set that has not received its registers cannot choose a successor, so the change that created it must be
-    // completed first.
+    // A set without its registers cannot choose a successor, so the change that created it must be completed first.
     const isBlocked = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
     if (this.#change !== undefined && !isBlocked && !this.#isOver(this.#change, now)) {
       this.#send(now);
@@ -179,9 +172,7 @@ export class VoterSetChange {
     return !rules.needsCompleting(change.next.number <= membership.config.number, holder.isGrantedByCurrent(now));
   }
 
-  /**
-   * Whether too few voters of the adopted configuration reply, perhaps because the registers were never copied to them.
-   */
+  /** Too few voters of the adopted configuration reply, perhaps because the registers were never copied to them. */
   #isStuck(now: Now): boolean {
     const { membership, holder, hypervisor } = this.#deps;
     if (!hypervisor) return false;

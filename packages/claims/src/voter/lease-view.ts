@@ -11,10 +11,7 @@ import { type Deadline, later, type Now, voterRemainingMs } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
-/**
- * Limit on the reported remaining time of a hold. A hold may end early, and waiting hosts retry only after the reported
- * time.
- */
+/** Caps a hold's reported remaining time: it may end early, and waiting hosts retry only after the reported time. */
 const holdReportedMaxMs = 10_000;
 /**
  * A host with more remaining grant time is not listed yet. To an overloaded voter all hosts seem late, and each entry
@@ -74,9 +71,7 @@ export class LateHosts {
     this.#rules = deps.rules;
   }
 
-  /**
-   * Returns the current list. All hosts are scanned at most every 50 ms, but the remaining times are always current.
-   */
+  /** All hosts are scanned at most every 50 ms, but the remaining times are always current. */
   list(config: Configuration, now: Now): readonly LateHost[] {
     if (this.#scannedAtMs === undefined || Math.abs(now.bootMs - this.#scannedAtMs) >= 50) this.#scan(config, now);
     const late: LateHost[] = [];

@@ -2,7 +2,6 @@
 import { compareBallots, noBallot } from "../ballot.ts";
 import type { KnownHost, Register } from "../types.ts";
 
-/** Merges two records of a host, keeping the fences of both. */
 export function mergeHost(a: KnownHost | undefined, b: KnownHost): KnownHost {
   if (a === undefined) return b;
   const newer = a.inc > b.inc || (a.inc === b.inc && a.nonce !== "") ? a : b;

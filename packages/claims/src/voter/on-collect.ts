@@ -1,4 +1,3 @@
-/** A voter's part in deleting registers (protocol, step 18). */
 import { compareBallots } from "../ballot.ts";
 import { resourceHolder } from "../claimant/resource-claims.ts";
 import { unfencedOf } from "../claimant/unfenced.ts";

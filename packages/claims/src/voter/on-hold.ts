@@ -7,7 +7,6 @@ import type { Configuration, HostId } from "../types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { extendLease } from "./lease-view.ts";
 
-/** Returns whether the request is granted. */
 export function onHold(
   { state, rules }: VoterDependencies,
   { profile }: Configuration,

@@ -113,7 +113,6 @@ function applyPage({ state, outbox }: VoterDependencies, page: SnapshotPage): vo
   }
 }
 
-/** Deletes the state of a finished change: all staged pages, the seal, and the register of the next configuration. */
 function forgetChange({ state, outbox }: VoterDependencies): void {
   for (const key of state.pages.keys()) {
     const cut = key.lastIndexOf("/");

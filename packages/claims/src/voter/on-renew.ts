@@ -37,9 +37,7 @@ export function onRenew(
   return { kind: "ack" };
 }
 
-/**
- * Admits a newer incarnation once the old lease has expired at this voter. Persists it, and thereby fences the old one.
- */
+/** Admits a newer incarnation once the old lease has expired at this voter. Persisting it fences the old one. */
 function advance(
   deps: VoterDependencies,
   from: HostId,

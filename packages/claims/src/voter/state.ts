@@ -22,7 +22,6 @@ export interface NextRegister {
 export interface VoterState {
   /** The id of this voter's disk, included in every reply. */
   readonly disk: VoterId;
-  /** The host whose agent runs this voter. */
   readonly self: HostId;
   /** This field and those up to `long` are durable. */
   activeCfg: number | undefined;
@@ -33,10 +32,7 @@ export interface VoterState {
   next: NextRegister;
   readonly holds: HoldOrders;
   readonly long: LongGrants;
-  /**
-   * For each host, the agent run and the version of the hold orders that it is known to have. This and the following
-   * fields are kept only in memory.
-   */
+  /** By host: the agent run and version of the hold orders that it has. Fields from here on are kept only in memory. */
   readonly syncedOrders: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
   readonly lastRenewalAt: Map<HostId, Now>;
@@ -61,9 +57,7 @@ export function promisedFor(
   return promised.n > floor || floor === 0 ? promised : { n: floor, host: self, life: 0 };
 }
 
-/**
- * Builds the state after a restart: the durable records, no leases, and a quarantine that covers the forgotten ones.
- */
+/** After a restart there are no leases, and a quarantine covers the forgotten ones. */
 export function loadVoter(
   init: Pick<VoterState, "disk" | "self" | "holds" | "long">,
   durable: readonly DurableRecord[],
@@ -97,7 +91,6 @@ function load(state: VoterState, record: DurableRecord): void {
   else if (record.kind === "voter-page") state.pages.set(pageKey(record.copy, record.pageNumber), record.value);
 }
 
-/** Returns the key under which a page of a copy is staged until the activation. */
 export function pageKey(copy: string, pageNumber: number): string {
   return `${copy}/${pageNumber}`;
 }

@@ -51,7 +51,6 @@ export class Voter {
     this.#snapshots = new SnapshotSource(this.#deps, life);
   }
 
-  /** The voter's durable and in-memory state, for snapshots and status. */
   get state(): VoterState {
     return this.#deps.state;
   }
@@ -62,7 +61,6 @@ export class Voter {
     return state.activeCfg === membership.config.number && rules.answersFor(state.disk, membership.config);
   }
 
-  /** The remaining quarantine time; 0 once it is over. */
   quarantineMs(now: Now): number {
     return Math.max(0, voterRemainingMs(this.#deps.state.quarantineUntil, now));
   }
@@ -72,10 +70,7 @@ export class Voter {
     this.#recordServedQuarantine(now);
   }
 
-  /**
-   * Persists that the leases of a previous, longer profile have ended, so that later restarts wait only the current
-   * D_A.
-   */
+  /** Persists that a previous, longer profile's leases have ended, so later restarts wait only the current D_A. */
   #recordServedQuarantine(now: Now): void {
     const { rules, membership, outbox } = this.#deps;
     const { number: cfg, profile, quarantineMs = 0 } = membership.config;
@@ -92,10 +87,7 @@ export class Voter {
     if (reply !== undefined) outbox.send(from, reply);
   }
 
-  /**
-   * Serves RENEW, HOLD, PREPARE, FENCE and ACCEPT, only for the configuration that this voter was activated for, and
-   * never once sealed.
-   */
+  /** Serves only the configuration that this voter was activated for, and never once sealed. */
   #serve(from: HostId, request: Served, now: Now): Message | undefined {
     const { state, rules, membership } = this.#deps;
     const { config } = membership;

@@ -68,10 +68,7 @@ async function rebalance(options: Options, session: Session): Promise<void> {
   await printOutcomes(outcomes, options, session, asSeenBy);
 }
 
-/**
- * Plans the balancing moves. A guest that cannot move is pinned and the plan is recomputed, so that other guests move
- * instead.
- */
+/** A guest that cannot move is pinned and the plan is recomputed, so that other guests move instead. */
 async function chooseMoves(client: AgentClient, { boot }: Options) {
   const books = await client.books();
   const staying: MovePlan[] = [];

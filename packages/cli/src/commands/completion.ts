@@ -6,7 +6,6 @@ import { choiceArgument } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
 
-/** `berth completion SHELL` prints a script that completes commands, options, and guest and host names. */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<shell>", "the shell to generate the script for", shells))

@@ -74,10 +74,7 @@ async function check(options: Options, session: Session): Promise<void> {
   if (wantsData(options)) await session.list(problemView, errors.map(problemOf), outputChoice(options));
 }
 
-/**
- * Splits an error into position and message. Errors about an environment variable or an unreadable file have no
- * position.
- */
+/** Errors about an environment variable or an unreadable file have no position. */
 function problemOf(text: string): Problem {
   const [, file, line, column, message = text] = /^(.+?):(\d+):(\d+): (.*)$/.exec(text) ?? [];
   if (file === undefined) return { file: null, line: null, column: null, message };

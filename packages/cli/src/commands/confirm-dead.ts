@@ -16,7 +16,6 @@ interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly operator?: string;
 }
 
-/** `berth confirm-dead HOST --i-have-fenced HOST --operator NAME`: an operator confirms that a host is off. */
 export function define(command: Command, session: Session): void {
   command
     .argument("<host>", "the host that is powered off")

@@ -37,8 +37,7 @@ async function attach(guest: string, options: Options, session: Session): Promis
   const client = await connect(options, session);
   const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
   const first = await client.attach(request).catch((error: unknown) => {
-    // An unknown guest also yields NOT_FOUND, and the message for an unknown route differs between releases, so match
-    // on the path.
+    // Match on the path: an unknown guest also yields NOT_FOUND, and the message differs between releases.
     const lacksRoute =
       error instanceof AgentError && error.code === "NOT_FOUND" && error.message.includes("/v1/consoles");
     throw lacksRoute ? oldAgentError("`berth console`") : error;

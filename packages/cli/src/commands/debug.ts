@@ -140,10 +140,7 @@ function mapValues<T>(record: Readonly<Record<string, T>>, map: (value: T, key: 
   return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value, key)]));
 }
 
-/**
- * Serializes to JSON with support for maps and sets. Guest definitions and policy bundles are omitted because they are
- * private.
- */
+/** Guest definitions and policy bundles are omitted because they are private. */
 function json(value: unknown): string {
   const text = JSON.stringify(
     value,

@@ -14,7 +14,6 @@ interface DemoOptions {
   readonly stay?: true;
 }
 
-/** `berth demo` applies a policy on one host, showing each command, and then injects faults into a simulated fleet. */
 export function define(command: Command, session: Session): void {
   command
     .option("--one-host", "only the single-host part, in full")
@@ -65,7 +64,6 @@ async function showFleet(directory: string, stay: boolean, session: Session): Pr
 interface DemoStep {
   readonly title: string;
   readonly argv: readonly string[];
-  /** Note printed after a step that has no output of its own. */
   readonly afterwards?: string;
 }
 

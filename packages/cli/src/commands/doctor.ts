@@ -10,7 +10,6 @@ import type { ListView } from "../output/list-view.ts";
 
 type DoctorOptions = HostOptions & OutputChoice & { readonly socket?: string };
 
-/** `berth doctor` checks this host's prerequisites and suggests a remedy for each problem. */
 export function define(command: Command, session: Session): void {
   addSocketOption(addHostOptions(addOutputOptions(command)))
     .addHelpText("after", help)

@@ -41,10 +41,7 @@ function filterOf(guest: string | undefined, { since }: Options, session: Sessio
   };
 }
 
-/**
- * Prints events as they arrive. Column widths are fixed, because later rows are not known yet. JSON output is one
- * object per line.
- */
+/** Column widths are fixed, because later rows are not known yet. JSON output is one object per line. */
 async function follow(filter: EventFilter, { output, ...options }: Options, session: Session): Promise<void> {
   if (output === "yaml") throw new CliError("USAGE", "--follow prints one event per line: use -o json, not yaml");
   const signal = session.terminal.interruptSignal();

@@ -38,11 +38,7 @@ export function define(command: Command, session: Session): void {
     });
 }
 
-/**
- * Treats a name that no policy and no host knows as a user error, not as a guest that is not running.
- *
- * @throws CliError NOT_FOUND
- */
+/** @throws CliError NOT_FOUND for a name that no policy and no host knows */
 async function refuseUnknown(item: ExplanationItem | undefined, client: AgentClient): Promise<void> {
   if (item?.decided_by !== "promise") return;
   const known = await knownNames(client, "guest");
@@ -72,7 +68,6 @@ const columns: readonly Column<Row>[] = [
   { title: "WHY", cell: ({ text, decides }) => (decides ? `${text}   <- decides` : text) },
 ];
 
-/** Renders the conclusion, then the checks that led to it, then what this host cannot know. */
 function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, maxWidth?: number): string {
   const rows = item.steps.map((step) => ({ ...step, decides: step.check === item.decided_by }));
   const table = renderTable(columns, rows, { wide: false, headers, paint, maxWidth });

@@ -12,9 +12,6 @@ type Kind = (typeof kinds)[number];
 
 type Options = HostListOptions & AgentOptions & WatchOptions & { readonly local?: true };
 
-/**
- * `berth get KIND [NAME...]` lists the fleet as this host's agent sees it, or only this host if it is not in a fleet.
- */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
@@ -39,10 +36,7 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
   await show(session, options, () => renderFleetList({ kind, names, choice: { output, headers } }, client, session));
 }
 
-/**
- * Whether to query this host directly: the command line names policy or hypervisors, or there is no agent socket and no
- * fleet state.
- */
+/** True if the command line names policy or hypervisors, or there is no agent socket and no fleet state. */
 async function isLocal(options: Options, session: Session): Promise<boolean> {
   if (options.local === true) return true;
   const named = [options.file, options.uri, options.embedded, options.define, options.stateDir];

@@ -41,10 +41,7 @@ export function define(command: Command, session: Session): void {
     );
 }
 
-/**
- * Reads the guest's XML, which libvirt writes to stdin and then closes. Does not wait for input when the hook is run
- * manually.
- */
+/** libvirt writes the guest's XML to stdin and then closes it. A hook that is run manually does not wait for input. */
 async function definition(): Promise<{ readonly xml?: string }> {
   const { stdin } = process;
   if (stdin.isTTY) return {};

@@ -118,10 +118,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   await printOutcomes([outcome], options, session);
 }
 
-/**
- * Re-signs the current policy with the new fleet key, because a host that returns later rejects signatures of the old
- * key.
- */
+/** A host that returns later rejects signatures of the old fleet key. */
 async function resignPolicy(stateDir: string, session: Session): Promise<void> {
   const { newestDocument, newestForAll } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);

@@ -14,10 +14,6 @@ type Options = PassOptions &
   AgentOptions &
   OutputChoice & { readonly fleet?: true; readonly without?: readonly string[] };
 
-/**
- * `berth plan [FILE...]` prints the steps that a convergence run would take on this host, with their effects and
- * reasons, and the fleet's failover plan.
- */
 export function define(command: Command, session: Session): void {
   command.argument("[file...]", "policy files (default: the configured policy)");
   addSocketOption(addPassOptions(addOutputOptions(command)))
@@ -57,10 +53,7 @@ async function plan(files: readonly string[], options: Options, session: Session
   });
 }
 
-/**
- * Asks the agent whether this host is a witness and which guests it leaves alone. Returns undefined if the agent is
- * unreachable.
- */
+/** Returns undefined if the agent is unreachable. */
 async function queryFleet(options: Options, session: Session) {
   try {
     const client = await connect(options, session);

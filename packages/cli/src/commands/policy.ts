@@ -105,8 +105,7 @@ async function pull(directory: string, options: FleetOptions & OutcomeOptions, s
     throw new CliError("NOT_FOUND", "no pushed policy is in force: each host reads its own files");
   if (existsSync(directory))
     throw new CliError("REFUSED", `${directory} already exists`, { remedy: "Name a new directory." });
-  // Unpack in a temporary directory: unpacking removes leftovers next to its target, which could be the operator's
-  // files.
+  // Use a temporary directory: unpacking removes leftovers next to its target, which may be the operator's files.
   const work = mkdtempSync(`${directory}-`);
   try {
     await unpackPolicy({ ...newest, entry: newest.entry }, join(work, "files"));
@@ -242,11 +241,7 @@ async function waitForHosts(
   session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }
 
-/**
- * Validates the policy and packs it for a push.
- *
- * @throws CliError POLICY_INVALID, NO_POLICY
- */
+/** @throws CliError POLICY_INVALID, NO_POLICY */
 export async function loadAndPack(path: string | undefined, options: PushOptions, session: Session) {
   const { config } = await readDaemonConfig(options, session);
   const named = resolve(path ?? config.policyPath);

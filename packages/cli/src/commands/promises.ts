@@ -4,10 +4,6 @@ import type { OutputChoice, Session } from "../core/session.ts";
 import { readPolicy } from "../policy/policy-source.ts";
 import { promiseView } from "../views/promise-view.ts";
 
-/**
- * `berth promises FILE...` lists the guests and networks that policy promises on this host, with their source
- * positions.
- */
 export function define(command: Command, session: Session): void {
   command.argument("[file...]", "policy files (default: the configured policy)");
   addClassOptions(addOutputOptions(command))

@@ -56,7 +56,6 @@ async function release(guest: string, options: Options, session: Session): Promi
   await printOutcomes([{ ...result, outcome: "done", details }], options, session, plan.asSeenBy);
 }
 
-/** Returns the host other than `owner` on which the guest runs, if any, and a description of its current state. */
 async function locateGuest(
   { guest, to, owner }: { readonly guest: string; readonly to: string | undefined; readonly owner: string },
   client: AgentClient,

@@ -15,10 +15,6 @@ interface Options extends AgentOptions, OutcomeOptions {
   readonly confirm?: string;
 }
 
-/**
- * `berth reset-quorum` creates a new voter set from this host's state, after a majority of the voters is permanently
- * lost.
- */
 export function define(command: Command, session: Session): void {
   command
     .option("--dead <host>", "a host that stays off permanently, or until it is wiped; repeat for each host", repeated)
@@ -52,11 +48,7 @@ async function reset(options: Options, session: Session): Promise<void> {
   await printOutcomes([outcome], options, session, plan.asSeenBy);
 }
 
-/**
- * Requires the operator to confirm by typing the fleet's name.
- *
- * @throws CliError REFUSED
- */
+/** @throws CliError REFUSED unless the operator types the fleet's name */
 async function requireFleetName(
   fleet: string,
   given: string | undefined,
@@ -70,7 +62,6 @@ async function requireFleetName(
   });
 }
 
-/** Prompts for the fleet's name on a terminal. Scripts must use `--confirm`. */
 async function promptForName(fleet: string, self: string, session: Session): Promise<string | undefined> {
   const { prompter: person } = session.terminal;
   if (person === undefined) return undefined;

@@ -50,10 +50,7 @@ function isOver(copies: readonly GuestItem[]): boolean {
   return copies.every((copy) => copy.stopped === undefined || (isOff(copy) && copy.host === null));
 }
 
-/**
- * A guest without an owner shows as unknown while any host is unreachable, but counts as off because no host may run
- * it.
- */
+/** A guest without an owner shows as unknown while any host is unreachable, but is off because no host may run it. */
 function isOff({ state, host, owner }: GuestItem): boolean {
   return state === "off" || (host === null && owner === null);
 }

@@ -18,10 +18,6 @@ interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly operator?: string;
 }
 
-/**
- * `berth takeover GUEST --from HOST --i-have-fenced HOST` takes over a guest from a host that the operator has verified
- * is off.
- */
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")

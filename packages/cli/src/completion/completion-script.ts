@@ -1,6 +1,5 @@
 /**
- * Shell completion scripts. Each passes the command line to `berth completion`, which prints one candidate per line,
- * optionally followed by a tab and a description.
+ * Each script calls `berth completion`, which prints one candidate per line, optionally with a tab and a description.
  */
 
 export const shells = ["bash", "zsh", "fish"] as const;

@@ -17,10 +17,7 @@ export type NextWord =
 
 const namedKinds: readonly NamedKind[] = ["guest", "host", "network"];
 
-/**
- * @param before the complete words after `berth`
- * @param current the partly typed word
- */
+/** `before` holds the complete words after `berth`, and `current` the partly typed word. */
 export function nextWord(program: Command, before: readonly string[], current: string): NextWord {
   const { command, operands, option } = readLine(program, before);
   if (option !== undefined) return valueFor(option.argChoices, /<(\w+)/.exec(option.flags)?.[1] ?? "", current);
@@ -42,7 +39,6 @@ export function nextWord(program: Command, before: readonly string[], current: s
   return valueFor(argument?.argChoices, placeholder ?? "", current);
 }
 
-/** Parses the words into the selected command, its operands so far, and the option that still needs a value. */
 function readLine(program: Command, words: readonly string[]) {
   let command = program;
   let option: Option | undefined;

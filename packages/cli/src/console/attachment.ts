@@ -1,4 +1,3 @@
-/** Copies bytes between local streams and one console session on the guest's owner. */
 import { once } from "node:events";
 import type { Writable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
@@ -14,18 +13,12 @@ export interface LocalEnd {
   onInputSent(): void;
 }
 
-/**
- * Why a relay ended. `lost` means that the owner or the local agent did not respond, and `detached` that the signal was
- * aborted.
- */
+/** `lost`: the owner or the local agent did not respond. `detached`: the signal was aborted. */
 export type Outcome = ConsoleEnd | { readonly reason: "lost" | "detached"; readonly by?: string };
 
 const retryMs = 50;
 
-/**
- * Relays one session until it ends. Input that the owner rejected stays queued for the next session. Input that may
- * have been delivered is never sent again.
- */
+/** Input that the owner rejected stays queued for the next session. Input that may have arrived is never resent. */
 export async function relay(
   client: AgentClient,
   attachment: Attachment,

@@ -1,6 +1,4 @@
-/**
- * Serves a guest's VNC display on a local Unix socket. Each viewer gets its own session with the guest's current owner.
- */
+/** Serves a guest's VNC display on a local Unix socket. Each viewer gets its own session with the current owner. */
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";

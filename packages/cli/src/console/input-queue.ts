@@ -12,10 +12,7 @@ export class InputQueue {
   #queued: Buffer = Buffer.alloc(0);
   #hasEnded = false;
 
-  /**
-   * @param onEscape given if the source is a terminal. A terminal is never paused, so that the escape key works even
-   * when the guest reads no input.
-   */
+  /** @param onEscape given for a terminal, which is never paused, so escape works even if the guest reads no input */
   constructor(source: Readable, onEscape?: () => void) {
     this.#source = source;
     source.on("data", (chunk: Buffer) => {

@@ -1,6 +1,4 @@
-/**
- * Connects this process's stdin and stdout to a guest's serial console, and reattaches when the guest changes hosts.
- */
+/** Connects stdin and stdout to a guest's serial console, and reattaches when the guest changes hosts. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Attachment, ConsoleRequest } from "@berth/agent/guests/console/console-calls";
@@ -62,11 +60,7 @@ export function outcomeText({ reason, by }: Outcome, guest: string, host: string
   return `${guest} has stopped or left ${host}`;
 }
 
-/**
- * Reattaches without force, because two clients would otherwise take the console from each other indefinitely.
- *
- * @returns undefined if aborted
- */
+/** Never forces, or two clients would take the console from each other forever. @returns undefined if aborted */
 async function reattach(
   { client, session, request }: ConsoleRun,
   previous: Attachment,

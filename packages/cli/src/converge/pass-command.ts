@@ -1,5 +1,3 @@
-/** Shared code of `plan` and `converge`: one convergence run on this host, its output and its exit code. */
-
 import type { PassReport, PromiseReport } from "@berth/agent/converge/pass-report";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { CliError } from "../core/cli-error.ts";
@@ -25,17 +23,11 @@ export interface PassRequest {
   readonly columns: readonly Column<PassRow>[];
   /** Whether to print the policy's `reports` promises, as cf-agent does. */
   readonly printReports: boolean;
-  /**
-   * Pending changes of guests that have a stop order or run on other hosts. This host takes no steps for those guests.
-   */
+  /** Pending changes of guests that have a stop order or run on other hosts. This host takes no steps for them. */
   readonly elsewhere?: ReadonlyMap<string, PromiseReport["pending"]>;
 }
 
-/**
- * Performs one convergence run and prints the result.
- *
- * @throws CliError POLICY_INVALID, NO_POLICY, USAGE, REFUSED
- */
+/** @throws CliError POLICY_INVALID, NO_POLICY, USAGE, REFUSED */
 export async function runPass(request: PassRequest, session: Session): Promise<void> {
   const { BerthHost } = await import("@berth/agent/converge/converge");
   const config = await readHostConfig(request.options, session);
@@ -65,12 +57,7 @@ function inFleet(report: PassReport, elsewhere: NonNullable<PassRequest["elsewhe
   return { ...report, promises };
 }
 
-/**
- * A convergence run assumes a standalone host. In a fleet it could start guests that another host runs, so only a dry
- * run is allowed there.
- *
- * @throws CliError REFUSED
- */
+/** In a fleet only a dry run is allowed: a real run could start another host's guests. @throws CliError REFUSED */
 async function requireStandalone(
   config: BerthConfig,
   { options, dryRun }: PassRequest,
@@ -97,10 +84,7 @@ async function requireStandalone(
   });
 }
 
-/**
- * Returns the directory to check for fleet state. `--state-dir` only relocates the locks: the host's real guests still
- * belong to the fleet in the configured directory.
- */
+/** `--state-dir` only relocates the locks: the real guests still belong to the fleet in the configured directory. */
 async function fleetDirectory(config: BerthConfig, options: PassOptions, session: Session): Promise<string> {
   if (config.embedded || options.stateDir === undefined) return config.stateDir;
   return (await readHostConfig(options.config === undefined ? {} : { config: options.config }, session)).stateDir;

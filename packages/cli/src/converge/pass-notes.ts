@@ -36,7 +36,6 @@ function promiseLines(report: PromiseReport): string[] {
   return [title, ...(report.explanation ?? []).map((line) => `  ${line}`)];
 }
 
-/** Prints the warnings of a finished convergence run, and each failure with its position, reason and remedy. */
 export function printProblems(report: PassReport, session: Session): void {
   for (const promise of report.promises) {
     for (const warning of promise.warnings) session.note(`${locationOf(promise)}: warning: ${warning}`);
@@ -54,13 +53,11 @@ export function printProblems(report: PassReport, session: Session): void {
   if (report.interrupted) session.note("interrupted: steps that had not started were skipped; run the command again");
 }
 
-/** Reports promises that were skipped because of `ifelapsed` or because of a dependency. */
 function printSkipped(promises: readonly PromiseReport[], session: Session): void {
   const reasons = [...new Set(promises.map(({ reason }) => reason))];
   session.note(`${formatCount(promises.length, "promise")} skipped: ${reasons.slice(0, 3).join("; ")}`);
 }
 
-/** Reports an unreachable hypervisor once, instead of once for each affected promise. */
 function printUnreachable({ type, uri, error }: HypervisorReport, report: PassReport, session: Session): void {
   const affected = report.promises.filter((promise) => isSameFailure(error, promise.failure));
   const names = affected.slice(0, 3).map(({ name }) => name);
@@ -71,7 +68,6 @@ function printUnreachable({ type, uri, error }: HypervisorReport, report: PassRe
   printRemedy(error?.remedy, session);
 }
 
-/** Formats `kvm: qemu:///system: reason`, omitting the URI if the reason already contains it. */
 export function unreachableText(type: string, uri: string | undefined, reason: string): string {
   return uri === undefined || reason.includes(uri) ? `${type}: ${reason}` : `${type}: ${uri}: ${reason}`;
 }

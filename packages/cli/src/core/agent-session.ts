@@ -18,16 +18,11 @@ export function addAgentOptions(command: Command): Command {
   return addSocketOption(command).option("--config <file>", "configuration file (default: /etc/berth/config.yaml)");
 }
 
-/** Adds only `--socket`, for commands that already have `--config`. */
 export function addSocketOption(command: Command): Command {
   return command.option("--socket <path>", "the agent's socket (default: as configured, or /run/berth/agent.sock)");
 }
 
-/**
- * Returns a client for this host's agent, without sending a request yet.
- *
- * @throws CliError NO_FLEET, exit code 3, if there is neither a socket nor fleet state
- */
+/** Sends no request yet. @throws CliError NO_FLEET, exit code 3, if there is neither a socket nor fleet state */
 export async function connect(options: AgentOptions, session: Session): Promise<AgentClient> {
   const { agentClient } = await import("@berth/agent/api/client");
   const named = namedSocket(options, session);
@@ -41,10 +36,7 @@ export async function connect(options: AgentOptions, session: Session): Promise<
   });
 }
 
-/**
- * Whether this host belongs to a fleet, that is, an agent socket or fleet state exists. If neither does, commands that
- * support a standalone host fall back to that mode.
- */
+/** True if an agent socket or fleet state exists. */
 export async function isInFleet(options: AgentOptions & HostOptions, session: Session): Promise<boolean> {
   return namedSocket(options, session) !== undefined || (await locateAgent(options, session)).isInFleet;
 }

@@ -43,7 +43,6 @@ export interface UnknownWord {
   readonly known: readonly string[];
 }
 
-/** The only error class that this package throws. It carries a message, a stable code and an optional remedy. */
 export class CliError extends Error {
   readonly code: CliErrorCode;
   readonly exitCode: ExitCode;

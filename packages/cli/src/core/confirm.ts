@@ -11,10 +11,7 @@ export function addConfirmOption(command: Command): Command {
   return command.option("-y, --yes", "do not ask for confirmation");
 }
 
-/**
- * @param sentences the consequences to print before the prompt
- * @throws CliError REFUSED unless the operator answers yes
- */
+/** Prints the consequences in `sentences` first. @throws CliError REFUSED unless the operator answers yes */
 export async function confirmAction(
   sentences: readonly string[],
   { yes }: ConfirmOptions,
@@ -46,16 +43,11 @@ export async function confirmOrProceed(
   if (options.yes !== true && (await person.countDown(countdownSeconds))) await confirmAction([], options, session);
 }
 
-/** Formats an abbreviated list, such as `web1, web2 and 3 more`. */
 export function abbreviateList(names: readonly string[], max = 8): string {
   return names.length <= max ? names.join(", ") : `${names.slice(0, max).join(", ")} and ${names.length - max} more`;
 }
 
-/**
- * Requires the host's name to be repeated in `--i-have-fenced`, so that no host is declared dead by accident.
- *
- * @throws CliError USAGE
- */
+/** The name must be repeated in `--i-have-fenced`, so no host is declared dead by accident. @throws CliError USAGE */
 export function requireFenced(host: string, fenced: readonly (string | undefined)[] = []): void {
   if (fenced.includes(host)) return;
   throw new CliError(

@@ -1,7 +1,4 @@
-/**
- * Exit codes of `berth`. Having nothing to do counts as success, and so do pending changes unless `--detailed-exitcode`
- * is given.
- */
+/** Having nothing to do counts as success, and so do pending changes unless `--detailed-exitcode` is given. */
 export const exitCodes = {
   fine: 0,
   error: 1,

@@ -1,10 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 
-/**
- * Result of checking whether a path exists. `hidden` means that access is denied or the disk failed, so the path may
- * still exist.
- */
+/** `hidden`: access is denied or the disk failed, so the path may still exist. */
 export type Presence = "there" | "absent" | "hidden";
 
 export function fleetPresence(stateDir: string): Presence {

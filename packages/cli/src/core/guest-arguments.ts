@@ -6,10 +6,7 @@ import { hasOtherForms, knownName } from "@berth/agent/api/typed-name";
 import type { Command } from "commander";
 import type { Session } from "./session.ts";
 
-/**
- * Names of the arguments that may hold `NAME` or `guest/NAME`. List commands match their names against the listed items
- * instead.
- */
+/** Arguments that may hold `NAME` or `guest/NAME`. List commands match names against the listed items instead. */
 export const guestArguments: ReadonlySet<string> = new Set(["guest", "thing", "target"]);
 
 export async function resolveGuestArguments(command: Command, session: Session): Promise<void> {

@@ -17,11 +17,7 @@ export async function readHostConfig(options: HostOptions, session: Session): Pr
   return withFollowedPolicy(await readConfig(await configInit(options, session)));
 }
 
-/**
- * Reads the host configuration together with the agent's settings, for the agent and its clients.
- *
- * @throws CliError USAGE for an invalid `--uri`
- */
+/** @throws CliError USAGE for an invalid `--uri` */
 export async function readDaemonConfig(
   options: HostOptions,
   session: Session,
@@ -30,23 +26,14 @@ export async function readDaemonConfig(
   return await readAgentConfig(await daemonConfigInit(options, session));
 }
 
-/**
- * Returns the configuration sources for an agent started with these options.
- *
- * @throws CliError USAGE for an invalid `--uri`
- */
+/** @throws CliError USAGE for an invalid `--uri` */
 export async function daemonConfigInit(options: HostOptions, session: Session): Promise<ConfigInit> {
   const init = await configInit(options, session);
-  // A convergence run takes `--define` classes as its own option, but the agent gets them only through its
-  // configuration.
+  // A convergence run takes `--define` as its own option, but the agent gets classes only from its configuration.
   return { ...init, flags: { ...init.flags, ...(options.define === undefined ? {} : { classes: options.define }) } };
 }
 
-/**
- * Reads the agent's socket path and state directory from the configuration.
- *
- * @throws CliError USAGE for an invalid `--uri`
- */
+/** @throws CliError USAGE for an invalid `--uri` */
 export async function readAgentPaths(
   options: HostOptions,
   session: Session,

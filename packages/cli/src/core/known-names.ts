@@ -1,19 +1,13 @@
-/** Looks up the fleet's resource names for "did you mean" suggestions. */
 import type { AgentClient } from "@berth/agent/api/client";
 import { CliError } from "./cli-error.ts";
 import type { ResourceKind } from "./resource-name.ts";
 
-/** Returns the names of one kind of resource, as seen by this host. */
 export async function knownNames(client: AgentClient, kind: ResourceKind): Promise<readonly string[]> {
   const { items } = await client.list(`${kind}s`);
   return items.map(({ name }) => name);
 }
 
-/**
- * Awaits `work`, and adds the known names to a NOT_FOUND error so that one can be suggested.
- *
- * @throws CliError NOT_FOUND
- */
+/** Adds the known names to a NOT_FOUND error of `work`, so that one can be suggested. @throws CliError NOT_FOUND */
 export async function withKnownNames<T>(
   work: Promise<T>,
   client: AgentClient,

@@ -1,7 +1,4 @@
-/**
- * Sends operator commands. The agent validates them: first in a dry run, whose plan the user confirms, and again when
- * it executes.
- */
+/** The agent validates an operator command twice: in a dry run, whose plan the user confirms, and when it executes. */
 import type { AgentClient } from "@berth/agent/api/client";
 import type { OperationRequest, Plan } from "@berth/agent/operations/check-request";
 import type { Command as AgentCommand } from "@berth/agent/operations/command-table";
@@ -71,19 +68,12 @@ function loginName({ terminal }: Session): string | undefined {
   return [SUDO_USER, USER, LOGNAME].find((name) => name !== undefined && name !== "");
 }
 
-/**
- * Returns the user's name for commands in which the operator confirms nothing. Falls back to the uid if the environment
- * has no name.
- */
+/** For commands in which the operator confirms nothing, so the uid will do if the environment has no name. */
 export function requesterName(session: Session): string {
   return loginName(session) ?? `uid ${process.getuid?.() ?? "unknown"}`;
 }
 
-/**
- * Returns the operator's name for commands that must record who confirmed them.
- *
- * @throws CliError USAGE
- */
+/** For commands that must record who confirmed them. @throws CliError USAGE */
 export function operatorName(named: string | undefined, session: Session): string {
   const name = named ?? loginName(session);
   if (name !== undefined) return name;

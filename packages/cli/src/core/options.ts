@@ -52,9 +52,6 @@ export function addClassOptions(command: Command): Command {
     );
 }
 
-/**
- * Adds the options of {@link addClassOptions} and those that select hypervisors, for commands that inspect this host.
- */
 export function addHostOptions(command: Command): Command {
   return addClassOptions(command)
     .addOption(
@@ -103,7 +100,6 @@ function collectClasses(text: string, before: readonly string[] = []): readonly 
   return [...before, ...names];
 }
 
-/** Parser of an option that may be given several times. */
 export function repeated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
 }

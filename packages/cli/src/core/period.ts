@@ -9,11 +9,7 @@ const units: readonly (readonly [words: RegExp, seconds: number])[] = [
   [/^(w|weeks?)$/, 604_800],
 ];
 
-/**
- * Parses a duration such as `90s`, `10m`, `1h30m`, `1.5 hours`, `2 days` or `1w` into seconds.
- *
- * @throws CliError USAGE
- */
+/** Parses `90s`, `10m`, `1h30m`, `1.5 hours`, `2 days` or `1w` into seconds. @throws CliError USAGE */
 export function parsePeriod(option: string, text: string): number {
   const seconds = secondsIn(text);
   if (seconds !== undefined) return seconds;
@@ -52,11 +48,7 @@ export function parseTime(option: string, text: string, nowMs: number): number {
   );
 }
 
-/**
- * Parses a future time into milliseconds since 1970. A time of day that has already passed means tomorrow.
- *
- * @throws CliError USAGE
- */
+/** Returns milliseconds since 1970. A time of day that has already passed means tomorrow. @throws CliError USAGE */
 export function parseEnd(option: string, text: string, nowMs: number): number {
   const tomorrow = new Date(nowMs);
   tomorrow.setDate(tomorrow.getDate() + 1);

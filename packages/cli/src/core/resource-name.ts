@@ -8,11 +8,7 @@ export interface ResourceName {
   readonly name: string;
 }
 
-/**
- * Parses `kind/name`, the format that `-o name` prints. A bare name refers to a guest.
- *
- * @throws CliError USAGE for an unknown kind
- */
+/** Parses `kind/name`, as `-o name` prints it. A bare name is a guest. @throws CliError USAGE for an unknown kind */
 export function parseResource(text: string): ResourceName {
   const split = text.indexOf("/");
   if (split === -1) return { kind: "guest", name: text };
@@ -24,11 +20,7 @@ export function parseResource(text: string): ResourceName {
   });
 }
 
-/**
- * Like {@link parseResource}, but accepts only guests.
- *
- * @throws CliError USAGE
- */
+/** Like {@link parseResource}, but accepts only guests. @throws CliError USAGE */
 export function parseGuest(text: string): string {
   const { kind, name } = parseResource(text);
   if (kind === "guest") return name;

@@ -18,9 +18,7 @@ export interface Terminal {
 }
 
 export interface Prompter {
-  /**
-   * Reads one line, without echo if `hidden` is set. Returns undefined if the operator cancels with Ctrl-C or Ctrl-D.
-   */
+  /** Reads one line, without echo if `hidden`. Returns undefined if the operator cancels with Ctrl-C or Ctrl-D. */
   ask(question: string, hidden?: boolean): Promise<string | undefined>;
   /** Shows a countdown. Returns true if a key stopped it, and false if it ran out. Ctrl-C ends the process. */
   countDown(seconds: number): Promise<boolean>;
@@ -32,10 +30,7 @@ export interface TextSink {
   write(text: string): void;
 }
 
-/**
- * Returns a terminal on the process's streams. If the reader closes the pipe (`berth get guests | head -1`), output
- * stops but the command continues.
- */
+/** If the reader closes the pipe (`berth get guests | head -1`), output stops but the command continues. */
 export function processTerminal(): Terminal {
   return {
     stdout: streamSink(process.stdout),
@@ -50,10 +45,7 @@ export function processTerminal(): Terminal {
   };
 }
 
-/**
- * Returns an output-only terminal for short commands, in which loading Node's streams would take a tenth of the run
- * time.
- */
+/** For short commands, in which loading Node's streams would take a tenth of the run time. */
 export function outputTerminal(): Terminal {
   return {
     stdout: descriptorSink(1, () => process.stdout),
@@ -103,8 +95,7 @@ async function askOnTerminal(question: string, hidden = false): Promise<string |
 async function countDownOnTerminal(seconds: number): Promise<boolean> {
   const { stdin, stderr } = process;
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
-  // The terminal of a job whose input is closed delivers an end-of-file character, or NUL if that arrived before raw
-  // mode.
+  // The terminal of a job with closed input delivers an end-of-file character, or NUL if that came before raw mode.
   const onKey = (keys: Buffer) => {
     if (keys.some((key) => key !== 0 && key !== 4)) resolve(keys.toString());
   };

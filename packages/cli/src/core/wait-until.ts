@@ -15,11 +15,7 @@ export interface Wait {
   readonly quiet?: boolean;
 }
 
-/**
- * Polls until the operation is done.
- *
- * @throws CliError NOT_DONE_YET on timeout or SIGINT; the operation itself continues
- */
+/** @throws CliError NOT_DONE_YET on timeout or SIGINT; the operation itself continues */
 export async function waitUntil({ poll, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
   const signal = session.terminal.interruptSignal();
   const endMs = performance.now() + timeoutSeconds * 1000;

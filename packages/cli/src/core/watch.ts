@@ -14,7 +14,6 @@ export interface WatchOptions {
 
 /** Refresh interval in watch mode: fast enough for a reader, and no faster than the agent detects changes. */
 const periodMs = 2_000;
-/** Escape sequence that moves the cursor to the top left corner and clears the screen. */
 const clear = "\u001b[H\u001b[J";
 
 export function addWatchOption(command: Command): Command {

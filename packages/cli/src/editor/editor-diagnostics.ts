@@ -7,7 +7,6 @@ const severities = {
   info: DiagnosticSeverity.Information,
 } as const;
 
-/** Converts diagnostics to the Language Server Protocol's format, grouped by file URI. */
 export function editorDiagnostics(
   diagnostics: readonly Diagnostic[],
   uriOf: (file: string) => string,

@@ -1,4 +1,3 @@
-/** Language server for policy files: the diagnostics of `berth check`, completion, hover and go to definition. */
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { EditedPolicies } from "@berth/agent/policy/edited-policies";
 import type { Connection, InitializeResult, TextDocumentPositionParams } from "vscode-languageserver/node";
@@ -6,7 +5,6 @@ import { CompletionItemKind, TextDocumentSyncKind } from "vscode-languageserver/
 import { version } from "../version.ts";
 import { editorDiagnostics } from "./editor-diagnostics.ts";
 
-/** Delay between the last edit and the next check. */
 const debounceMs = 150;
 
 const capabilities: InitializeResult = {

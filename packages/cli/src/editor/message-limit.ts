@@ -6,10 +6,7 @@ import { CliError } from "../core/cli-error.ts";
 export const maxMessageBytes = 4 * fileLimits.policy.bytes;
 const maxHeaderBytes = 8 * 1024;
 
-/**
- * Passes Language Server Protocol messages through, and fails on a header that announces an oversized message, because
- * the library would buffer any size.
- */
+/** Fails on a header that announces an oversized message, because the library would buffer any size. */
 export function limitMessages(): Transform {
   let header = "";
   let bodyLeft = 0;

@@ -1,4 +1,3 @@
-/** Validates the options of `berth new` and the files that they name. */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { NewGuest } from "@berth/agent/converge/new-guest-policy";

@@ -1,5 +1,3 @@
-/** Shared code of `reboot`, `stop` and `start`. */
-
 import type { AgentClient } from "@berth/agent/api/client";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
@@ -32,12 +30,7 @@ interface GuestWait extends Pick<Wait, "timeoutSeconds" | "what"> {
   readonly isDone: (copies: readonly GuestItem[]) => boolean;
 }
 
-/**
- * Waits until the guest's copies satisfy `isDone`.
- *
- * @returns the copies at that time
- * @throws CliError NOT_DONE_YET
- */
+/** Returns the guest's copies once they satisfy `isDone`. @throws CliError NOT_DONE_YET */
 export async function awaitGuest(
   { guest, isDone, ...wait }: GuestWait,
   client: AgentClient,

@@ -1,7 +1,4 @@
-/**
- * Hold commands. Each returns only after the affected hosts have acknowledged it, because only then is it safe to
- * disconnect them.
- */
+/** Each command returns only once the affected hosts acknowledge it, because only then may they be disconnected. */
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
