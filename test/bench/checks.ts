@@ -1,6 +1,4 @@
-/**
- * Compares `berth check` with `cf-promises` on 1,000 promises and on CFEngine's policy framework as Debian ships it.
- */
+/** Compares `berth check` with `cf-promises` on 1,000 promises and on Debian's CFEngine policy framework. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { loadPolicy } from "../../packages/agent/src/policy/policy-load.ts";
@@ -76,7 +74,6 @@ export async function benchChecks(
   return { figures, targets };
 }
 
-/** Returns the median time that an agent takes to determine that a policy is unchanged. */
 async function secondsUnchanged(policy: string, directory: string, runs: number): Promise<number> {
   const memo = new PolicyMemo();
   const init = { files: [policy], config: { ...defaultConfig, stateDir: join(directory, "state") } };

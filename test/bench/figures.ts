@@ -1,8 +1,6 @@
-/** Benchmark results and targets, and their rendering as tables. */
 import { renderTable } from "../../packages/cli/src/output/table.ts";
 import type { Sample } from "./process.ts";
 
-/** The measurement of one program on one fleet. */
 export interface Figure extends Sample {
   readonly program: string;
   /** Such as `1000 running`. */
@@ -13,7 +11,6 @@ export interface Figure extends Sample {
   readonly runs: number;
 }
 
-/** A performance target with its upper `limit` and the measured value (`seen`). */
 export interface Target {
   readonly what: string;
   readonly limit: number;
@@ -28,7 +25,6 @@ export function isMet({ limit, seen }: Target): boolean {
 
 const options = { wide: false, headers: true, paint: (_color: unknown, text: string) => text };
 
-/** Renders the table of measurements and the table of targets. */
 export function renderFigures(figures: readonly Figure[], targets: readonly Target[]): string {
   const measured = renderTable<Figure>(
     [

@@ -1,7 +1,4 @@
-/**
- * The cases of the fleet benchmark. Each case yields its cumulative results after every measurement, so that they
- * survive a failure or a timeout.
- */
+/** Each case yields its cumulative results after every measurement, so that they survive a failure or a timeout. */
 import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
 import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
@@ -18,9 +15,7 @@ export interface CaseResult {
 }
 
 export interface CaseInit {
-  /** Directory for the case's data and logs. */
   readonly directory: string;
-  /** Runs fewer rounds, which gives less reliable results. */
   readonly quick: boolean;
 }
 

@@ -14,7 +14,6 @@ import { PeerRack, until } from "./fleet-peer-hosts.ts";
 
 const program = fileURLToPath(new URL("./fleet-claim-host.ts", import.meta.url));
 
-/** The duration of each phase of a claim, in milliseconds. */
 export interface ClaimTimes {
   /** From sending PREPARE until a majority has persisted and returned its promises. */
   readonly promiseMs: number;
@@ -31,7 +30,6 @@ export interface ClaimRun {
   readonly cpuMs: number;
 }
 
-/** Starts three voters, one of which claims `count` guests sequentially. */
 export async function measureClaims(directory: string, count: number): Promise<ClaimRun> {
   await using rack = await PeerRack.start(directory);
   const hosts = rack.hosts.map(({ name, address }) => {
@@ -53,7 +51,6 @@ export async function measureClaims(directory: string, count: number): Promise<C
   return JSON.parse(read(timesFile) ?? "") as ClaimRun;
 }
 
-/** Returns the total duration of each claim, sorted. */
 export function claimMs({ claims }: ClaimRun): readonly number[] {
   return claims.map(({ promiseMs, acceptMs }) => promiseMs + acceptMs).sort((a, b) => a - b);
 }

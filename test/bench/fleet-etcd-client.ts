@@ -1,7 +1,4 @@
-/**
- * Times etcd writes and locks from inside a benchmark host: `node fleet-etcd-client.ts URL COUNT`. Prints the times in
- * milliseconds as JSON.
- */
+/** `node fleet-etcd-client.ts URL COUNT` runs on a benchmark host and prints write and lock times in ms as JSON. */
 import { Agent, request } from "node:http";
 
 const [url = "", count = "100"] = process.argv.slice(2);

@@ -1,7 +1,4 @@
-/**
- * Benchmarks etcd: how soon a lock fails over when its holder's host dies, and how long taking a lock takes. etcd's
- * data is on a real disk.
- */
+/** Times taking an etcd lock, and its failover when the holder's host dies. etcd's data is on a real disk. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -19,7 +16,6 @@ export interface EtcdTimes {
   readonly locks: readonly number[];
 }
 
-/** Measures a cluster of three members. Yields after the writes and after each failover. */
 export async function* measureEtcd(directory: string, runs: number): AsyncGenerator<EtcdTimes> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startEtcd(directory, host, "new");

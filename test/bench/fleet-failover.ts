@@ -8,13 +8,10 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { executingOn, overlapsOf, type RunRecord, timeToExactlyOne } from "../support/fleet/run-record.ts";
 
 export interface FailoverTimes {
-  /** Failover time in milliseconds for each power cut. */
   readonly takeovers: readonly number[];
   /** Milliseconds in which a guest executed on two hosts; must be 0. */
   readonly overlapMs: number;
-  /**
-   * Times that libvirt alone takes to start the same guest on the same hosts. They are a lower bound for a failover.
-   */
+  /** Times that libvirt alone takes to start the same guest, which are a lower bound for a failover. */
   readonly startsAlone: readonly number[];
 }
 
@@ -90,16 +87,12 @@ async function timeStarts(host: FleetHost, guest: string): Promise<readonly numb
   return times;
 }
 
-/** Times of failovers from a host that is partitioned but still running. */
 export interface IsolationTimes {
   readonly withDisk: readonly number[];
   readonly without: readonly number[];
 }
 
-/**
- * Partitions a guest's owner from the other hosts, `runs` times each for a guest with a shared disk and one without.
- * Yields after each pair.
- */
+/** Partitions a guest's owner from the other hosts, `runs` times each with and without a shared disk. */
 export async function* measureIsolation(profile: "fast" | "lan", runs: number): AsyncGenerator<IsolationTimes> {
   await using fleet = await Fleet.start({ profile, guests: [{ name: "db1", disk: "locked" }, { name: "web1" }] });
   const times = { withDisk: [] as number[], without: [] as number[] };
@@ -123,19 +116,13 @@ async function isolate(fleet: Fleet, guest: string): Promise<number> {
   return Math.min(...first.map(({ fromMs }) => fromMs)) - cutMs;
 }
 
-/**
- * Whether every voter is past its quarantine and may therefore fence. Without waiting for this, a failover within a
- * second of another host's return takes up to a second longer.
- */
+/** A voter in quarantine may not fence, which would add up to a second to a failover after a host's return. */
 async function votersPastQuarantine(fleet: Fleet): Promise<boolean> {
   const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot()));
   return snapshots.every(({ claims: { voter } }) => voter !== undefined && voter.quarantineMs <= 0);
 }
 
-/**
- * Makes a gossip-mode guest run on both sides of a partition. After each run, yields the milliseconds from each heal
- * until one copy remained.
- */
+/** Runs a gossip-mode guest on both sides of a partition, and times each heal until one copy remains. */
 export async function* measureDuplicate(profile: "fast" | "lan", runs: number): AsyncGenerator<readonly number[]> {
   const meta = ["mode=gossip", "on_isolated=run"];
   await using fleet = await Fleet.start({ profile, guests: [{ name: "web1", meta }] });

@@ -1,11 +1,9 @@
-/** Renders the times of the fleet benchmark, for Berth and for comparable systems, as Markdown. */
 import { isMet, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 
 /** Figures of the same group are compared in one table. */
 export type FigureGroup = "failover" | "release" | "start" | "isolated" | "claim" | "duplicate";
 
-/** One program's samples for one measurement. */
 export interface FleetFigure {
   readonly group: FigureGroup;
   readonly program: string;
@@ -21,7 +19,6 @@ const titles: Readonly<Record<FigureGroup, string>> = {
   duplicate: "heal to one copy",
 };
 
-/** Renders one table per group, sorted by median. */
 export function renderFleetFigures(figures: readonly FleetFigure[]): string {
   const groups = (Object.keys(titles) as FigureGroup[]).map((group) => {
     const rows = figures
@@ -45,13 +42,11 @@ export function renderFleetTargets(targets: readonly Target[]): string {
   return rows.length === 0 ? "" : markdown(["target", "limit", "seen", "met"], rows);
 }
 
-/** Formats the median, the range and the number of samples in one line. */
 export function rangeOf(ms: readonly number[]): string {
   const runs = ms.length === 1 ? "1 run" : `${ms.length} runs`;
   return `${duration(median(ms))} (${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}, ${runs})`;
 }
 
-/** Returns the median, or NaN for an empty list. */
 export function median(ms: readonly number[]): number {
   return [...ms].sort((a, b) => a - b)[Math.floor(ms.length / 2)] ?? Number.NaN;
 }

@@ -25,10 +25,7 @@ import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvir
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
-/**
- * Installs a private copy of the CLI and of Node, and returns the launcher. Only this host's agent and dead-man map
- * these files, so the kernel can report their combined memory.
- */
+/** Only this host's daemons map this copy of the CLI and Node, so the kernel can report their combined memory. */
 function installPrivateCopy(directory: string): string {
   const cli = join(directory, "packages/cli");
   for (const part of ["package.json", "packages/cli/bin", "packages/cli/dist"]) {
@@ -39,7 +36,6 @@ function installPrivateCopy(directory: string): string {
   return join(cli, "bin/berth.js");
 }
 
-/** CPU and memory usage of one of Berth's processes. */
 export interface ProcessUsage {
   /** User plus system time since the process started. */
   readonly cpuSeconds: number;
@@ -51,7 +47,6 @@ export interface IdleHostInit {
   /** Must be on tmpfs, as on a real host, because the dead-man writes to it several times a second. */
   readonly runFolder: string;
   readonly policy: string;
-  /** Whether the host runs a real dead-man. */
   readonly deadMan: boolean;
 }
 
@@ -121,7 +116,6 @@ export class IdleHost {
     closeSync(log);
   }
 
-  /** Replaces the policy atomically, because the agent watches the file. */
   putPolicy(text: string): void {
     writeFileSync(`${this.#policy}.new`, text, { mode: 0o600 });
     renameSync(`${this.#policy}.new`, this.#policy);
@@ -154,7 +148,6 @@ export class IdleHost {
     return existsSync(eventLog) ? readFileSync(eventLog, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
-  /** Returns undefined if the host does not run this daemon. */
   usage(daemon: "agent" | "dead-man"): ProcessUsage | undefined {
     const pid = this.#daemons.get(daemon)?.pid;
     return pid === undefined ? undefined : { cpuSeconds: cpuSeconds(pid), memoryMib: memoryMib(pid) };
@@ -166,7 +159,6 @@ export class IdleHost {
     return pids.reduce((sum, pid) => sum + mibIn(`/proc/${pid}/smaps_rollup`, "Pss"), 0);
   }
 
-  /** The last log lines of a daemon that has exited, or undefined while all are running. */
   get exitReport(): string | undefined {
     for (const [name, { exitCode }] of this.#daemons) {
       if (exitCode === null) continue;

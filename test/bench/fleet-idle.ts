@@ -10,13 +10,9 @@ import { median } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";
 import { viewTargetsOf } from "./views.ts";
 
-/** Number of hosts that are booted concurrently. */
 const bootConcurrency = 3;
 
-/**
- * Chooses the timing profile. The more hosts share the machine, the longer each waits for a CPU, so leases must be
- * longer.
- */
+/** The more hosts share the machine, the longer each waits for a CPU, so leases must be longer. */
 function profileFor(hosts: number) {
   if (hosts > 40) return profiles.wan;
   return hosts > 20 ? profiles.standard : profiles.lan;
@@ -25,7 +21,6 @@ function profileFor(hosts: number) {
 export interface IdleCase {
   /** Number of peers of each host, which is the fleet size minus one. */
   readonly peers: number;
-  /** Number of guests in the whole fleet. */
   readonly guests: number;
 }
 
@@ -46,10 +41,7 @@ export interface IdleCost extends IdleCase {
   readonly settledSeconds: number;
 }
 
-/**
- * Starts a fleet, waits until every guest runs and CPU usage is steady, and measures all hosts for `windowSeconds`. The
- * hosts' state and logs remain in `directory`.
- */
+/** Measures once every guest runs and CPU usage is steady. The hosts' state and logs remain in `directory`. */
 export async function measureIdle(directory: string, size: IdleCase, windowSeconds: number): Promise<IdleCost> {
   await using fleet = await IdleFleet.start(directory, size.peers);
   const settledSeconds = await fleet.promise(size.guests);
@@ -69,7 +61,6 @@ export async function measureIdle(directory: string, size: IdleCase, windowSecon
   };
 }
 
-/** Starts an idle fleet and times requests for the status and the status page on its first host. */
 export async function measureStatusRequests(directory: string, size: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(directory, size.peers);
   await fleet.promise(size.guests);
@@ -77,7 +68,6 @@ export async function measureStatusRequests(directory: string, size: IdleCase): 
   return await viewTargetsOf(fleet.firstSocket, `${size.peers + 1} real agents and ${size.guests} guests`);
 }
 
-/** Starts a fleet without guests and then promises all guests at once. */
 export async function measureGrowth(directory: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(directory, peers);
   await fleet.untilSteady();
@@ -142,12 +132,10 @@ class IdleFleet {
     return this.#hosts.reduce((sum, host) => sum + host.leasesLost, 0);
   }
 
-  /** Returns the number of running guests on each host. */
   loads(): Promise<number[]> {
     return Promise.all(this.#hosts.map((host) => host.runningGuests()));
   }
 
-  /** Waits until every agent holds a lease and reaches all others. */
   async #allLinked(): Promise<void> {
     const { length } = this.#hosts;
     const linked = async () => this.#hosts.every((host) => host.isLeased && host.peersUp === length - 1);
@@ -163,10 +151,7 @@ class IdleFleet {
     await this.#until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "), 2_000);
   }
 
-  /**
-   * Waits, for at most a minute, until the busiest agent's CPU usage differs by less than a factor of 1.5 between two
-   * consecutive five-second windows.
-   */
+  /** Waits up to a minute until the busiest agent's CPU usage is similar in two consecutive windows. */
   async untilSteady(): Promise<void> {
     let last = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 12; round += 1) {
@@ -193,7 +178,6 @@ class IdleFleet {
     return this.#hosts[0]?.socketPath ?? "";
   }
 
-  /** Combined memory in MiB on the one host that runs both daemons. */
   get combinedMemoryMib(): number {
     return this.#hosts[0]?.combinedMemoryMib ?? Number.NaN;
   }

@@ -1,10 +1,6 @@
-/**
- * Benchmarks Keepalived with three hosts and one VRRP address. VRRP has no quorum, so in a partition each side takes
- * the address.
- */
+/** Three hosts share one VRRP address. VRRP has no quorum, so in a partition each side takes the address. */
 import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
-/** Yields the failover times in milliseconds after each run. */
 export async function* measureKeepalived(directory: string, runs: number): AsyncGenerator<readonly number[]> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startKeepalived(host);

@@ -23,7 +23,6 @@ export interface FleetBench {
   readonly figures: readonly FleetFigure[];
   readonly costs: readonly IdleCost[];
   readonly targets: readonly Target[];
-  /** One message for each skipped or incomplete case, with the reason. */
   readonly skipped: readonly string[];
 }
 
@@ -33,11 +32,9 @@ export interface FleetBenchInit {
   readonly cases: readonly string[];
   /** Total time limit. A case still running at the limit is killed, and later cases are skipped. */
   readonly minutes: number;
-  /** Called after each case with the cumulative results. */
   readonly onProgress: (bench: FleetBench) => void;
 }
 
-/** @throws Error for a case that does not exist */
 export function casesNamed(names: readonly string[]): readonly FleetCase[] {
   if (names.length === 0) return fleetCases;
   const all = [...fleetCases, ...longCases];
@@ -46,7 +43,6 @@ export function casesNamed(names: readonly string[]): readonly FleetCase[] {
   throw new Error(`no case ${unknown}; there are ${all.map(({ name }) => name).join(", ")}`);
 }
 
-/** Runs the cases sequentially. */
 export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
   const endMs = performance.now() + init.minutes * 60_000;
   const results: CaseResult[] = [];
@@ -145,7 +141,6 @@ function idleTargets(costs: readonly IdleCost[]): readonly Target[] {
   ];
 }
 
-/** Renders the resource usage of idle hosts as a table. */
 export function renderCosts(costs: readonly IdleCost[]): string {
   if (costs.length === 0) return "";
   const agents = ["agent's memory, median", "most", "of a core, median", "most"];
@@ -167,7 +162,6 @@ export function renderCosts(costs: readonly IdleCost[]): string {
   return markdown(titlesOf, rows);
 }
 
-/** Notes on the method, printed below the tables. */
 export const fleetNotes = `Three hosts in namespaces on one bridge; a power cut takes the cable first and then every process. Berth's guests are real QEMU
 guests that tell by themselves when they execute, and are timed from the cut to the first sign of life elsewhere. The others are
 flattered: Pacemaker moves an empty resource and its fence device answers at once, Keepalived moves an address and has two

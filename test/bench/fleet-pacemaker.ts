@@ -1,4 +1,3 @@
-/** Benchmarks Pacemaker on Corosync with three hosts and one resource, using Debian's packages. */
 import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
 /** One Pacemaker configuration. All configurations are measured in sequence on the same cluster. */
@@ -6,10 +5,7 @@ export interface PacemakerCase {
   readonly name: string;
   /** Corosync's `token`: the timeout after which an unresponsive node is considered failed. */
   readonly tokenMs: number;
-  /**
-   * Whether a fence device must confirm a power-off before failover. The fake device responds immediately; real ones
-   * take seconds.
-   */
+  /** Whether failover waits for a fence device. The fake device responds immediately; real ones take seconds. */
   readonly stonith: boolean;
 }
 
@@ -38,7 +34,6 @@ export function fenceResource(hosts: readonly string[]): string {
       <nvpair id="fence-a-hosts" name="pcmk_host_list" value="${hosts.join(" ")}"/></instance_attributes></primitive>`;
 }
 
-/** After each run, yields the failover times in milliseconds for each case. */
 export async function* measurePacemaker(
   directory: string,
   cases: readonly PacemakerCase[],

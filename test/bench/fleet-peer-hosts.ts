@@ -16,7 +16,6 @@ const script = fileURLToPath(new URL("./fleet-peer-host.sh", import.meta.url));
 /** Path inside a host of the file that the measured system creates when it takes over. */
 export const takenFile = "/run/bench/taken";
 
-/** A running bare host. */
 export class PeerHost {
   readonly name: string;
   readonly number: number;
@@ -36,7 +35,6 @@ export class PeerHost {
     return addressOf(this.number);
   }
 
-  /** Translates a path in the host to a path usable from outside. */
   outside(path: string): string {
     return `/proc/${this.pid}/root${path}`;
   }
@@ -53,7 +51,6 @@ export class PeerHost {
     rmSync(this.outside(path), { force: true });
   }
 
-  /** Runs a command in the host and returns its standard output. Rejects if the exit code is not 0. */
   async run(command: string, ...args: readonly string[]): Promise<string> {
     const { stdout } = await run("nsenter", [...this.#nsenterArgs, command, ...args], { encoding: "utf8" });
     return stdout;
@@ -86,7 +83,6 @@ export class PeerHost {
   }
 }
 
-/** A set of bare hosts on one bridge, three by default. `await using` stops them. */
 export class PeerRack {
   readonly fabric: Fabric;
   readonly directory: string;
@@ -97,7 +93,6 @@ export class PeerRack {
     this.directory = directory;
   }
 
-  /** @param directory where logs and data are written */
   static async start(directory: string, count = 3): Promise<PeerRack> {
     const rack = new PeerRack(await Fabric.start(), directory);
     for (let number = 1; number <= count; number += 1) await rack.boot(number);
@@ -140,7 +135,6 @@ function readyPid(child: ChildProcess): Promise<number> {
   });
 }
 
-/** Polls until `holds` is true. @throws Error after `withinMs`, with `what` */
 export async function until(
   what: string,
   holds: () => boolean | Promise<boolean>,

@@ -11,7 +11,6 @@ import { measureKeepalived } from "./fleet-keepalived.ts";
 import { debianTokenMs, measurePacemaker, type PacemakerCase, pacemakerPackages } from "./fleet-pacemaker.ts";
 import { measureSerf } from "./fleet-serf.ts";
 
-/** A system that Berth is compared with. */
 export interface Peer {
   readonly name: string;
   /** The required Debian packages, each with a file that shows that it is installed. */
@@ -71,11 +70,7 @@ function takeovers(program: string, ms: readonly number[]): readonly FleetFigure
   return ms.length === 0 ? [] : [{ group: "failover", program, ms }];
 }
 
-/**
- * Installs the missing packages of a system.
- *
- * @throws Error that explains why the system cannot be measured on this machine
- */
+/** @throws Error that explains why the system cannot be measured on this machine */
 export function install({ packages }: Pick<Peer, "packages">): void {
   const missing = Object.entries(packages).flatMap(([name, file]) => (existsSync(file) ? [] : [name]));
   if (process.getuid?.() !== 0) throw new Error("namespaces need root");

@@ -1,7 +1,6 @@
 /** Benchmarks Serf, which only detects a failed host and moves no resource. */
 import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
-/** After each run, yields the times in milliseconds until the first surviving host reported the failure. */
 export async function* measureSerf(directory: string, runs: number): AsyncGenerator<readonly number[]> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startSerf(host);

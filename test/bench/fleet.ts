@@ -5,10 +5,8 @@ import { type Connection, connect } from "node-libvirt";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
 import { type RecordingProxy, startRecordingProxy } from "../support/recording-proxy.ts";
 
-/** The state of all guests, which their promises also request. */
 export type GuestState = "running" | "down";
 
-/** A libvirtd with `count` guests in the same state. `await using` stops it. */
 export interface Fleet {
   readonly count: number;
   readonly condition: GuestState;
@@ -22,10 +20,7 @@ export interface Fleet {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/**
- * Starts a daemon and defines its guests. With `fill` false it stays empty, for convergence runs that create all
- * guests.
- */
+/** With `fill` false the daemon stays empty, for convergence runs that create all guests. */
 export async function startFleet(count: number, condition: GuestState, fill = true): Promise<Fleet> {
   const host = await startTestDriverLibvirtd();
   try {
@@ -89,16 +84,10 @@ async function fillDaemon(connection: Connection, count: number, condition: Gues
 
 export interface PolicyInit {
   readonly state: string;
-  /** Whether promises include the domain XML, which Berth then compares with libvirt's definition. */
   readonly withSpec: boolean;
 }
 
-/**
- * Writes a policy that both cf-agent and Berth accept, with one promise per guest, as an inventory or an import would
- * generate.
- *
- * @returns its path
- */
+/** Writes one promise per guest, as an inventory would, in a policy that both cf-agent and Berth accept. */
 export function writePolicy(directory: string, count: number, init: PolicyInit): string {
   const path = join(directory, `${init.state}-${count}${init.withSpec ? "-spec" : ""}.cf`);
   const names = Array.from({ length: count }, (_, index) => guestName(index));
@@ -140,7 +129,6 @@ function bodyName(name: string): string {
   return name.replaceAll("-", "_");
 }
 
-/** Writes the shortest policy for the same guests, with one promise that iterates over a list, and returns its path. */
 export function writeIteratedPolicy(directory: string, count: number): string {
   const path = join(directory, `iterated-${count}.cf`);
   const names = Array.from({ length: count }, (_, index) => `"${guestName(index)}"`).join(", ");

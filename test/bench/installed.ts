@@ -1,7 +1,4 @@
-/**
- * Measures the installed Debian package: the CPU time of short commands relative to a bare start of the bundled Node,
- * and the installed size relative to the size of that Node.
- */
+/** Compares the installed Debian package's size and its commands' CPU time with those of the bundled Node alone. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -67,7 +64,6 @@ export async function measureInstalled(
   }
 }
 
-/** Wraps a command in a shell loop that runs it `starts` times. */
 function repeated(command: string, args: readonly string[]): Program {
   const loop = `i=0; while [ $i -lt ${starts} ]; do "$0" "$@" > /dev/null || exit; i=$((i + 1)); done`;
   return { command: "/bin/sh", args: ["-c", loop, command, ...args] };

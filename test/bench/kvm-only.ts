@@ -1,7 +1,4 @@
-/**
- * Measures the overhead of the other hypervisors' adapters on a KVM-only host, by comparing this checkout with the
- * first release, which had none.
- */
+/** Measures what other hypervisors' adapters cost a KVM-only host, against the first release, which had none. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,7 +15,6 @@ const guests = 10;
 /** Two runs of the same program differ by about this factor. */
 const limit = 1.1;
 
-/** Measures a cold convergence run with nothing to change, and the memory of a dead-man after startup. */
 export async function measureKvmOnly(
   directory: string,
   runs: number,

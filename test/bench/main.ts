@@ -35,7 +35,6 @@ const { values } = parseArgs({
     json: { type: "string" },
     quick: { type: "boolean", default: false },
     only: { type: "string", default: "host installed views readiness fleet" },
-    // Selects cases. May be repeated.
     case: { type: "string", multiple: true, default: [] },
     // Applies to the case first-write.
     storage: { type: "string", multiple: true, default: [] },
@@ -107,7 +106,6 @@ function countOf(option: "guests" | "rounds"): number | undefined {
   return Number(text);
 }
 
-/** Writes the results so far to the `--json` file. */
 function writeJson(fleet?: FleetBench): void {
   if (values.json === undefined) return;
   const measured = { figures, targets: [...targets, ...(fleet?.targets ?? [])], ...(fleet && { fleet }) };
@@ -164,7 +162,6 @@ async function benchPolicyChecks(): Promise<void> {
   targets.push(...checks.targets);
 }
 
-/** Measures all programs on guests that already match their policy. */
 async function compareOnFleet(count: number, condition: GuestState, onlyPasses = false): Promise<void> {
   await using fleet = await startFleet(count, condition);
   const policy = writePolicy(directory, count, { state: condition, withSpec: false });
@@ -219,7 +216,6 @@ async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<
   });
 }
 
-/** Measures a convergence run that creates 10,000 guests, and then one with nothing to do. */
 async function passOverTenThousand(): Promise<void> {
   const count = 10_000;
   await using fleet = await startFleet(count, "running", false);

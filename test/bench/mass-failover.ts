@@ -25,9 +25,7 @@ const agentPackages = {
   "libxml2-utils": "/usr/bin/xmllint",
 };
 
-/**
- * Prints the results and returns whether the target is met. The target applies only if `count` equals `target.guests`.
- */
+/** Returns whether the target is met. The target applies only if `count` equals `target.guests`. */
 export async function benchMassFailover(count: number, rounds: number): Promise<boolean> {
   install({ packages: { ...pacemakerPackages, ...agentPackages } });
   const load = loadavg()[0]?.toFixed(1);
@@ -116,7 +114,6 @@ async function startCluster(fleet: Fleet, { libvirtd }: FleetHost): Promise<void
   }
 }
 
-/** Builds a VirtualDomain resource with the operations that the resource agent's metadata recommends. */
 function domainResource(fleet: Fleet, guest: string): string {
   const file = join(fleet.folder, `${guest}.xml`);
   // The resource agent parses the XML line by line.

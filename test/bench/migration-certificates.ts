@@ -3,10 +3,7 @@ import { chmodSync, copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/**
- * Creates a temporary CA and one certificate for all these addresses. Both ends verify each other, as in Berth's
- * migrations.
- */
+/** One certificate covers all addresses. Both ends verify each other, as in Berth's migrations. */
 export function migrationCertificates(addresses: readonly string[]): Disposable & { readonly qemuSettings: string[] } {
   const directory = mkdtempSync(join(tmpdir(), "berth-bench-x509-"));
   const make = (name: string, extensions: readonly string[], ...more: readonly string[]) => {

@@ -79,9 +79,7 @@ export async function benchMove(rounds: number, onlyLikeForLike: boolean): Promi
   return isMet;
 }
 
-/**
- * Alternately migrates two identical guests between the same hosts: one with Berth, and an unmanaged one with virsh.
- */
+/** Alternately migrates two identical guests between the same hosts, one with Berth and one with virsh. */
 async function measureAlternately({ mib, rate, likeForLike: alike }: Setting, rounds: number) {
   const edit = (xml: string) => withBallast(xml, mib);
   using certificates = alike === "tls" ? migrationCertificates([1, 2].map(addressOf)) : undefined;
@@ -112,10 +110,7 @@ async function measureAlternately({ mib, rate, likeForLike: alike }: Setting, ro
   return samples;
 }
 
-/**
- * Measures one migration. Downtime runs from the guest's last tick on the source to its first on the destination.
- * Throughput comes from libvirt's job statistics.
- */
+/** Downtime is the gap in the guest's ticks between the hosts. Throughput comes from libvirt's job statistics. */
 async function sample(fleet: Fleet, guest: string, to: FleetHost, move: () => Promise<unknown>): Promise<Sample> {
   const sinceMs = nowMs();
   await Promise.all([move(), fleet.settled([guest], { withinMs: 120_000, steadyMs: 1_500, on: [to.name] })]);

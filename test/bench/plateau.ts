@@ -1,14 +1,10 @@
 export interface SoakSample {
-  /** Number of guest names used so far. */
   readonly names: number;
   /** Size of each component, such as the event log or the database. Components grow and shrink independently. */
   readonly bytes: Readonly<Record<string, number>>;
 }
 
-/**
- * Fraction of the run that is warm-up. By then the agent's bounded lists are full; the last to fill is that of 10,000
- * former guest names.
- */
+/** Fraction of the run in which the agent's bounded lists fill up. The last is that of 10,000 former guest names. */
 export const warmUp = 0.55;
 
 /**

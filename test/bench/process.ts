@@ -1,8 +1,6 @@
-/** Measures a process's wall time, CPU time and peak memory with GNU time. */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 
-/** The measurements of one run. */
 export interface Sample {
   readonly wallSeconds: number;
   /** User plus system time. */
@@ -18,7 +16,6 @@ export interface Program {
 
 const timeBinary = "/usr/bin/time";
 
-/** Throws if a package is missing that the benchmark needs in addition to those of the tests. */
 export function requireTools(): void {
   const missing = Object.entries({
     time: timeBinary,
@@ -31,9 +28,7 @@ export function requireTools(): void {
   throw new Error(`The bench needs Debian packages. Run as root: apt-get install -y ${missing.join(" ")}`);
 }
 
-/**
- * Runs a program once. Rejects with the program's stderr if it fails, because the time of a failed run is meaningless.
- */
+/** Rejects with the program's stderr if it fails, because the time of a failed run is meaningless. */
 export async function measure({ command, args, environment }: Program): Promise<Sample> {
   const began = performance.now();
   const child = spawn(timeBinary, ["-q", "-f", "\n%U %S %M", command, ...args], {
@@ -59,10 +54,7 @@ export interface Contender {
   readonly runs: number;
 }
 
-/**
- * Returns the median of each figure for each program. Runs are interleaved, so that background load affects all
- * programs equally. An extra first round warms the caches.
- */
+/** Returns medians. Interleaving spreads background load evenly, and an extra first round warms the caches. */
 export async function measureInterleaved(contenders: readonly Contender[]): Promise<Sample[]> {
   for (const { program, runs } of contenders) if (runs > 1) await measure(program);
   const samples = contenders.map((): Sample[] => []);

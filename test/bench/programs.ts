@@ -1,4 +1,3 @@
-/** The command lines that are compared: Berth, cf-agent and virsh, with the same daemon and the same policy. */
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,13 +6,11 @@ import type { Program } from "./process.ts";
 
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
-/** The working directory of a run and its libvirt URI, which may point to the counting proxy. */
 export interface RunContext {
   readonly directory: string;
   readonly uri: string;
 }
 
-/** One convergence run of Berth. */
 export function berthConverge(policy: string, { directory, uri }: RunContext): Program {
   return {
     command: launcher,
@@ -55,7 +52,6 @@ function cfAgentWithoutUri(directory: string): string {
   return path;
 }
 
-/** The cheapest use of virsh: one process that lists all guests. */
 export function virshList({ uri }: RunContext): Program {
   return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, "list", "--all"] };
 }

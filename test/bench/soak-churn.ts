@@ -1,7 +1,4 @@
-/**
- * Creates and deletes guests through pushed policy. Each guest is promised until it runs, then promised as `delete`
- * until no host defines it, and then removed from the policy.
- */
+/** Each guest is promised until it runs, then as `delete` until no host defines it, and then leaves the policy. */
 import { setTimeout as delay } from "node:timers/promises";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import type { Step } from "@berth/planner";
@@ -34,9 +31,7 @@ export class Churn {
     await this.until("the guest that stays to run", () => this.#observe().running.has("stays"));
   }
 
-  /**
-   * Pushes a batch of new guests. One of them has no definition in the policy, so that its state record is replicated.
-   */
+  /** One guest of each batch has no definition in the policy, so that its state record is replicated. */
   async addGuests(): Promise<void> {
     await this.#retire(() => this.#hasCapacity());
     const own = `own-${this.names++}`;
@@ -47,7 +42,6 @@ export class Churn {
     await this.#push();
   }
 
-  /** Deletes all guests except the permanent one, `stays`. */
   async drain(): Promise<void> {
     await this.#retire(() => this.#promised.size === 0);
     await this.#push();
@@ -84,7 +78,6 @@ export class Churn {
     await this.until("guests to start and be deleted", advance, 500);
   }
 
-  /** Pushes the policy if it has changed, and waits until every host has adopted it. */
   async #push(): Promise<void> {
     const policy = policyOf(this.#promised);
     if (policy === this.#pushed) return;
@@ -122,10 +115,7 @@ ${promises.join("\n")}
 `;
 }
 
-/**
- * Lists the state that hosts still keep for deleted guests: registers, gossip entries, per-guest files and snapshot
- * entries.
- */
+/** Lists the state that hosts still keep for deleted guests. */
 export async function leftovers({ hosts }: SoakFleet): Promise<readonly string[]> {
   const found = hosts.map(async (host) => {
     const { claims, gossip } = JSON.parse(await host.snapshotText());

@@ -1,7 +1,4 @@
-/**
- * Three hosts for the soak test. Each runs `berth agent` and `berth dead-man` as processes, with the embedded
- * hypervisor and a short retention period.
- */
+/** Each host runs real agent and dead-man processes, with the embedded hypervisor and a short retention period. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -108,7 +105,6 @@ export class SoakHost {
     return JSON.parse(await this.snapshotText()).claims.voter.registers;
   }
 
-  /** Returns the size of each file in the state directory, by relative path. */
   stateFiles(): ReadonlyMap<string, number> {
     const files = new Map<string, number>();
     const walk = (directory: string): void => {

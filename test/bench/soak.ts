@@ -11,10 +11,7 @@ import { Churn, leftovers } from "./soak-churn.ts";
 import { SoakFleet, type SoakHost } from "./soak-fleet.ts";
 
 const namesPerPush = 20;
-/**
- * After the warm-up, the churn pauses at this interval until all deleted guests are forgotten, because a busy agent's
- * heap includes work in progress.
- */
+/** Churn pauses until deleted guests are forgotten, because a busy agent's heap includes work in progress. */
 const roundsPerPause = 125;
 
 /** The limits are in bytes per guest name. Each is well below the 300 bytes of one register. */
@@ -34,7 +31,6 @@ const gauges: readonly Gauge[] = [
 interface Gauge {
   readonly what: string;
   readonly limit: number;
-  /** Number of rounds between samples. */
   readonly rounds: number;
   read(host: SoakHost): Promise<SoakSample["bytes"]>;
 }
@@ -106,7 +102,6 @@ async function drainAndCheck(churn: Churn, fleet: SoakFleet): Promise<readonly s
   return left;
 }
 
-/** Sums the sizes of all state files in three groups. */
 function stateBytes(host: SoakHost): SoakSample["bytes"] {
   const bytes = { database: 0, events: 0, other: 0 };
   for (const [path, size] of host.stateFiles())

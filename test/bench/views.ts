@@ -1,4 +1,3 @@
-/** Measures the latency of `berth status` and of the status page, and the CPU time that they cost the agent. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
@@ -13,7 +12,6 @@ const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];
 const requests = 21;
 
-/** Measures a fleet of 50 hosts and 2,000 guests, both healthy and in three failure conditions. */
 export async function measureViews(
   directory: string,
   runs: number,
@@ -29,7 +27,6 @@ export async function measureViews(
   return { figures, targets };
 }
 
-/** Measures `berth status` and the status page against a running agent. */
 export async function viewTargetsOf(socketPath: string, fleet: string): Promise<readonly Target[]> {
   const [status] = await measureInterleaved([
     { program: { command: launcher, args: ["status", "--socket", socketPath] }, runs: 7 },

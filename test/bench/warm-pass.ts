@@ -1,6 +1,4 @@
-/**
- * Measures a convergence run inside a long-lived process, as in the agent, without Node startup or connection setup.
- */
+/** Measures convergence in a long-lived process, as in the agent, without Node startup or connection setup. */
 import { BerthHost } from "@berth/agent";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import type { Fleet } from "./fleet.ts";

@@ -1,5 +1,3 @@
-/** Live migrations that run concurrently with the faults of an episode. */
-
 import type { Fleet } from "../support/fleet/fleet.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
@@ -23,9 +21,7 @@ export async function whileGuestsMove(
   await movesEnded(fleet, boundMs);
 }
 
-/**
- * Requests a migration about once a second until `over` aborts. The bandwidth varies, so that faults hit every phase.
- */
+/** The bandwidth of the migrations varies, so that faults hit every phase. */
 async function requestMoves(
   fleet: Fleet,
   choice: SeededChoice,
@@ -48,7 +44,6 @@ async function requestMoves(
   }
 }
 
-/** Waits until no host has an outgoing or incoming migration. */
 async function movesEnded(fleet: Fleet, withinMs: number): Promise<void> {
   const isQuiet = async () => {
     const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot().catch(() => undefined)));

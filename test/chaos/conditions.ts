@@ -1,7 +1,4 @@
-/**
- * Samples the conditions that the test has imposed on a fleet: which hosts can reach a quorum, and which guests Berth
- * was told to stop.
- */
+/** Samples what the test has imposed: which hosts can reach a quorum, and which guests Berth was told to stop. */
 import { existsSync, readFileSync } from "node:fs";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -51,10 +48,7 @@ export class Conditions {
     }));
   }
 
-  /**
-   * Records the hosts that a single voter has fenced. Such a host has one vote fewer for the rest of its incarnation,
-   * and only its own log shows this.
-   */
+  /** A host that one voter has fenced lacks that vote for the rest of its incarnation. Only its own log shows this. */
   #recordFences(): void {
     for (const host of this.#fleet.hosts) {
       const log = readFileSync(host.daemon("agent").logFile, "utf8");

@@ -1,7 +1,4 @@
-/**
- * Returns the name of a host's control guest, which no policy names. An outage that also affects the control guest was
- * caused by the fault or the machine rather than by Berth.
- */
+/** No policy names a control guest, so an outage that also affects it is due to the fault or the machine. */
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { uuidOf } from "../support/fleet/fleet-policy.ts";
 import { tickingGuestXml } from "../support/fleet/ticking-guest.ts";

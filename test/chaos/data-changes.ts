@@ -19,7 +19,6 @@ import { lostWrites } from "./lost-writes.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
 const run = promisify(execFile);
-/** Number of a guest's most recent images that are compared with its current one. */
 const imagesCompared = 4;
 
 /** Path of a guest's CD-ROM image, of which each host has a local copy. */
@@ -85,7 +84,6 @@ export class DataChanges {
     return `${kind} of ${guest}, ${obstacle} on ${unfit.name}`;
   }
 
-  /** Restores missing CD-ROM images and removes stale copies. */
   async end(): Promise<void> {
     for (const undo of this.#undo.splice(0)) await undo();
   }
@@ -122,10 +120,7 @@ export class DataChanges {
     return path;
   }
 
-  /**
-   * Bind-mounts a stale copy over the disk on one host, as if its shared storage were not mounted. A power cut removes
-   * the mount.
-   */
+  /** Makes one host see a stale copy, as if its shared storage were not mounted. A power cut removes the mount. */
   async #mountStaleCopy(guest: string, path: string, host: FleetHost): Promise<void> {
     const copy = `${path}.stale`;
     await run("cp", ["--sparse=always", path, copy]);
@@ -152,10 +147,7 @@ export class DataChanges {
   }
 }
 
-/**
- * Pivots to the new image with the guest paused, because QEMU 7.2 aborts if a write arrives during the pivot
- * (`bdrv_co_write_req_prepare`).
- */
+/** Pauses the guest, because QEMU 7.2 aborts if a write arrives during the pivot (`bdrv_co_write_req_prepare`). */
 async function pivot({ libvirtd }: FleetHost, guest: string): Promise<void> {
   // The agent may resume the guest first. virsh continues after an error, and the caller waits until the new path is
   // recorded.

@@ -9,7 +9,6 @@ import { operatorFaults } from "./operator-faults.ts";
 import { resourceFaults } from "./resource-faults.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
-/** A fault with its host, start time and duration. */
 export interface PlannedFault {
   readonly fault: Fault;
   readonly host: FleetHost;
@@ -24,7 +23,6 @@ export interface EpisodeInit {
   readonly boundMs: number;
   /** Whether the machine's wall clock may be set. */
   readonly clock: boolean;
-  /** Whether guests are live-migrated throughout the episode. */
   readonly moves: boolean;
 }
 
@@ -65,10 +63,7 @@ function allFaults(fleet: Fleet, clock: boolean): readonly Fault[] {
 
 const exclusiveFaults: readonly string[] = ["disk of the voter lost", "all agents restarted in turn"];
 
-/**
- * Whether two faults may be in the same episode. There is at most one network fault, and a power or dead-man fault is
- * the only fault on its host.
- */
+/** An episode has at most one network fault, and a power or dead-man fault is the only fault on its host. */
 function areCompatible(one: PlannedFault, other: PlannedFault): boolean {
   const touched = [one.fault.touches, other.fault.touches] as const;
   const once: readonly string[] = ["network", "policy", "clock"];

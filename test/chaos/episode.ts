@@ -1,8 +1,3 @@
-/**
- * One chaos episode: it starts from a steady fleet, injects one to three overlapping faults, and waits until the fleet
- * is steady again.
- */
-
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
@@ -32,10 +27,7 @@ export interface EpisodeReport {
   readonly overlaps: readonly Overlap[];
   /** Overlaps that a manual action caused by bypassing the libvirt hook, and that ended within the allowed time. */
   readonly manualOverlaps: readonly Overlap[];
-  /**
-   * Time from the end of the last fault until every guest was on exactly one host. Undefined if that exceeded the
-   * bound.
-   */
+  /** Time from the end of the last fault until each guest was on exactly one host. Undefined beyond the bound. */
   readonly settledMs: number | undefined;
   /** For each change of host, the time from the guest's last tick on the old host to its first on the new one. */
   readonly failoversMs: readonly number[];
@@ -44,9 +36,7 @@ export interface EpisodeReport {
   readonly pausesMs: readonly number[];
   /** Numbers of live migrations, counted from libvirt's events. */
   readonly moves: { readonly begun: number; readonly completed: number };
-  /** Every pause and termination of a guest, with its cause. */
   readonly outages: readonly Outage[];
-  /** Reasons why the episode failed. Empty if it passed. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];
 }
@@ -198,7 +188,6 @@ async function collectError(problems: string[], run: () => Promise<unknown>): Pr
   }
 }
 
-/** A manual start or resume of a guest on a host. */
 interface ManualAction {
   readonly guest: string;
   readonly host: string;
@@ -214,10 +203,7 @@ interface EpisodeObservation {
   readonly sinceMs: number;
 }
 
-/**
- * Whether an overlap is explained by a manual action: it involves that guest and host, begins after the action, and
- * ends within K of it.
- */
+/** A manual action explains an overlap of its guest and host that begins after the action and ends within K of it. */
 function isManual({ guest, hosts, fromMs, ms }: Overlap, { manualActions, stopMs }: EpisodeObservation): boolean {
   return manualActions.some((action) => {
     return (

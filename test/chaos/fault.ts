@@ -1,19 +1,13 @@
-/** The interface of a chaos fault. The component that a fault touches determines which outages it can excuse. */
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { SeededChoice } from "./seeded-choice.ts";
 
 export interface FaultContext {
   readonly fleet: Fleet;
-  /** The host that the fault targets. */
   readonly host: FleetHost;
   readonly choice: SeededChoice;
-  /** Adds a timestamped note to the episode's report. */
   note(text: string): void;
-  /**
-   * Declares that this guest is about to be started or resumed manually on the fault's host, bypassing the libvirt
-   * hook.
-   */
+  /** Declares that the guest is about to be started or resumed manually on `host`, bypassing the libvirt hook. */
   recordHookBypass(guest: string): void;
   /** Restarts an agent gracefully, which must not pause the host's guests. */
   restartAgent(host: FleetHost): Promise<void>;
@@ -21,7 +15,6 @@ export interface FaultContext {
 
 export interface Fault {
   readonly name: string;
-  /** Relative probability of being chosen. */
   readonly weight: number;
   /** The affected component. Two faults never touch the same component of the same host in one episode. */
   readonly touches:
@@ -53,7 +46,6 @@ export interface Durations {
   readonly any: readonly [number, number];
 }
 
-/** The `end` of a fault that needs no cleanup. */
 export const noCleanup = async (): Promise<void> => {};
 
 export type Undo = () => Promise<void>;

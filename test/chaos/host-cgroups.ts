@@ -1,7 +1,4 @@
-/**
- * Limits the CPU or memory of one private host during a fault. The cgroups are children of the caller's, whose limits
- * still apply.
- */
+/** The cgroups that limit a host during a fault are children of the caller's, whose limits still apply. */
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -10,22 +7,15 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
 /** `CPUWeight` of the units in `deploy/systemd`, converted to the scale of `cpu.shares`. */
 const shares = { agent: 51_200, "dead-man": 102_400, others: 1_024 };
-/**
- * `OOMScoreAdjust` of the units in `deploy/systemd` plus 1000, because a container may raise the score but not lower
- * it.
- */
+/** `OOMScoreAdjust` of the units in `deploy/systemd` plus 1000, because a container may only raise the score. */
 const oomScores = { agent: 100, "dead-man": 0, others: 1_000 };
 
 export interface Confinement {
   read(file: string): string;
-  /** Moves the host's processes back to the caller's cgroup. */
   end(): Promise<void>;
 }
 
-/**
- * Moves a host's processes into a cgroup with these settings. Their future children inherit it, but processes that the
- * test starts do not.
- */
+/** Future children of the host's processes inherit the cgroup, but processes that the test starts do not. */
 export async function confine(
   host: FleetHost,
   controller: "cpu" | "memory",

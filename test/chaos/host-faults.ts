@@ -1,4 +1,3 @@
-/** Faults of a host and of its processes. */
 import { nowMs } from "../support/fleet/recorder.ts";
 import { boot, controlOf } from "./control-guests.ts";
 import { type Durations, type Fault, type FaultContext, noCleanup, type Undo, undoable } from "./fault.ts";
@@ -109,10 +108,7 @@ function libvirtFaults({ any, short }: Durations): readonly Fault[] {
   ];
 }
 
-/**
- * Stops all QEMU processes of a host from one shell, so that the guests stop together with the control guest. Guests
- * may start or exit concurrently.
- */
+/** Uses one shell, so that the guests stop together with the control guest. Guests may start or exit meanwhile. */
 async function stopEveryGuest({ host, fleet }: FaultContext): Promise<Undo> {
   const files = [...fleet.guests, controlOf(host.name)].map((guest) => `/run/libvirt/qemu/${guest}.pid`);
   const stop = 'pids=$(grep -hs . "$@"); kill -STOP $pids; echo $pids';

@@ -1,9 +1,6 @@
 import type { DiskRecord } from "../support/fleet/disk-record.ts";
 
-/**
- * Returns the writes on an earlier image or copy that the guest's current image lacks. They show that a boot did not
- * continue from the last write.
- */
+/** Writes on an earlier image that the current one lacks show that a boot did not continue from the last write. */
 export function lostWrites(earlier: DiskRecord, current: DiskRecord): string[] {
   return earlier.boots.flatMap(({ host, first, last }) => {
     const kept = current.boots.find((boot) => boot.host === host && boot.first === first)?.last ?? first - 1;

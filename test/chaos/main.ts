@@ -92,10 +92,7 @@ function hasMore(): boolean {
   return !isInterrupted && next < last && nowMs() < startedMs + minutes * 60_000;
 }
 
-/**
- * Runs episodes until none are left. A fleet that did not recover is replaced, because each episode must start from a
- * steady state.
- */
+/** A fleet that did not recover is replaced, because each episode must start from a steady state. */
 async function runFleets(): Promise<void> {
   while (hasMore()) {
     const later = Array.from({ length: hosts }, (_, index) => controlOf(`h${index + 1}`));
@@ -146,10 +143,7 @@ function prepare(all: Fleet["hosts"]): void {
   }
 }
 
-/**
- * Saves the daemons' logs and the output of `berth explain` for each guest, because the fleet's directory is deleted
- * with the fleet.
- */
+/** Saves the logs and the output of `berth explain`, because the fleet's directory is deleted with the fleet. */
 async function keepLogs(fleet: Fleet): Promise<string> {
   const kept = mkdtempSync(join(tmpdir(), `berth-chaos-${seed}-`));
   for (const host of fleet.hosts.filter(({ isUp }) => isUp)) {

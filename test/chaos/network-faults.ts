@@ -3,7 +3,6 @@ import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { type Durations, type Fault, noCleanup } from "./fault.ts";
 
-/** Network faults: one-way and two-way partitions, packet loss, a flapping link, and a total outage. */
 export function networkFaults({ long, any }: Durations): readonly Fault[] {
   return [
     {

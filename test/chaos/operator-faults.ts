@@ -1,4 +1,3 @@
-/** Faults caused by operators: manual starts and resumes, and changes of classes, policy and the wall clock. */
 import { execFileSync } from "node:child_process";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
@@ -12,8 +11,7 @@ const failoverTimeoutMs = 15_000;
 export function operatorFaults({ long, any }: Durations, clock: boolean): readonly Fault[] {
   return [
     {
-      // The fault includes a partition, because only a partitioned host has suspended copies of guests that run
-      // elsewhere.
+      // Only a partitioned host has suspended copies of guests that run elsewhere.
       ...{ name: "resume by hand, cut off", weight: 1, touches: "network", lasts: any },
       begin: resumeOnWrongHost,
       end: async ({ fleet: f }) => void (await f.heal()),
@@ -55,7 +53,6 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
   ];
 }
 
-/** Current offset of the wall clock, in seconds. */
 let clockOffsetSeconds = 0;
 
 function stepClock(seconds: number): void {
@@ -63,10 +60,7 @@ function stepClock(seconds: number): void {
   clockOffsetSeconds += seconds;
 }
 
-/**
- * Manually resumes a stale copy. libvirt calls no hook before a resume, so the copy executes until the dead-man or the
- * agent suspends it again.
- */
+/** libvirt calls no hook before a resume, so the stale copy executes until the dead-man or the agent suspends it. */
 async function resumeOnWrongHost({ fleet, host, note, recordHookBypass: pastHook }: FaultContext): Promise<void> {
   const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
   const before = await fleet.recorder.look(nowMs());
@@ -113,10 +107,7 @@ async function startOnWrongHost({ fleet, host, note }: FaultContext): Promise<vo
   throw new Error(`${what} was let through by the hook, and ${host.name} does not own it`);
 }
 
-/**
- * Whether the host owns the guest and has a lease. False if its agent does not respond, because the hook then refuses
- * too.
- */
+/** False if the host's agent does not respond, because the hook then refuses too. */
 async function ownsNow(host: FleetHost, guest: string): Promise<boolean> {
   const claims = (await host.snapshot().catch(() => undefined))?.claims;
   return claims !== undefined && claims.leaseRemainingMs > 0 && claims.guests.some((g) => g.guest === guest && g.owned);

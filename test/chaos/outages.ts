@@ -8,7 +8,6 @@ import type { ProcessLife, RunRecord, Span } from "../support/fleet/run-record.t
 import { controlOf } from "./control-guests.ts";
 import type { Fault } from "./fault.ts";
 
-/** One sample of a host's condition. */
 export interface HostCondition {
   readonly atMs: number;
   readonly host: string;
@@ -132,10 +131,7 @@ function causeOfKill(input: OutageInput, host: string, lastMs: number, closeMs: 
   return wasSpared && (had("libvirtd") || had("load")) ? "frozen with its locks" : undefined;
 }
 
-/**
- * Finds the cause of the termination of a copy that never executed. Such a copy matters only if a migration delivered
- * the guest's memory to it and the source is gone.
- */
+/** A copy that never executed matters only if a migration delivered the guest's memory and the source is gone. */
 function causeOfUnusedCopy(input: OutageInput, lifetime: ProcessLife, closeMs: number): string | undefined {
   const source = input.record.processes.find(
     (p) =>
@@ -152,10 +148,7 @@ function causeOfUnusedCopy(input: OutageInput, lifetime: ProcessLife, closeMs: n
   return wasImpaired ? "interrupted handover" : undefined;
 }
 
-/**
- * Whether the host's lease may have been expired at some time in the period, assuming that the host renewed it whenever
- * it could.
- */
+/** Assumes that the host renewed its lease whenever it could. */
 function mayHaveLostLease({ conditions, profile }: OutageInput, host: string, fromMs: number, toMs: number): boolean {
   let reachedMs = Number.NEGATIVE_INFINITY;
   let dueMs = Number.POSITIVE_INFINITY;
@@ -183,10 +176,7 @@ function wasEverTrue(
   return conditions.some((each) => each.host === host && each.atMs >= fromMs && each.atMs <= toMs && holds(each));
 }
 
-/**
- * Returns the end of the control guest's pause around `atMs`, or 0 if it was not paused. A few ticks between two pauses
- * do not end a pause.
- */
+/** Returns 0 if the control guest was not paused around `atMs`. A few ticks between two pauses do not end a pause. */
 function controlStoppedUntilMs({ record }: OutageInput, host: string, atMs: number): number {
   const spans = record.spans.filter(({ guest }) => guest === controlOf(host));
   const resumedMs = (index: number) => spans[index + 1]?.fromMs ?? record.nowMs;
@@ -208,10 +198,7 @@ function isMigrating({ processes }: RunRecord, span: Span): boolean {
   });
 }
 
-/**
- * Whether the process ended by migration. libvirt's event is lost if the recorder is reconnecting, so a waiting copy
- * that then executed also counts.
- */
+/** libvirt's event is lost if the recorder is reconnecting, so a waiting copy that then executed also counts. */
 function hasMigrated(record: RunRecord, lifetime: ProcessLife, closeMs: number): boolean {
   const last = record.spans.findLast((span) => isSpanOf(span, lifetime));
   if (isMigratedAway(record, lifetime, lifetime.openMs, closeMs)) return true;

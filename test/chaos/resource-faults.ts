@@ -18,15 +18,10 @@ echo; cat > /dev/null 3>&-; exec 3>&-; umount -incl "$1"`;
 const busyLoops =
   'echo; read go; for n in 1 2 3 4 5 6; do (while :; do :; done) & loops="$loops $!"; done; read end; kill $loops; wait';
 
-/**
- * Enough to start all guests on one host. With less, the OOM killer would kill processes regardless of what Berth does.
- */
+/** Enough for all guests on one host. With less, the OOM killer would strike regardless of what Berth does. */
 const memoryLimitMib = 512;
 
-/**
- * Keeps the cgroup at its memory limit by reading a sparse file in a loop, so that every allocation has to reclaim
- * memory.
- */
+/** Reads a sparse file in a loop, so that the cgroup stays at its limit and every allocation has to reclaim memory. */
 const memoryHog = `const fs = require("node:fs");
 const file = fs.openSync("/var/lib/libvirt/hog", "w+");
 fs.unlinkSync("/var/lib/libvirt/hog");

@@ -1,7 +1,4 @@
-/**
- * A random generator seeded by the run's seed and the episode number, so that each episode can be reproduced on its
- * own.
- */
+/** Seeded by the run's seed and the episode number, so that each episode can be reproduced on its own. */
 export class SeededChoice {
   #state: number;
 

@@ -1,7 +1,4 @@
-/**
- * Simulates a slow state disk for one host's daemons. A preloaded library delays their synchronous writes by the time
- * given in a file in the host's `/run`.
- */
+/** A preloaded library delays the daemons' synchronous writes by the time given in a file in the host's `/run`. */
 import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -42,7 +39,6 @@ WRAP(int, fdatasync, 1, (int fd), fd)
 WRAP(ssize_t, pwrite64, fcntl(fd, F_GETFL) & O_DSYNC, (int fd, const void *data, size_t size, off64_t at), fd, data, size, at)
 `;
 
-/** Compiles the library and returns its path for `LD_PRELOAD`. */
 export function buildSlowDisk(directory: string): string {
   const library = join(directory, "slow-disk.so");
   execFileSync("gcc", ["-shared", "-fPIC", "-w", "-o", library, "-x", "c", "-"], { input: source });

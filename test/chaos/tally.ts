@@ -1,4 +1,3 @@
-/** Summarizes all episodes of a chaos run. */
 import { quantile } from "../support/fleet/run-record.ts";
 import type { EpisodeReport } from "./episode.ts";
 

@@ -1,4 +1,3 @@
-/** Runs the CLI as a process against a real libvirtd, and verifies its effects with virsh. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

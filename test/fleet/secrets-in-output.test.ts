@@ -1,4 +1,3 @@
-/** Every output channel applies the same redaction of secrets. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,3 @@
-/** Generates docs/commands.md from the command definitions. */
-
 import { Session } from "../../packages/cli/src/core/session.ts";
 import { processTerminal } from "../../packages/cli/src/core/terminal.ts";
 import { buildProgram } from "../../packages/cli/src/program.ts";
@@ -46,9 +44,7 @@ interface Sharing {
   readonly firstWith: (row: string) => Command | undefined;
 }
 
-/**
- * Renders one command. A group of options that an earlier command also has is replaced by a reference to that command.
- */
+/** A group of options that an earlier command also has is replaced by a reference to that command. */
 function section(command: Command, { common, usual, firstWith }: Sharing): readonly string[] {
   const help = command.createHelp();
   const options = optionRows(command).filter((row) => !usual.includes(row));

@@ -12,10 +12,7 @@ const files = globSync(["*.md", "docs/*.md", "packages/*/src/**/*.ts", "deploy/*
   cwd: root,
 });
 
-/**
- * Matches a command line after `berth` or at the start of a code span, up to the end of the sentence, table cell or
- * shell command.
- */
+/** Matches a command after `berth` or at the start of a code span, up to the end of its sentence, cell or command. */
 const commandLine = /(?:\bberth"? |`(?:berth )?)([a-z][a-z-]* (?:\$\{[^}]*\}|(?! {2}|[.,:] )[^`|;&#()\n])*)/g;
 
 function unknownOptions(program: Command, line: string): readonly string[] {

@@ -21,7 +21,6 @@ import { commandReference } from "./command-reference.ts";
 const pathOf = (page: string) => fileURLToPath(new URL(`../../docs/${page}`, import.meta.url));
 const code = (text: unknown) => `\`${text}\``;
 
-/** Replaces the table whose first column has the same title. */
 function withTable(page: string, titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const lineOf = (cells: readonly string[]) => `| ${cells.join(" | ")} |\n`;
   const table = new RegExp(`^\\| ${titles[0]} \\|.*\\n(?:\\|.*\\n)+`, "m");
@@ -54,7 +53,6 @@ interface Input {
   readonly oneOf?: readonly Input[];
 }
 
-/** Lists the top-level fields, marking optional ones with `?`. For a union, lists its kinds. */
 function fieldsOf({ properties = {}, required = [], oneOf }: Input): string {
   if (oneOf !== undefined) return `\`kind\`: ${oneOf.map((one) => code(one.properties?.kind?.const)).join(", ")}`;
   return Object.keys(properties)

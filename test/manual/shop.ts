@@ -4,7 +4,6 @@ import type { MachineRoom } from "../support/transcript/machine-room.ts";
 import { Replay } from "../support/transcript/replay.ts";
 import { readTranscript } from "../support/transcript/transcript.ts";
 
-/** Boots two hosts and a storage server, and starts web1 and db1 on h1. */
 export async function openShop(machines: MachineRoom): Promise<void> {
   await machines.open(["h1", "h2", "nas"]);
   machines

@@ -1,4 +1,3 @@
-/** Checks the repository's conventions on every file. Each failure names the location, the problem and the fix. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";

@@ -4,10 +4,7 @@ import { join } from "node:path";
 import { type DiskRecord, readDisk } from "../support/fleet/disk-record.ts";
 import type { PrivateLibvirtd } from "../support/libvirtd.ts";
 
-/**
- * Ceph users of the tests. `libvirt` has the capabilities that Ceph recommends. `weak` can read and write, but cannot
- * blocklist another client.
- */
+/** `libvirt` has the capabilities that Ceph recommends. `weak` can read and write, but cannot blocklist a client. */
 export const cephUsers = {
   libvirt: { secret: "ce9b0000-0000-4000-8000-000000000001", mon: "profile rbd", osd: "profile rbd pool=rbd" },
   weak: { secret: "ce9b0000-0000-4000-8000-000000000002", mon: "allow r", osd: "allow rwx pool=rbd" },
@@ -28,17 +25,13 @@ export interface CephCluster {
   read(image?: string): Promise<DiskRecord>;
 }
 
-/** The `<disk>` of an image that {@link startCeph} serves at this address. */
 export function cephDiskXml(address: string, image = "disk", user: CephUser = "libvirt"): string {
   const auth = `<auth username='${user}'><secret type='ceph' uuid='${cephUsers[user].secret}'/></auth>`;
   const source = `<source protocol='rbd' name='rbd/${image}'><host name='${address}' port='6789'/>${auth}</source>`;
   return `<disk type='network' device='disk'><driver name='qemu' type='raw'/>${source}<target dev='hda' bus='ide'/></disk>`;
 }
 
-/**
- * Starts one monitor and one in-memory OSD, with cephx and Ceph's default timeouts, and creates empty images in the
- * pool `rbd`. The cluster stops with its host.
- */
+/** Starts one monitor and one in-memory OSD with cephx and default timeouts. The cluster stops with its host. */
 export async function startCeph(host: CephHost, directory: string, images = ["disk"]): Promise<CephCluster> {
   writeConfiguration(directory, host.address);
   const run = async (line: string) =>

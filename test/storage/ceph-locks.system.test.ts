@@ -37,7 +37,6 @@ function diskOf(image: string, user: CephUser = "libvirt"): DiskSource {
   return { type: "network", protocol: "rbd", place: `rbd/${image}`, servers: [`${address}:6789`], auth };
 }
 
-/** Acquires a disk as a failover would, and returns the warnings. */
 async function failOver(disk: DiskSource, change: Partial<Acquisition> = {}): Promise<string[]> {
   const { backend, location } = classifyDisk(disk, diskHost());
   const warnings: string[] = [];

@@ -1,7 +1,4 @@
-/**
- * Tests Berth's role changes against real DRBD, without agents. The fence-peer handler is a stub whose exit code the
- * test sets.
- */
+/** Tests role changes without agents. The fence-peer handler is a stub whose exit code the test sets. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";

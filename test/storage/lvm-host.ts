@@ -1,7 +1,4 @@
-/**
- * Runs on a lab machine in the agent's sandbox, and makes the storage calls that an agent would: one JSON request per
- * connection.
- */
+/** Runs on a lab machine in the agent's sandbox and makes its storage calls, one JSON request per connection. */
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { hostname } from "node:os";

@@ -30,9 +30,7 @@ describe.each([
 ])("SCSI reservations on $target", { timeout: 200_000 }, ({ start, login, paths }) => {
   let [lab, h1, h2] = [] as unknown as [Lab, Machine, Machine];
   const takeover = (host: string, inc: number) => ({ inc: 1, formerOwners: [{ host, inc }] });
-  /**
-   * Returns the paths that accept a write. Each path is tested separately, near the end of the disk where no volume is.
-   */
+  /** Writes through each path separately, near the end of the disk where no volume is. */
   const writablePaths = async (host: Machine) => {
     const script = (path: string) =>
       `sg_turs ${path} || true; dd if=/dev/zero of=${path} bs=4k seek=30000 count=1 oflag=direct`;

@@ -65,7 +65,6 @@ user 2 true "${bmcLogin.username}" "${bmcLogin.password}" admin 10 md5
     return bmc;
   }
 
-  /** All power commands received so far. */
   get requests(): readonly ("on" | "off")[] {
     const lines = readFileSync(this.#path("requests"), "utf8").split("\n").slice(0, -1);
     return lines.map((line) => (line === "1" ? "on" : "off"));

@@ -1,7 +1,4 @@
-/**
- * Cgroup hierarchies for tests. An existing mount is used if there is one; otherwise the hierarchy is mounted for the
- * test.
- */
+/** An existing cgroup mount is used if there is one; otherwise the hierarchy is mounted for the test. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,9 +15,7 @@ const kinds = {
   unified: { line: /^\S+ (\S+) cgroup2 /m, mount: ["-t", "cgroup2", "none"] },
 } as const;
 
-/**
- * Finds or mounts the cgroup v1 freezer or cgroup v2 (`unified`). Returns undefined if the kernel or sandbox refuses.
- */
+/** `unified` is cgroup v2. Returns undefined if the kernel or sandbox refuses the mount. */
 export function cgroupHierarchy(kind: keyof typeof kinds): CgroupHierarchy | undefined {
   const { line, mount } = kinds[kind];
   const mounted = readFileSync("/proc/mounts", "utf8").match(line)?.[1];

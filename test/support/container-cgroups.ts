@@ -10,13 +10,9 @@ const root = "/sys/fs/cgroup";
 let createdCount = 0;
 
 export interface ContainerCgroups {
-  /** Controller names, as their directories are named. */
   readonly controllers: readonly string[];
   readonly folders: readonly string[];
-  /**
-   * Removes the cgroups once their last process has exited. Frozen processes are thawed, because otherwise neither they
-   * nor their host would exit.
-   */
+  /** Waits for the last process. Frozen ones are thawed, because otherwise neither they nor their host would exit. */
   remove(): Promise<void>;
 }
 

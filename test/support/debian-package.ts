@@ -1,4 +1,3 @@
-/** Builds Berth's Debian package from this checkout, and derives other versions from it for tests. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,15 +12,12 @@ export function buildDebianPackage(folder: string, environment: Readonly<Record<
   return execFileSync("deploy/deb.sh", [folder], { cwd: checkout, encoding: "utf8", env }).trim();
 }
 
-/** How a derived release differs from the original package. */
 export interface OtherRelease {
-  /** Debian package version. */
   readonly version: string;
   /** JavaScript that the `berth` command runs before anything else. @default none */
   readonly code?: string;
 }
 
-/** Repackages the package `from` under another version and writes the result to `path`. */
 export function otherRelease(from: string, path: string, { version, code = "" }: OtherRelease): void {
   const tree = mkdtempSync(join(tmpdir(), "berth-release-"));
   try {

@@ -8,10 +8,7 @@ export function agentConfigOf(settings: object) {
   return resolveAgentConfig([parsed.agent]);
 }
 
-/**
- * Creates the disk fencing of host h2 without the rest of the agent. The returned `state` is the fake protocol state.
- * Every guest uses `disks`.
- */
+/** The disk fencing of host h2 without the rest of the agent. The returned `state` is the fake protocol state. */
 export function fencingOwner(settings: object, disks: readonly string[] = [], powerOnDelayMs?: number) {
   const state = { owns: true, leaseRemainingMs: 1_000, inc: 1, peer: { inc: 3, leased: true, isUp: false } };
   const notices: unknown[] = [];

@@ -53,9 +53,7 @@ export async function startBare(
   return node;
 }
 
-/**
- * Stalled connections from a non-member at 127.0.0.2. Closed connections are reopened until the flood is disposed of.
- */
+/** Stalled connections from a non-member at 127.0.0.2. Closed ones are reopened until the flood is disposed of. */
 export class ConnectionFlood implements Disposable {
   readonly #open = new Set<Socket>();
   readonly #refillTimer: NodeJS.Timeout;

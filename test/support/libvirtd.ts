@@ -45,7 +45,6 @@ export interface PrivateLibvirtdInit {
   readonly keep?: string;
 }
 
-/** One private libvirtd. `await using` stops it at the end of the scope. */
 export interface PrivateLibvirtd {
   /** Pid of the namespace's init process in the outer pid namespace. */
   readonly pid: number;
@@ -58,7 +57,6 @@ export interface PrivateLibvirtd {
   qemuUri(): string;
   /** `test:///default` through this socket; all clients share its state while one connection is open. */
   testUri(): string;
-  /** Any URI of this daemon, such as `lxc:///system`, through this socket. */
   uri(base: string): string;
   /** Translates a path in the private host, such as `/var/lib/libvirt/images/a.img`, to a path usable from outside. */
   outsidePath(insidePath: string): string;
@@ -66,11 +64,9 @@ export interface PrivateLibvirtd {
   run(command: string, ...args: readonly string[]): Promise<CommandOutput>;
   /** Runs `virsh -c URI args` inside the private host and returns its trimmed standard output. */
   virsh(...args: readonly string[]): Promise<string>;
-  /** Returns the command line that runs `command` inside the private host. */
   inside(command: string, ...args: readonly string[]): readonly [string, ...string[]];
   /** Sends `signal` to libvirtd only; guests keep running. @default "SIGTERM" */
   stopDaemon(signal?: "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT"): Promise<void>;
-  /** Starts libvirtd again after {@link stopDaemon}. */
   startDaemon(): Promise<void>;
   /** Returns libvirtd's log, which has messages of level warning and above. */
   log(): Promise<string>;
@@ -84,10 +80,7 @@ export function startLibvirtd(init: PrivateLibvirtdInit = {}): Promise<PrivateLi
   return startHost(init, "qemu:///system", {});
 }
 
-/**
- * Like {@link startLibvirtd}, but in its own cgroups, so that guest CPU and memory can be limited. Needs root and
- * cgroup v1.
- */
+/** Runs in its own cgroups, so that guest CPU and memory can be limited. Needs root and cgroup v1. */
 export function startLimitingLibvirtd(init: PrivateLibvirtdInit = {}): Promise<PrivateLibvirtd> {
   return startInCgroups(init, "qemu:///system");
 }
@@ -150,7 +143,6 @@ async function startHost(
   return started;
 }
 
-/** Resolves with the pid that the script prints once the host is set up. */
 function readyPid(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     let problem = "";
@@ -248,10 +240,7 @@ function killIfRunning(pid: number): void {
 const yes = () => true;
 const no = () => false;
 
-/**
- * Returns the URI that reaches the daemon from inside the host. A plain `test:///` would use the client's in-process
- * driver.
- */
+/** Inside the host, a plain `test:///` would use the client's in-process driver instead of the daemon. */
 function insideUri(baseUri: string): string {
   return baseUri.startsWith("test:") ? baseUri.replace("test:", "test+unix:") : baseUri;
 }

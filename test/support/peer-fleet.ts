@@ -15,11 +15,9 @@ export interface FleetHost {
   readonly log: PeerLogLine[];
 }
 
-/** Overrides of the production settings for a test fleet. */
 export interface FleetInit {
   readonly fenceMs?: number;
   readonly guards?: Partial<PeerGuards>;
-  /** Overrides for the host with the given index. */
   readonly internals?: (index: number) => Partial<PeerInternals>;
   readonly init?: (index: number) => Partial<PeerNetworkInit>;
   readonly role?: (index: number) => Member["role"];
@@ -49,7 +47,6 @@ export class Fleet {
     return host;
   }
 
-  /** Returns the current member list of host `index`. */
   membersFor(index: number): Member[] {
     const { role = () => "voter", knows = () => true } = this.#init;
     return this.hosts.flatMap(({ hostId, network }, other) =>
@@ -75,7 +72,6 @@ export class Fleet {
   }
 }
 
-/** Starts `count` hosts that know each other and waits until they are connected. */
 export async function startFleet(
   count: number,
   init: FleetInit = {},
@@ -120,7 +116,6 @@ function isConnected({ network }: FleetHost): boolean {
   return network.members().every(({ state, member }) => state === "up" && hasGossip(network, member.peerId));
 }
 
-/** Whether gossip streams are open in both directions and the peer has subscribed. */
 export function hasGossip(network: Libp2pNetwork, peerId: string): boolean {
   const { node } = network;
   if (node === undefined) return false;
@@ -138,7 +133,6 @@ export function hasGossip(network: Libp2pNetwork, peerId: string): boolean {
   );
 }
 
-/** Sequence numbers of the gossip entries that a host has received. */
 export function gossipHeard(host: FleetHost): number[] {
   return host.heard.flatMap(({ message }) =>
     message.kind === "gossip-push" ? message.entries.map(({ seq }) => seq) : [],

@@ -1,7 +1,4 @@
-/**
- * A Unix socket proxy in front of libvirtd that records every call from any client, such as Berth or virsh. Calls are
- * forwarded unchanged unless the test alters them.
- */
+/** Records every call to libvirtd from any client. Calls are forwarded unchanged unless the test alters them. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createConnection, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -21,7 +18,6 @@ export const handshake: Readonly<Record<number, string>> = {
   66: "auth-list",
 };
 
-/** A proxy in front of one libvirtd. `await using` closes it at the end of the scope. */
 export interface RecordingProxy {
   readonly socketPath: string;
   /** Procedure numbers of all calls since the start or the last {@link RecordingProxy.clear}, in order. */
@@ -35,7 +31,6 @@ export interface RecordingProxyInit {
   readonly alter?: (frame: Buffer, procedure: number) => void;
 }
 
-/** Starts a proxy in front of the libvirtd socket `target`. */
 export async function startRecordingProxy(target: string, init: RecordingProxyInit = {}): Promise<RecordingProxy> {
   const folder = mkdtempSync(join(tmpdir(), "berth-proxy-"));
   const socketPath = join(folder, "libvirt-sock");

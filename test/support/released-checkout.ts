@@ -1,4 +1,3 @@
-/** Separate checkouts of released versions, for upgrade tests. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

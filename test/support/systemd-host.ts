@@ -20,7 +20,6 @@ export interface Said {
   readonly output: string;
 }
 
-/** Returns why a systemd host cannot start on this machine, or undefined if it can. */
 export function systemdHostProblem(): string | undefined {
   if (process.getuid?.() !== 0) return "needs root";
   const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", probeScript], {
@@ -29,25 +28,19 @@ export function systemdHostProblem(): string | undefined {
   return tried.status === 0 ? undefined : `this machine lets no host be made: ${tried.stderr.trim()}`;
 }
 
-/**
- * Probes the operations that an unprivileged container refuses: the overlay and cgroup2 mounts, and creating a cgroup.
- */
+/** Probes what an unprivileged container refuses: the overlay and cgroup2 mounts, and creating a cgroup. */
 const probeScript = `set -e
 mount --make-rprivate /; mount -t tmpfs tmpfs /mnt; mkdir /mnt/a /mnt/b /mnt/c
 mount -t overlay -o lowerdir=/,upperdir=/mnt/a,workdir=/mnt/b overlay /mnt/c
 mount -t cgroup2 cgroup2 /mnt/a
 mkdir /mnt/a/berth-try-$$; rmdir /mnt/a/berth-try-$$`;
 
-/** A container that runs systemd. `await using` stops it. */
 export class SystemdHost {
   /** A directory of this machine that is mounted at `/share` in the host. */
   readonly share: string;
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-host-"));
   readonly #name = `berth-${process.pid}-${Math.random().toString(36).slice(2, 8)}`;
-  /**
-   * Keeps alive the mount namespace with the host's disk, so that the disk survives a power cut. Exits when its stdin
-   * is closed.
-   */
+  /** Holds the mount namespace with the host's disk, so that it survives a power cut. Exits when its stdin closes. */
   #disk: ChildProcess | undefined;
   #process: ChildProcess | undefined;
   #pid = 0;
@@ -79,7 +72,6 @@ export class SystemdHost {
     return host;
   }
 
-  /** Boots from the existing disk. */
   async powerOn(): Promise<void> {
     const enter = ["nsenter", "--target", String(this.#disk?.pid), "--mount"];
     const boot = ["unshare", "--mount", script, this.#name, join(this.#directory, "root"), this.share, this.#root];
@@ -109,14 +101,12 @@ export class SystemdHost {
     return { status, output: stdout };
   }
 
-  /** Like {@link run}, but throws if the command fails. */
   must(line: string): string {
     const { status, output } = this.run(line);
     if (status !== 0) throw new Error(`${line}: ended with ${status}\n${output}`);
     return output;
   }
 
-  /** Starts a shell command in the host without waiting for it. */
   start(line: string, stdio: "ignore" | "pipe" = "ignore"): ChildProcess {
     const args = ["--target", String(this.#pid), "--all", "sh", "-c", line];
     return spawn("nsenter", args, { env: environment, stdio });
@@ -156,7 +146,6 @@ function childrenOf(pid: number): readonly string[] {
   }
 }
 
-/** Removes a cgroup, retrying until its last process has exited. */
 async function removeGroup(name: string): Promise<void> {
   const unified = "/sys/fs/cgroup/unified";
   const group = join(existsSync(unified) ? unified : "/sys/fs/cgroup", name);

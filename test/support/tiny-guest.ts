@@ -41,7 +41,6 @@ export function tinyRom(): Buffer {
   return rom;
 }
 
-/** Writes the ROM to a location that private hosts can also see, and returns its path. */
 export function tinyRomFile(): string {
   const directory = join(tmpdir(), "berth-tiny-guest");
   const file = join(directory, "tiny.rom");

@@ -1,7 +1,4 @@
-/**
- * Property test: for any definition, policy change and operator edits, one convergence run applies the change and loses
- * nothing that policy does not name.
- */
+/** For any definition and operator edits, one run applies a policy change and loses nothing that policy omits. */
 import { parseXml, writeXml } from "@berth/domain-xml";
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,4 +1,3 @@
-/** Tests every combination of a guest's initial state, its promised state and whether it may run here. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { DomainState, EnvironmentState, Ownership } from "@berth/model";
@@ -35,7 +34,6 @@ const ownerships: readonly [string, Ownership, boolean][] = [
   ["class false", sole, false],
 ];
 
-/** Returns a host that has the guest in this state, defined as policy states. */
 function hostWith(start: Start): LibvirtModel {
   const model = new LibvirtModel();
   if (start.state === "absent") return model;
@@ -68,7 +66,6 @@ function cell(start: Start, state: EnvironmentState, right: Ownership, holdsHere
   return item;
 }
 
-/** Renders the golden table, with one line per combination. */
 function table(): string {
   const lines: string[] = [];
   for (const [right, ownership, holdsHere] of ownerships) {

@@ -1,4 +1,3 @@
-/** Tests every combination of a network's initial state, its promised state and whether its class is defined. */
 import type { EnvironmentState, Ownership } from "@berth/model";
 import { checkPlan, type PromisePlan } from "@berth/planner";
 import { describe, expect, test } from "vitest";

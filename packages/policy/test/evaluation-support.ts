@@ -51,7 +51,6 @@ export function worldOf(files: Readonly<Record<string, string>>, more: Partial<P
   };
 }
 
-/** Evaluates a policy as `/policy/p.cf`. */
 export function evaluate(
   text: string,
   files: Readonly<Record<string, string>> = {},
@@ -60,7 +59,6 @@ export function evaluate(
   return evaluatePolicy({ entryFile: "/policy/p.cf", text, facts, world: worldOf(files), ...more });
 }
 
-/** Formats each diagnostic as `severity CODE line:column`. */
 export function brief(diagnostics: readonly Diagnostic[]): readonly string[] {
   return diagnostics.map(({ severity, code, position }) => `${severity} ${code} ${position.line}:${position.column}`);
 }
@@ -69,10 +67,7 @@ export function errorCodes(evaluation: Evaluation): readonly string[] {
   return evaluation.diagnostics.filter(({ severity }) => severity === "error").map(({ code }) => code);
 }
 
-/**
- * Returns the reports of `promises` in `bundle agent main`. The expected values in tests were observed with cf-agent
- * 3.21.0.
- */
+/** The reports that tests expect of this function were observed with cf-agent 3.21.0. */
 export function reportsOf(promises: string, more = ""): readonly string[] {
   return evaluate(`bundle agent main {\n${promises}\n}\n${more}`).reports;
 }

@@ -2,10 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { report } from "./support.ts";
 
-/**
- * Loads the policies whose rendered diagnostics are compared with golden files. After a change, review the diff and run
- * `npx vitest run -u`.
- */
+/** After a change, review the diff of the golden files and run `npx vitest run -u`. */
 function cases(directory: string): readonly { readonly name: string; readonly text: string }[] {
   const url = new URL(`${directory}/`, import.meta.url);
   const names = readdirSync(url).filter((name) => name.endsWith(".cf"));

@@ -1,6 +1,5 @@
 import type { Attribute, Block, Guard, Identifier, PolicyFile, PolicyPromise, Value } from "../src/syntax/ast.ts";
 
-/** Prints a syntax tree as policy, with one promise or attribute per line. */
 export function printedPolicy({ blocks }: PolicyFile): string {
   return blocks.map(printedBlock).join("\n");
 }

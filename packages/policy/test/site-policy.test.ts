@@ -1,7 +1,4 @@
-/**
- * Tests the features of a site-wide policy that affect guests. The expected results were observed with cf-agent 3.21.0,
- * except for Berth's own warnings.
- */
+/** The expected results were observed with cf-agent 3.21.0, except for Berth's own warnings. */
 import { describe, expect, test } from "vitest";
 import { evaluate } from "./evaluation-support.ts";
 

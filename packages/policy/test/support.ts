@@ -4,7 +4,6 @@ import type { PolicyFile } from "../src/syntax/ast.ts";
 import { checkFiles } from "../src/syntax/check-files.ts";
 import { parsePolicy } from "../src/syntax/parse-policy.ts";
 
-/** Parses and checks a single file, and returns the syntax diagnostics followed by those of the checks. */
 export function diagnose(
   text: string,
   file = "p.cf",
@@ -14,12 +13,10 @@ export function diagnose(
   return { ast, diagnostics: [...diagnostics, ...checkFiles([ast], !broken)] };
 }
 
-/** Formats each diagnostic as `CODE line:column`. */
 export function findingsOf(text: string): readonly string[] {
   return diagnose(text).diagnostics.map(({ code, position }) => `${code} ${position.line}:${position.column}`);
 }
 
-/** Renders the diagnostics as users see them, for golden files. */
 export function report(text: string, file: string): string {
   const { diagnostics } = diagnose(text, file);
   if (diagnostics.length === 0) return "no findings\n";

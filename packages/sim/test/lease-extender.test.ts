@@ -6,10 +6,7 @@ import { World } from "../src/world/world.ts";
 
 const atMs = 20_000;
 
-/**
- * Returns every start and stop of the guest's execution after the first fault. The guest starts on h1, and h2 to h4
- * vote.
- */
+/** Lists each start and stop of the guest after the first fault. The guest starts on h1, and h2 to h4 vote. */
 function interruptions(faults: readonly Fault[], blocksDatagrams = false) {
   const world = new World({ ...directedFleet([anyHost, ...faults]), blocksDatagrams });
   world.runUntil(atMs - 1);

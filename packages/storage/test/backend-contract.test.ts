@@ -19,10 +19,7 @@ import {
 import * as probeProcess from "../src/probe-process.ts";
 import { type DrivenStorage, drbdResource, drivenStorage, lostAddress } from "./driven-storage.ts";
 
-/**
- * `identity` is the string that release 0.2.0+500fbbe hashes for the disk named `a`. Hosts of both releases must agree
- * on it.
- */
+/** `identity` is what release 0.2.0+500fbbe hashes for the disk `a`. Hosts of both releases must agree on it. */
 interface Sample {
   readonly label: string;
   readonly host: DiskHost;
@@ -71,10 +68,7 @@ const other = (type: string): Sample => ({
 const [sata, iscsi, lvm] = ["pci0000:00/ata1/block/sda", "platform/host3/session1/block/sdb", "virtual/block/dm-0"];
 const subsystem = "virtual/nvme-subsystem/nvme-subsys0/nvme0n1";
 
-/**
- * For each back end: the expected `shared`, `locksReachPeers` and `writesOutliveQemu`, followed by disks that it must
- * detect.
- */
+/** Each back end's `shared`, `locksReachPeers` and `writesOutliveQemu`, followed by disks that it must detect. */
 const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...Sample[]]>> = {
   nfs4: [[true, true, true], file("nfs4", "NAS:/vm/", "nas:/vm/a")],
   nfs3: [[true, false, true], file("nfs", "nas:/vm", "nas:/vm/a")],
@@ -184,10 +178,7 @@ describe.each(activeBackends)("$name storage operations", (backend) => {
   const changes = (log: readonly string[]) => log.filter((entry) => entry !== claimCheck && !reads?.test(entry));
   const affectOthers = (log: readonly string[]) => changes(log).filter((entry) => !local?.test(entry));
 
-  /**
-   * Sets up a failover from h1, with `change` as overrides. If `failure` is given, every call of `StorageHost.run`
-   * throws it.
-   */
+  /** Sets up a failover from h1. If `failure` is given, every call of `StorageHost.run` throws it. */
   function setUp(change: Partial<Acquisition> = {}, failure?: ToolError) {
     const [log, warnings, failed]: [string[], string[], string[]] = [[], [], []];
     const situation = change.formerOwners?.length === 0 && change.purpose !== "migration" ? "orderly" : "held";

@@ -9,7 +9,6 @@ import { runDiskFence } from "../src/fencing/fence-command.ts";
 const directory = mkdtempSync(join(tmpdir(), "disk-fence-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** Writes an executable shell script that serves as a fence command. */
 function command(name: string, lines: string): string {
   const file = join(directory, name);
   writeFileSync(file, `#!/bin/sh\n${lines}\n`);

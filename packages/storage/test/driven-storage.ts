@@ -1,7 +1,4 @@
-/**
- * Fixtures for the contract test: for each back end that operates on its storage, a disk that a failed host still
- * holds. `test/storage` uses the real tools.
- */
+/** For each back end that operates on its storage, a fake disk that a failed host still holds. */
 import type { DiskLocation } from "../src/index.ts";
 import { parseMounts } from "../src/mounts.ts";
 
@@ -14,10 +11,7 @@ export interface DrivenStorage {
   readonly local?: RegExp;
   /** Whether a failover runs a command that takes the disk from the failed host. */
   readonly takesOver?: true;
-  /**
-   * Returns a command's fake output.
-   * @param situation `orderly` if the former owner has released the disk
-   */
+  /** Returns a command's fake output. `situation` is `orderly` if the former owner has released the disk. */
   readonly output?: (command: string, situation: "held" | "orderly") => string;
 }
 

@@ -12,7 +12,6 @@ const directory = mkdtempSync(join(tmpdir(), "berth-inspect-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
 
-/** Returns a `DiskHost` on which the test directory appears as a mount of the given type. */
 function mounted(type: string, source = "/dev/sda") {
   return {
     ...diskHost(),

@@ -1,7 +1,4 @@
-/**
- * The lifecycle of a guest created by `berth new`, with the real cloud-init and the packaged systemd units. The tests
- * depend on their order.
- */
+/** Runs `berth new` with the real cloud-init and the packaged systemd units. The tests depend on their order. */
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
@@ -28,10 +25,7 @@ const create = (name: string) =>
 let owner = "";
 const other = (...taken: string[]) => hosts.find((host) => !taken.includes(host)) ?? "";
 
-/**
- * Runs a command in the guest by ssh. Each host has its own copy of the network, so only the owner reaches the guest. A
- * changed SSH host key fails the login.
- */
+/** Each host has its own copy of the network, so only the owner reaches the guest. A changed host key fails ssh. */
 function inGuest(command: string): Promise<string> {
   const options =
     "-o BatchMode=yes -o ConnectTimeout=30 -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=/share/known";

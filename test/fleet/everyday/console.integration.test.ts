@@ -1,7 +1,4 @@
-/**
- * Tests `berth console` against real agents with the embedded hypervisor. h3 accepts no remote commands, and h4 is an
- * observer.
- */
+/** The agents use the embedded hypervisor. h3 accepts no remote commands, and h4 is an observer. */
 import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";

@@ -1,7 +1,4 @@
-/**
- * Tests `berth console` with real libvirt and QEMU. The recorder uses the guest's first serial port, so the guest
- * responds on its second.
- */
+/** The recorder uses the guest's first serial port, so the guest responds on its second. */
 import { once } from "node:events";
 import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
@@ -16,10 +13,7 @@ import { tinyGuestType } from "../../support/tiny-guest.ts";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
-/**
- * Patches the ROM so that, on each tick, the guest responds to a received byte with that byte plus one and a count of
- * its responses.
- */
+/** Patches the ROM so that the guest answers each received byte with that byte plus one and a count of its answers. */
 function withSerialAnswers(xml: string): string {
   const path = /type='rom'>([^<]+)/.exec(xml)?.[1] ?? "";
   const rom = readFileSync(path);

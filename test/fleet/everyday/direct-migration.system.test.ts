@@ -55,7 +55,6 @@ const cutDirect = (from: FleetHost, to: FleetHost) =>
     ]),
   );
 
-/** Starts a direct migration over a slow link, and resolves once it has reached `phase`. */
 async function startSlowMigration(title: string, more = "", phase = "memory") {
   const [from, to] = await endpoints("shared");
   await expect.poll(() => plan(from, to, "shared"), waitOptions).toMatchObject({ transport: "direct" });

@@ -1,4 +1,3 @@
-/** Health of guests that libvirt reports as running, as seen from another host. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";

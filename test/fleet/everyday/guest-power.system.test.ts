@@ -1,4 +1,3 @@
-/** Resets and shutdowns of real QEMU guests on h1, requested and observed on h2. */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";

@@ -1,4 +1,3 @@
-/** Linux containers in a fleet: each runs on exactly one host, and fails over when that host fails. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
@@ -46,7 +45,6 @@ body environment_resources container
 }
 `;
 
-/** Returns the first and last timestamp of each run, in order of start. */
 function runs(): readonly { readonly firstMs: number; readonly lastMs: number }[] {
   const path = join(fleet.storage, "runs");
   const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
@@ -62,7 +60,6 @@ async function stateOn({ libvirtd }: FleetHost): Promise<string> {
   return stdout.trim();
 }
 
-/** Waits until the fleet is steady, and returns the host that runs the container. */
 async function owner(): Promise<FleetHost> {
   await fleet.calm([]);
   return vi.waitFor(async () => {
@@ -75,7 +72,6 @@ async function owner(): Promise<FleetHost> {
   }, waitOptions);
 }
 
-/** Waits for a new run of the container, and checks that no two runs overlapped. */
 async function expectFailover(runsBefore: number): Promise<void> {
   await vi.waitFor(() => expect(runs().length).toBeGreaterThan(runsBefore), waitOptions);
   const all = runs();

@@ -1,4 +1,3 @@
-/** Failover after a power cut with `lan`, the default timing profile. */
 import { describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";

@@ -1,4 +1,3 @@
-/** A real fleet with a `disk_fence` command, which cuts a failed host off from the guests' disks. */
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";

@@ -20,7 +20,6 @@ const signalServer = (host: FleetHost, signal: "STOP" | "CONT") => sh(host, `kil
 const othersOf = (host: FleetHost) => fleet.hosts.filter((other) => other !== host).map(({ name }) => name);
 const explanation = async (host: FleetHost) => (await berth(host, "explain guest/db")).stdout;
 
-/** Returns a function that reads what the host's dead-man has logged since this call. */
 function logOf(host: FleetHost): () => string {
   const start = host.deadManLog().length;
   return () => host.deadManLog().slice(start);

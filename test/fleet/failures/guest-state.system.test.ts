@@ -1,7 +1,4 @@
-/**
- * Tests the second guarantee: a guest starts from the state it last wrote, or stays off and reports why. One fleet has
- * a guest for each case, and suffers one power cut.
- */
+/** Tests the second guarantee. One fleet has a guest for each case, and suffers one power cut. */
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
@@ -48,7 +45,6 @@ const sh = async (host: FleetHost, line: string) => (await host.libvirtd.run("sh
 const snapshot = (guest: string) =>
   h1.libvirtd.virsh("snapshot-create-as", guest, "top", "--disk-only", "--no-metadata");
 
-/** Reads the boots that wrote to the guest's overlay. */
 async function bootsOf(host: FleetHost, guest: string) {
   await sh(host, `qemu-img dd -U -O raw bs=1M count=4 if=${fleet.storage}/${guest}.top of=/run/head.raw`);
   return diskRecordOf(readFileSync(host.libvirtd.outsidePath("/run/head.raw"))).boots;

@@ -17,9 +17,7 @@ import { executingOn, presentOn, type RunRecord } from "../../support/fleet/run-
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const hangsForMs = 60_000;
-/**
- * Whichever host runs `pair` also has a guest that no other host may run, and which must wait for that host throughout.
- */
+/** The host of `pair` also has a guest that no other host may run, which must wait for that host throughout. */
 const guests = [
   { name: "pair", host: "h1|h2", disk: "locked" },
   { name: "lone", host: "h1", disk: "locked" },
@@ -44,8 +42,7 @@ beforeAll(async () => {
       writeFileSync(host.disk(image), Buffer.alloc(65_536));
     }
   };
-  // Converge every 2 s, because cleanup after a guest has stopped, such as undefining it, waits for the next
-  // convergence run.
+  // Converge every 2 s, because a stopped guest is undefined only by the next convergence run.
   fleet = await Fleet.start({ guests, later: ["wired"], config: ["pass_period: 2"], prepare });
   hung = await fleet.ownerOf("pair");
   guestsOnHung = await guestsOn(fleet, hung.name);
@@ -62,7 +59,6 @@ function othersThan(host: FleetHost): readonly string[] {
   return fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
 }
 
-/** Lists the host's active libvirt networks. */
 async function networksOf(host: FleetHost): Promise<readonly string[]> {
   return (await host.libvirtd.virsh("net-list", "--name")).split("\n");
 }

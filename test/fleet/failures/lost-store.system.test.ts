@@ -19,8 +19,7 @@ it("a guest stays on its host while no host reaches its storage, and fails over 
   timeout: 300_000,
 }, async () => {
   const edit = (xml: string) => xml.replace(/<source file='[^']*'/, `<source file='${nas}/db.img'`);
-  // A FUSE mount cannot be fenced, so the test checks only that the fence command runs, not that the disk stays
-  // consistent.
+  // A FUSE mount cannot be fenced, so this checks that the fence command runs, but not the disk's consistency.
   const config = ["storage_failover_after: 3", "disk_fence: /bin/sh /run/fence"];
   const guests = [{ name: "db", disk: "locked", edit }] as const;
   await using fleet = await Fleet.start({ profile: "lan", guests, config, berth: false });

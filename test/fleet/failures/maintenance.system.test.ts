@@ -1,4 +1,3 @@
-/** Maintenance of a running fleet: agent restarts and the replacement of a voter's disk. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";

@@ -1,4 +1,3 @@
-/** Manual virsh commands that bypass Berth, and guests that ran before Berth was started. */
 import { grantMs } from "@berth/claims";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";

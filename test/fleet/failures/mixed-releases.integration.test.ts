@@ -20,7 +20,6 @@ const guests = ["web1", "web2", "web3"];
 const waitOptions = { timeout: 180_000, interval: 500 };
 const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
 const running = new Map<string, ChildProcess[]>();
-/** The checkout that each host runs. */
 const releases = new Map<string, string>();
 
 afterAll(async () => {
@@ -31,7 +30,6 @@ afterAll(async () => {
 const stateDir = (host: string) => join(directory, host);
 const configFile = (host: string) => join(directory, `${host}.yaml`);
 
-/** Runs `berth` from the host's release and returns its standard output. */
 function berth(host: string, ...args: readonly string[]): string {
   const command = join(releases.get(host) ?? "", "packages/cli/bin/berth.js");
   const { status, stdout, stderr } = spawnSync(command, [...args, "--config", configFile(host)], { encoding: "utf8" });
@@ -76,7 +74,6 @@ const allRun = async () => {
   for (const host of hosts) await expect.poll(() => [...guestHosts(host).keys()].sort(), waitOptions).toEqual(guests);
 };
 
-/** Returns the longest time in milliseconds for which a guest ran on two hosts. */
 function overlapMs(): number {
   const intervals = hosts.flatMap((host) =>
     executionIntervals(host, readExecutions(join(stateDir(host), "embedded.json")).entries),

@@ -1,6 +1,4 @@
-/**
- * All hosts of a fleet change their addresses at once, as in a subnet renumbering. Their network has no default route.
- */
+/** All hosts change their addresses at once, as in a subnet renumbering. Their network has no default route. */
 import { writeFileSync } from "node:fs";
 import { expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";

@@ -1,7 +1,4 @@
-/**
- * Network faults that must not pause any guest, and the findings that report them. Each host has an address on two
- * networks.
- */
+/** None of these faults may pause a guest. Each host has an address on two networks. */
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, onTestFailed, vi } from "vitest";
@@ -20,7 +17,6 @@ let fleet: Fleet;
 
 const sh = (host: FleetHost, line: string) => host.libvirtd.run("sh", "-ec", line);
 const onAll = (line: string) => Promise.all(fleet.hosts.map((host) => sh(host, line)));
-/** Replaces the packet drop rule on every host. Without `match`, nothing is dropped. */
 const drop = (match?: string) =>
   onAll(`nft 'flush chain ip faults in${match ? `; add rule ip faults in iifname eth0 ${match} drop` : ""}'`);
 const status = async (name: string) => (await agentOf(fleet.host(name)).status()).items[0];

@@ -1,4 +1,3 @@
-/** Partitions and other failures of the network between the hosts. The side without a majority pauses its guests. */
 import { grantMs } from "@berth/claims";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { between } from "../../support/fleet/fabric.ts";
@@ -28,7 +27,6 @@ function othersThan(host: FleetHost): readonly string[] {
   return fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
 }
 
-/** Waits until each guest executes only on a host other than `from`. */
 async function waitForFailover(guests: readonly string[], from: FleetHost): Promise<void> {
   await fleet.until(
     `${guests.join(", ")} elsewhere than on ${from.name}`,

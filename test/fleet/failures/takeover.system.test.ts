@@ -1,4 +1,3 @@
-/** Placement of guests, and their failover when a host, its agent or its dead-man fails. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";

@@ -1,7 +1,4 @@
-/**
- * The wall clocks of the hosts jump while a fleet runs. libfaketime gives each host's agent and dead-man their own
- * clock.
- */
+/** libfaketime gives each host's agent and dead-man their own wall clock, which jumps while the fleet runs. */
 import { readFileSync } from "node:fs";
 import { grantMs } from "@berth/claims";
 import { expect, it, vi } from "vitest";
@@ -25,7 +22,6 @@ async function startDaemons(host: FleetHost, clock: FakeWallClock): Promise<void
   }
 }
 
-/** Returns the offset of the agent's wall clock from the real time, in whole minutes. */
 async function offsetMinutes(host: FleetHost): Promise<number> {
   const { wallClockMs } = await host.snapshot();
   return Math.round((wallClockMs - Date.now()) / 60_000) || 0; // avoids -0

@@ -2,7 +2,6 @@
 import { randomUUID } from "node:crypto";
 import type { SystemdHost } from "../../support/systemd-host.ts";
 
-/** Size of the TPM NV index. */
 export const labelBytes = 32;
 
 const entryNumber = 0x0b00;
@@ -85,10 +84,7 @@ export class GuestFirmware {
     return response;
   }
 
-  /**
-   * Runs a command in the guest and decodes its hexadecimal output. QEMU reads the console only while it is open, so it
-   * is kept open until the response arrives.
-   */
+  /** Decodes the command's hex output. The console stays open until then, because QEMU reads it only while open. */
   #run(command: string): Buffer {
     const id = randomUUID().slice(0, 8);
     const response = this.#host.must(`exec 3<> "$(virsh ttyconsole ${this.#guest})"; echo '${id} ${command}' >&3
@@ -112,7 +108,6 @@ function le(bytes: number, value: number): Buffer {
   return be(bytes, value).reverse();
 }
 
-/** Encodes a TPM2B: a 16-bit length followed by the bytes. */
 function sized(...parts: Buffer[]): Buffer {
   return Buffer.concat([be(2, Buffer.concat(parts).length), ...parts]);
 }

@@ -57,10 +57,7 @@ async function expectBootFromNewestStateOn(host: string): Promise<void> {
   expect(on(host, "virsh domblklist db1")).toContain(overlay);
 }
 
-/**
- * Returns the kinds of firmware state that contain `label` in a command's output, either raw or gzipped and
- * Base64-encoded as in a state record.
- */
+/** Searches a command's output for `label`, both raw and gzipped and Base64-encoded as in a state record. */
 function firmwareIn(host: string, command: string, label: string): readonly string[] {
   on(host, `{ ${command}; } > /srv/guests/searched`);
   const bytes = readFileSync(outside("/srv/guests/searched"));
@@ -73,10 +70,7 @@ function firmwareIn(host: string, command: string, label: string): readonly stri
 
 const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name '*.new' -exec cat {} +";
 
-/**
- * Waits until the newest firmware state has reached `host`. Replication is asynchronous, so an earlier power cut would
- * lose the change.
- */
+/** Replication is asynchronous, so a power cut before this resolves would lose the newest firmware state. */
 async function replicatedTo(host: string): Promise<void> {
   await expect.poll(() => firmwareIn(host, stateDirectory, newestLabel), waitOptions).toEqual(["nvram", "tpm"]);
 }

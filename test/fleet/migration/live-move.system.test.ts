@@ -1,7 +1,4 @@
-/**
- * Live migration between real libvirtds of guests that write numbered blocks and respond over the network. Failure
- * cases are in `long/`.
- */
+/** The guests write numbered blocks and respond over the network. Failure cases are in `long/`. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { readDisk } from "../../support/fleet/disk-record.ts";
 import type { Fleet } from "../../support/fleet/fleet.ts";

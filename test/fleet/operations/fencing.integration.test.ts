@@ -1,6 +1,4 @@
-/**
- * No caller can fence a reachable host. Tested with real agents through the CLI, the socket, HTTP and remote commands.
- */
+/** No caller can fence a reachable host, whether through the CLI, the socket, HTTP or a remote command. */
 import { request } from "node:http";
 import { startApi } from "@berth/agent/api/start-api";
 import { readAudit } from "@berth/agent/membership/audit-trail";

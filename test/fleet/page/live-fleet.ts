@@ -1,4 +1,3 @@
-/** Three hosts with real agents and embedded hypervisors, one of which can lose power. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,17 +10,12 @@ const timeoutMs = 60_000;
 
 export interface LiveFleet {
   socketOf(host: string): string;
-  /**
-   * Cuts the power of the host with the most guests, other than `spared`. Resolves with its name without waiting for
-   * the failover.
-   */
+  /** Cuts the power of the busiest host other than `spared`, and returns its name without awaiting the failover. */
   losePower(spared: string): Promise<string>;
-  /** Resolves when each guest runs on one host. */
   allRun(): Promise<void>;
   down(): Promise<void>;
 }
 
-/** Resolves once every guest runs. */
 export async function startLiveFleet(guests: number): Promise<LiveFleet> {
   const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
   const plan = {

@@ -1,6 +1,4 @@
-/**
- * An HTTP proxy to an agent's status page. A browser cannot open a Unix socket, and an agent in a test has no TCP port.
- */
+/** This proxy exists because a browser cannot open a Unix socket, and an agent in a test has no TCP port. */
 import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -10,7 +8,6 @@ export interface PageServer {
   close(): Promise<void>;
 }
 
-/** @param socketPath returns the agent's socket; called for each request */
 export async function servePage(socketPath: () => string): Promise<PageServer> {
   const server = createServer((incoming, reply) => {
     const { method, url: path } = incoming;

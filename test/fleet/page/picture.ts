@@ -1,7 +1,4 @@
-/**
- * `npm run picture` takes the README's screenshot of the status page, from a real fleet shortly after a host has lost
- * power.
- */
+/** `npm run picture` takes the README's screenshot of the status page, shortly after a real host has lost power. */
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Browser, browserProblem } from "../../support/browser/browser.ts";

@@ -1,4 +1,3 @@
-/** Tests the status page in a real browser, with real agents and with synthetic snapshots of rare states. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,10 +23,7 @@ beforeEach(async () => {
   await browser.view({});
 });
 
-/**
- * Opens the page of a fake agent in the given fleet state. Later changes to the returned state appear at the next
- * request.
- */
+/** Opens the page of a fake agent. Later changes to the returned state appear at the next request. */
 async function show(moment: FleetLayout): Promise<{ readonly url: string; moment: FleetLayout }> {
   const page = { moment, url: "" };
   const directory = mkdtempSync(join(tmpdir(), "berth-page-"));

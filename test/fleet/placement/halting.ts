@@ -1,7 +1,4 @@
-/**
- * A guest cannot trigger a KVM internal error on demand. This library is preloaded into its QEMU instead, and on SIGURG
- * stops the guest in the same run state.
- */
+/** No guest can cause a KVM internal error on demand, so a library in QEMU enters the same run state on SIGURG. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import type { PrivateLibvirtd } from "../../support/libvirtd.ts";
@@ -20,7 +17,6 @@ export function haltable(directory: string): string {
   return `<qemu:commandline ${space}><qemu:env name='LD_PRELOAD' value='${library}'/></qemu:commandline>`;
 }
 
-/** Halts a guest that is {@link haltable}. */
 export async function halt(libvirtd: PrivateLibvirtd, guest: string): Promise<void> {
   await libvirtd.run("sh", "-c", `kill -URG $(cat /run/libvirt/qemu/${guest}.pid)`);
 }

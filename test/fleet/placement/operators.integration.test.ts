@@ -1,4 +1,3 @@
-/** Tests placement and holds through the CLI, with real agents and the embedded hypervisor. */
 import { expect, it } from "vitest";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";
 import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";

@@ -1,7 +1,4 @@
-/**
- * Holds, crashes and memory shortage on real libvirtds with real guests and dead-man processes. These tests take
- * minutes; run them with `npm run placement`.
- */
+/** Tests holds, crashes and memory shortage. These tests take minutes; run them with `npm run placement`. */
 import { execFileSync } from "node:child_process";
 import { totalmem } from "node:os";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -16,7 +13,6 @@ import { tinyGuestXml } from "../../support/tiny-guest.ts";
 
 const waitOptions = { timeout: 90_000, interval: 1_000 };
 
-/** @param edit transforms the policy text */
 async function start(
   guests: readonly GuestPromise[],
   edit = (policy: string) => policy,
@@ -37,7 +33,6 @@ async function start(
   return { fleet, berth, starts };
 }
 
-/** Replaces the text of one element in one guest's definition. */
 function withText(policy: string, guest: string, element: string, text: string): string {
   return policy.replace(new RegExp(`(<name>${guest}<.*?<${element}[^>]*>)[^<]*`), `$1${text}`);
 }

@@ -1,7 +1,4 @@
-/**
- * Replays the tutorial with the Debian package on stock hosts. db1 is a real Linux guest that writes continuously to
- * ext4.
- */
+/** Replays the tutorial with the Debian package. db1 is a real Linux guest that writes continuously to ext4. */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";

@@ -24,8 +24,7 @@ it("the Linux guest boots from UEFI and keeps synced records across a crash, and
   copyFileSync(linuxGuestImage(), image);
   expect(lostRecords(synced(), inspectDisk(image).records)).toEqual(synced());
 
-  // Partition 2 begins at 49 MiB. Keep its superblock and group descriptors, and wipe the bitmaps and inodes after
-  // them.
+  // Partition 2 begins at 49 MiB. Keep its superblock and group descriptors, and wipe its bitmaps and inodes.
   execFileSync("qemu-io", ["-c", `write -P 0 ${49 * 1024 + 256}k 1M`, image]);
   expect(inspectDisk(image).faults.join()).toContain("e2fsck");
 }, 600_000);

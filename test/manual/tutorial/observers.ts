@@ -15,9 +15,7 @@ export function recordQemuEvents(host: SystemdHost): void {
     stdbuf -oL virsh qemu-monitor-event --loop`);
 }
 
-/**
- * Returns the intervals in which the guest's vCPUs ran on this host. A span without a recorded end extends to infinity.
- */
+/** A span without a recorded end extends to infinity. */
 export function executionSpans(host: SystemdHost, hostName: string, guest: string): readonly Span[] {
   // Fail if the recorder has exited, because it could have missed a second copy.
   const log = host.must(`systemctl is-active qemu-events && cat ${eventLog}`);
@@ -43,10 +41,7 @@ export function recordDiskAccess(host: SystemdHost, user: string, disk: string):
   host.must(`systemd-run --unit disk-access --uid ${user} -p StandardOutput=append:${accessLog} sh -c '${loop}'`);
 }
 
-/**
- * Stops recording. Returns the time at which access was lost and the file's owner then, or an empty string if it never
- * was.
- */
+/** Stops recording. Returns when access was lost and who owned the file then, or "" if it never was. */
 export function lostDiskAccess(host: SystemdHost): string {
   return host.must(
     `if systemctl -q is-active disk-access; then systemctl stop disk-access; else echo lost; fi; cat ${accessLog}`,

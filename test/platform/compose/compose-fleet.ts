@@ -9,13 +9,10 @@ import { NodeRecorder, spansOf } from "./node-recorder.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/compose.sh", import.meta.url));
 
-/** The state of each guest, as reported by a node's libvirtd. */
 export type States = ReadonlyMap<string, string>;
 
 export interface ComposeFleetInit {
-  /** Nodes that run guests. */
   readonly hypervisors: readonly string[];
-  /** Guests that the policy promises. */
   readonly guests: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
 }
@@ -32,13 +29,11 @@ export class ComposeFleet {
     this.#environment = environment;
   }
 
-  /** Runs deploy/compose.sh and returns its output. Rejects if the exit code is not 0. */
   async compose(...args: readonly string[]): Promise<string> {
     const { stdout } = await promisify(execFile)(script, args, { env: this.#environment, maxBuffer: 16 << 20 });
     return stdout;
   }
 
-  /** Starts a fresh fleet and returns the output of `compose.sh up`. */
   async up(...options: readonly string[]): Promise<string> {
     await this.down();
     // Do not rebuild: the engine no longer has network access, and the sources may have changed.
@@ -116,7 +111,6 @@ export class ComposeFleet {
     });
   }
 
-  /** @throws Error on timeout, with the state and the logs of all nodes */
   async until(what: string, withinMs: number, holds: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + withinMs;
     while (!(await holds())) {
@@ -129,16 +123,12 @@ export class ComposeFleet {
     }
   }
 
-  /**
-   * Returns the periods in which a guest ran on two nodes.
-   * @throws Error if no events were recorded, because an empty result would then prove nothing
-   */
+  /** @throws Error if no events were recorded, because an empty result would then prove nothing */
   overlaps(): readonly Overlap[] {
     if (this.#recorder.events.length === 0) throw new Error("no node told of any guest's life");
     return overlapsOf(spansOf(this.#recorder.events, Date.now()));
   }
 
-  /** Number of lifecycle events recorded so far. */
   get changes(): number {
     return this.#recorder.events.length;
   }

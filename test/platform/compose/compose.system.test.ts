@@ -185,7 +185,6 @@ describe("two hosts and a witness, without /dev/kvm in the containers", () => {
   }, 240_000);
 });
 
-/** Starts a fleet for the tests of one `describe` block. */
 function useFleet(
   hypervisors: readonly string[],
   more: { readonly options?: readonly string[]; readonly environment?: NodeJS.ProcessEnv } = {},
@@ -202,7 +201,6 @@ function useFleet(
   };
 }
 
-/** Returns the QEMU accelerator of `web1` on a node. */
 async function accelerator(fleet: ComposeFleet, node: string): Promise<string | undefined> {
   const commandLine = await fleet.compose(
     "exec",

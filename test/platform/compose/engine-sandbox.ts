@@ -1,4 +1,3 @@
-/** A test's private dockerd and the namespaces that it runs in (`engine-sandbox.sh`). */
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -35,7 +34,6 @@ export class EngineSandbox {
     this.environment = { DOCKER_HOST: `unix://${this.#directory}/sock` };
   }
 
-  /** @throws Error with the script's stderr if the namespaces cannot be created */
   static async open(images: string): Promise<EngineSandbox> {
     const unshare = ["-m", "-p", "--fork", "--kill-child", "--propagation", "private", script, images];
     const init = spawn("unshare", unshare, { stdio: ["pipe", "pipe", "pipe"] });
@@ -52,7 +50,6 @@ export class EngineSandbox {
     return new EngineSandbox(init, gone, pid, images);
   }
 
-  /** Starts dockerd. @throws Error with its last log line if it does not start */
   async start(network: EngineNetwork): Promise<void> {
     const options = {
       "data-root": this.#images,

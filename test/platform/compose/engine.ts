@@ -11,14 +11,12 @@ const run = promisify(execFile);
 const images = "/var/cache/berth-compose/engine";
 
 export interface Engine {
-  /** Environment variables for docker and docker-compose. */
   readonly environment: Readonly<Record<string, string>>;
   /** Restarts the engine in an isolated network. Call it after all builds, which need the machine's network. */
   isolate(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** @throws Error if the kernel or the engine cannot run containers */
 export async function startEngine(): Promise<Engine> {
   const sandbox = await EngineSandbox.open(images);
   try {

@@ -2,7 +2,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Span } from "../../support/fleet/run-record.ts";
 
-/** A lifecycle event of one guest on one node. */
 export interface LifecycleEvent {
   readonly host: string;
   readonly guest: string;
@@ -13,7 +12,6 @@ export interface LifecycleEvent {
 
 const line = /^(\S+ \S+?)\+0000: event 'lifecycle' for domain '([^']+)': (\w+)/;
 
-/** Collects lifecycle events from nodes until `close` is called. */
 export class NodeRecorder {
   readonly events: LifecycleEvent[] = [];
   readonly #listeners = new Map<string, ChildProcess>();
@@ -51,19 +49,12 @@ export class NodeRecorder {
   }
 }
 
-/**
- * A Suspended event this soon after Started means that the guest was started paused, because libvirt emits both
- * together.
- */
+/** libvirt emits Started and Suspended within this time for a guest that is started paused. */
 const pausedWithinMs = 20;
 
-/** Events that change whether a guest executes. Others, such as Defined, are ignored. */
 const executionEvents = new Set(["Started", "Resumed", "Suspended", "PMSuspended", "Stopped", "Crashed"]);
 
-/**
- * Returns the intervals in which guests executed. A guest that is started paused emits Started and immediately
- * Suspended, and does not count as having executed.
- */
+/** A guest that is started paused emits Started and immediately Suspended, and does not count as having executed. */
 export function spansOf(events: readonly LifecycleEvent[], nowMs: number): readonly Span[] {
   const keys = [...new Set(events.map(({ host, guest }) => JSON.stringify([host, guest])))];
   return keys.flatMap((key) => {

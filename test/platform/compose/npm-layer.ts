@@ -12,10 +12,7 @@ RUN ln -s ../lib/package/bin/npm-cli.js /usr/local/bin/npm
 COPY node /usr/local/bin/
 `;
 
-/**
- * Adds npm and this Node binary to an image. npm's own tarball installs in a second, whereas Debian's package pulls in
- * 400 others and takes a minute.
- */
+/** Uses npm's own tarball, which installs in a second. Debian's package pulls in 400 others and takes a minute. */
 export async function addNpm(image: string, environment: NodeJS.ProcessEnv): Promise<void> {
   const context = mkdtempSync(join(tmpdir(), "berth-npm-"));
   try {

@@ -1,7 +1,4 @@
-/**
- * A fleet in the middle of an upgrade: h1 has this machine's Debian release, and h2 has Debian 13. The tests depend on
- * their order.
- */
+/** h1 has this machine's Debian release, and h2 has Debian 13, as in an upgrade. The tests depend on their order. */
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";

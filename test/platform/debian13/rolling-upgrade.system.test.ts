@@ -1,4 +1,3 @@
-/** Upgrades a fleet from Debian 12 to 13 one host at a time, while the recorder observes the guests. */
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -19,17 +19,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Creates a stub command that appends its command line to the file `asked` and then runs `body`. */
 function stub(path: string, body: string): void {
   writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${body}\n`, {
     mode: 0o755,
   });
 }
 
-/**
- * Runs the script and returns the logged calls. `state` is what systemctl reports, and `berth` is the body of the berth
- * stub.
- */
+/** Returns the logged calls. `state` is what systemctl reports, and `berth` is the body of the berth stub. */
 function run(verb: string, state: string, berth: string): string[] {
   writeFileSync(join(directory, "asked"), "");
   stub("path/systemctl", `echo ${state}`);

@@ -22,8 +22,7 @@ beforeAll(async () => {
   const at = (name: string) => join(host.share, `${name}.deb`);
   otherRelease(first, at("first"), { version: "0.3.0+1" });
   otherRelease(first, at("second"), { version: "0.3.0+2" });
-  // Both releases report their version but fail as an agent: `broken` already in the trial run, `faulty` only when
-  // systemd starts it.
+  // Both releases fail only as an agent: `broken` already in the trial run, `faulty` when systemd starts it.
   const isAgent = `process.argv[2] === "agent"`;
   otherRelease(first, at("broken"), { version: "0.3.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
@@ -39,10 +38,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
-/**
- * A guest that writes a byte to a file on its host 50 times a second while it executes. It is emulated, because only
- * root may have access to /dev/kvm.
- */
+/** The guest writes to a file 50 times a second. It is emulated, because /dev/kvm may be accessible only to root. */
 function guestXml(name: string): string {
   return [
     `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,
@@ -67,20 +63,15 @@ const guests = ["web1", "stray"];
 const ticks = () => guests.map((name) => Number(host.run(`stat -c %s /var/log/${name}`).output));
 const processes = () => guests.map((name) => host.must(`cat /run/libvirt/qemu/${name}.pid`));
 const release = () => host.must("readlink /usr/lib/berth/current");
-/** Counts how often the dead-man had to pause a guest. */
 const pauses = () =>
   host.run("journalctl -u berth-dead-man --no-pager | grep -c 'DEADLINE_PASSED.* 1 protected'").output;
 
-/** Waits until both guests have ticked again. */
 async function executing(): Promise<void> {
   const before = ticks();
   await expect.poll(() => ticks().every((count, index) => count > (before[index] ?? 0)), waitOptions).toBe(true);
 }
 
-/**
- * Runs `action` and checks that no guest is restarted or paused, and that the libvirt hook and the `berth` command work
- * throughout.
- */
+/** Checks that `action` restarts or pauses no guest, and that the libvirt hook and `berth` work throughout. */
 async function undisturbed(action: () => void): Promise<void> {
   const [before, paused] = [processes(), pauses()];
   const probe = host.start(`rm -f /run/enough /run/answers; while [ ! -e /run/enough ]; do

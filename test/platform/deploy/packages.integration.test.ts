@@ -1,7 +1,4 @@
-/**
- * Tests the distributed artifacts: the npm package outside a checkout, the standalone libvirt client, and the Debian
- * package in a temporary root.
- */
+/** Tests the npm package outside a checkout, the standalone libvirt client, and the Debian package. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,10 +11,7 @@ const checkout = fileURLToPath(new URL("../../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-packages-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/**
- * Packs `source` and installs it offline into an empty project, using the current Node. Returns the project's
- * directory.
- */
+/** Packs `source`, installs it offline into an empty project, and returns the project's directory. */
 function installed(source: string): string {
   const name = execFileSync("npm", ["pack", "--silent", "--pack-destination", directory, source], {
     cwd: checkout,

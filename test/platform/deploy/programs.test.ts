@@ -1,7 +1,4 @@
-/**
- * Every program that the sources and scripts run must have a package in the table of `berth doctor`, and the Debian
- * package must declare it.
- */
+/** Every program that Berth runs must have a package in `berth doctor`'s table, which the Debian package declares. */
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +12,6 @@ const bash = (...args: string[]) => execFileSync("bash", args, { cwd: checkout, 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, word = ""]) => word);
 const known = new Set(Object.values(programPackages).flatMap(({ programs }) => programs.split(" ")));
 
-/** Strips quoted strings from a shell script, but keeps the command substitutions inside them. */
 function withoutStrings(script: string): string {
   const open: string[] = [];
   let code = "";

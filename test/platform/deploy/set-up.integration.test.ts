@@ -210,8 +210,7 @@ describe("libvirt's hook", () => {
       expect(hook(operation)).toMatchObject({ status: 0, stdout: "" });
     }
     expect(hook("prepare")).toMatchObject({ status: 1, stdout: "asked: hook qemu -- web1 prepare begin -\n<domain/>" });
-    // The hook skips the call for a guest that a live agent lists as its own start, and ignores the list of a dead
-    // agent.
+    // The hook skips the call for a guest that a live agent lists as its own start, but ignores a dead agent's list.
     write("/run/own-starts", `${process.pid}\nweb1\n`);
     expect(hook("prepare")).toMatchObject({ status: 0, stdout: "" });
     write("/run/own-starts", `${process.pid}\nweb10\n`);

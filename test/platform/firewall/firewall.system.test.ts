@@ -1,7 +1,4 @@
-/**
- * Two systemd hosts with the Debian package, each behind its own nftables rules, firewalld or ufw. The tests depend on
- * their order.
- */
+/** Two hosts, each behind its own nftables rules, firewalld or ufw. The tests depend on their order. */
 import { execFile, execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -55,7 +52,6 @@ function doctor(host: SystemdHost, part: string): string {
   return items.flatMap((item) => (item.part === part ? `${item.health}: ${item.text}; ${item.remedy}` : [])).join("\n");
 }
 
-/** Runs the Ansible role's tasks for one firewall, and returns Ansible's output. */
 async function enableWithAnsible(host: SystemdHost, firewall: string): Promise<string> {
   const role = fileURLToPath(new URL("../../../deploy/ansible/roles/berth", import.meta.url));
   cpSync(role, join(share, "roles/berth"), { recursive: true });

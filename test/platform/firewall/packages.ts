@@ -1,7 +1,4 @@
-/**
- * firewalld and ufw are downloaded to this directory but installed only in test hosts, so that they never affect this
- * machine's firewall.
- */
+/** firewalld and ufw are installed only in test hosts, so that they never affect this machine's firewall. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 

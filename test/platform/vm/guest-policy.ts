@@ -1,13 +1,9 @@
-/** The policy of a lab's machines: ticking guests that any machine may run, with their ticks forwarded to the test. */
 import { uuidOf } from "../../support/fleet/fleet-policy.ts";
 
 /** Path of the ROM (`tickingRom`) on every machine. */
 export const romPath = "/var/lib/libvirt/images/ticking.rom";
 
-/**
- * Returns the policy text. Each guest's only device is a serial port, which the machine forwards to the test
- * (`Machine.ticks`).
- */
+/** Each guest's only device is a serial port, which the machine forwards to the test (`Machine.ticks`). */
 export function guestPolicy(guests: readonly string[]): string {
   const promises = guests.map(
     (name) => `  "${name}"
@@ -26,10 +22,7 @@ ${promises.join("")}}
 ${bodies.join("")}`;
 }
 
-/**
- * Returns the XML of a guest whose serial port is the device `port`. The guest is emulated, because the machine has no
- * hardware acceleration.
- */
+/** The guest's serial port is the device `port`. It is emulated, because the machine has no acceleration. */
 export function guestXml(name: string, port: string): string {
   return [
     `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,

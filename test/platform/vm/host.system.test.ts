@@ -7,10 +7,7 @@ import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
 const guests = ["web1", "web2"];
-/**
- * Longer than any timing profile allows, which the status reports. The emulated CPU needs ten seconds to restart the
- * dead-man.
- */
+/** The emulated CPU needs 10 s to restart the dead-man. No profile allows this timeout, which the status reports. */
 const watchdogSeconds = 60;
 const minutes = (count: number) => count * 60_000;
 /** Very generous, because the machine is emulated and shares its CPU with other work. */
@@ -29,7 +26,6 @@ afterAll(() => lab?.close(), 30_000);
 const show = async (unit: string, property: string) =>
   (await host.must(`systemctl show -P ${property} ${unit}`)).trim();
 
-/** Waits until every guest has ticked again. */
 async function executing(): Promise<void> {
   const since = performance.now();
   const late = () => guests.filter((guest) => (host.ticks.get(guest)?.at(-1) ?? 0) <= since);

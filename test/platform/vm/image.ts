@@ -2,10 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-/**
- * Returns the directory of the host image, building it if necessary. The image contains only Debian and is kept between
- * runs, because a build takes minutes.
- */
+/** The image contains only Debian and is kept between runs, because a build takes minutes. */
 export function debianImage(hypervisor: "kvm" | "xen"): string {
   const directory = `${process.env.BERTH_VM_IMAGE ?? "/var/cache/berth-vm"}${hypervisor === "xen" ? "-xen" : ""}`;
   if (existsSync(join(directory, "root.img"))) return directory;

@@ -2,7 +2,6 @@
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 
-/** A response, an error or an event. */
 export interface Message {
   readonly id?: number;
   readonly return?: unknown;
@@ -11,10 +10,7 @@ export interface Message {
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/**
- * Matches responses to requests by id, because a response to a request from before a machine reset may come late or
- * never.
- */
+/** Matches responses by id, because the response to a request from before a machine reset may come late or never. */
 export class JsonSocket {
   readonly #socket: Socket;
   readonly #onEvent: (message: Message, atMs: number) => void;
@@ -37,7 +33,6 @@ export class JsonSocket {
     return new JsonSocket(socket, onEvent);
   }
 
-  /** Sends a command and resolves with its result. @throws Error with the error description from the other end */
   request(execute: string, args: object = {}): Promise<unknown> {
     const response = Promise.withResolvers<unknown>();
     response.promise.catch(() => {});
@@ -47,7 +42,6 @@ export class JsonSocket {
     return response.promise;
   }
 
-  /** Rejects all pending requests. */
   rejectPending(reason: string): void {
     for (const { reject } of this.#waiting.values()) reject(new Error(reason));
     this.#waiting.clear();

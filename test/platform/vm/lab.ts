@@ -1,4 +1,3 @@
-/** Prepares and starts emulated machines: the Debian image, and a second disk with Berth's package. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,13 +8,11 @@ import { guestPolicy, guestXml } from "./guest-policy.ts";
 import { debianImage } from "./image.ts";
 import { Machine, type MachineInit } from "./machine.ts";
 
-/** The machines of one test, on one shared network. */
 export class Lab {
   readonly directory = mkdtempSync(join(tmpdir(), "berth-vm-"));
   readonly guests: readonly string[];
   readonly #machines: Machine[] = [];
-  // The UDP multicast port of the network. It depends on the pid, so that concurrent runs do not receive each other's
-  // frames.
+  // Depends on the pid, so that concurrent runs do not receive each other's frames.
   readonly #multicastPort = 20_000 + (process.pid % 20_000);
 
   constructor(init: { readonly guests: readonly string[] }) {
@@ -58,10 +55,6 @@ export class Lab {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /**
-   * Packs the files that each machine gets: the package, the guests' ROM, the policy, and a definition for manual
-   * starts.
-   */
   #packPayload(): void {
     const tree = join(this.directory, "load");
     mkdirSync(tree);

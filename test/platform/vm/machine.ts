@@ -16,18 +16,13 @@ export interface MachineInit {
   readonly number: number;
   /** Directory with the kernel and initrd (`image.sh`). */
   readonly image: string;
-  /** The machine's directory, which contains its `disk.img`. */
   readonly folder: string;
   /** A file that is attached as a second, read-only disk. */
   readonly load: string;
-  /**
-   * The shared network: either a UDP multicast port on loopback, or a network namespace with a tap device named after
-   * each machine.
-   */
+  /** A UDP multicast port on loopback, or a network namespace with a tap device named after each machine. */
   readonly wire: number | { readonly namespace: string };
   /** If set, the machine boots Xen and gives dom0 this much memory. @default no Xen */
   readonly dom0Mib?: number;
-  /** Whether the machine has a watchdog device that resets it. */
   readonly watchdog: boolean;
   /** Guests whose ticks are forwarded to the test (`ticks`). */
   readonly guests: readonly string[];
@@ -67,7 +62,6 @@ export class Machine {
     return this.#init.name;
   }
 
-  /** The serial console output so far. */
   get console(): string {
     return readFileSync(join(this.#init.folder, "console.log"), "utf8");
   }
@@ -100,7 +94,6 @@ export class Machine {
     await this.booted();
   }
 
-  /** Waits until the QEMU guest agent responds, after a start or a reset. */
   async booted(withinMs = 3_600_000): Promise<void> {
     const endMs = performance.now() + withinMs;
     for (;;) {
@@ -130,14 +123,12 @@ export class Machine {
     throw new Error(`${this.name}: not done within ${withinMs / 1000} s: ${line}`);
   }
 
-  /** Like {@link run}, but throws if the command fails. */
   async must(line: string, withinMs?: number): Promise<string> {
     const { status, out } = await this.run(line, withinMs);
     if (status !== 0) throw new Error(`${this.name}: ${line}: ended with ${status}\n${out}`);
     return out;
   }
 
-  /** Sets the machine's network link up or down. */
   async link(up: boolean): Promise<void> {
     await this.#monitor?.request("set_link", { name: "wire", up });
   }
@@ -178,8 +169,7 @@ export class Machine {
   #hardware(): string[] {
     const { name, number, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
     const mac = `52:54:00:aa:00:${number.toString(16).padStart(2, "0")}`;
-    // Even with cache=unsafe, killing QEMU loses only what the machine itself had not yet written, as in a real power
-    // cut.
+    // Even with cache=unsafe, killing QEMU loses only what the machine had not yet written, as in a real power cut.
     const disk = `file=${folder}/disk.img,format=raw,if=virtio,cache=unsafe`;
     const netdev =
       typeof wire === "number"

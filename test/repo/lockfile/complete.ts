@@ -5,7 +5,6 @@ import { type LockedPackage, lockfilePath, missingPackages, packagesWithEngines,
 const systems = ["android", "darwin", "freebsd", "linux", "netbsd", "openbsd", "openharmony", "sunos", "win32"];
 const cpus = ["arm64", "arm", "ia32", "loong64", "ppc64", "riscv64", "s390x", "x64"];
 
-/** Derives the platform from a package name such as `@biomejs/cli-darwin-arm64`. */
 function platformOf(name: string): Pick<LockedPackage, "os" | "cpu"> {
   const words = name.split(/[-/]/);
   const os = systems.filter((system) => words.includes(system));

@@ -9,7 +9,6 @@
  */
 import { readFileSync } from "node:fs";
 
-/** The relevant fields of an entry in package-lock.json (lockfileVersion 3). */
 export interface LockedPackage {
   version?: string;
   optional?: boolean;
@@ -26,7 +25,6 @@ export interface Lockfile {
 
 export const lockfilePath = new URL("../../../package-lock.json", import.meta.url);
 
-/** @throws SyntaxError if the file is not valid JSON */
 export function readLockfile(): Lockfile {
   return JSON.parse(readFileSync(lockfilePath, "utf8")) as Lockfile;
 }
@@ -34,11 +32,9 @@ export function readLockfile(): Lockfile {
 export interface MissingPackage {
   readonly name: string;
   readonly version: string;
-  /** Whether only development dependencies require the package. */
   readonly dev: boolean;
 }
 
-/** Optional dependencies that have no entry anywhere in the lockfile. */
 export function missingPackages({ packages }: Lockfile): readonly MissingPackage[] {
   const locked = new Set(Object.keys(packages).map((path) => path.slice(path.lastIndexOf("node_modules/") + 13)));
   return Object.values(packages).flatMap((dependent) =>

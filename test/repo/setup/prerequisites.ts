@@ -1,7 +1,4 @@
-/**
- * The prerequisites of the tests. Probing for them changes nothing; only `npm run test:setup` (install.ts) installs
- * them.
- */
+/** Probing for a prerequisite changes nothing; only `npm run test:setup` (install.ts) installs one. */
 import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -226,7 +223,6 @@ function packagesOf(name: PrerequisiteName, release = ""): Packages {
   return { ...packages, ...packagesOn?.[release] };
 }
 
-/** Returns this machine's Debian release, such as "12", or undefined on another distribution. */
 export function debianRelease(): string | undefined {
   const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
   return /^ID=debian$/m.test(text) ? /^VERSION_ID="(\d+)"$/m.exec(text)?.[1] : undefined;
@@ -239,15 +235,11 @@ function debian13Packages(): string[] {
   return [...new Set(debian13Prerequisites.flatMap((name) => Object.keys(packagesOf(name, "13"))))];
 }
 
-/**
- * Returns the Debian 13 root for `SystemdHost` and `MachineRoom`. A suite that uses it must declare the need
- * `debian13`.
- */
+/** A suite that uses this root must declare the need `debian13`. */
 export function debian13Root(): string {
   return rootWith(debian13Packages());
 }
 
-/** Returns why tests with these prerequisites cannot run on this machine, or undefined if they can. */
 export function unmet(needs: readonly PrerequisiteName[]): string | undefined {
   const obstacle = needs.map(obstacleTo).find((problem) => problem !== undefined);
   if (obstacle !== undefined) return obstacle;

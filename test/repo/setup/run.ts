@@ -1,6 +1,4 @@
-/**
- * `run.ts NAME... [--strict] [VITEST ARGUMENTS]`: runs the named suites. With `--strict` a skipped test fails the run.
- */
+/** `run.ts NAME... [--strict] [VITEST ARGUMENTS]` runs suites. With `--strict` a skipped test fails the run. */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { inLoopbackNamespace } from "../../support/loopback-namespace.ts";

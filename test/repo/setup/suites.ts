@@ -1,7 +1,4 @@
-/**
- * Assigns test files to suites. A file's suffix puts it into one of the three tiers that `npm test` runs, unless an
- * extended suite lists it. Each suite is a Vitest project.
- */
+/** A file's suffix puts it into one of the three tiers that `npm test` runs, unless an extended suite lists it. */
 import type { PrerequisiteName } from "./prerequisites.ts";
 
 export interface Suite {

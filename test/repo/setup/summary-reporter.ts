@@ -3,7 +3,6 @@ import type { Reporter, TestCase, TestModule } from "vitest/node";
 import { extendedSuites } from "./suites.ts";
 
 export interface SummaryOptions {
-  /** Whether a skipped test fails the run. */
   readonly strict: boolean;
   /** The missing prerequisite of each suite. `unmetByTag` has the same for each tag. */
   readonly unmetBySuite: ReadonlyMap<string, string | undefined>;
@@ -12,7 +11,6 @@ export interface SummaryOptions {
   readonly durationsFile: string | undefined;
 }
 
-/** Prints the skipped tests with their reasons, and one line of totals, at the end of a run. */
 export class SummaryReporter implements Reporter {
   readonly #options: SummaryOptions;
 

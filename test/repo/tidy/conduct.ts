@@ -1,10 +1,7 @@
-/** Coding rules: errors carry codes, file reads are bounded, tests wait for conditions, and no test is disabled. */
 import { packageOf } from "./imports.ts";
 import { type Finding, findingAt, isNode, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
-/**
- * Finds `new Error(...)` and thrown strings in the packages' sources. Callers distinguish failures by class and code.
- */
+/** `new Error(...)` and thrown strings are forbidden, because callers distinguish failures by class and code. */
 export function checkErrors(files: readonly SourceFile[]): Finding[] {
   return files.filter(isPackageSource).flatMap((file) => {
     const findings: Finding[] = [];
@@ -20,10 +17,7 @@ export function checkErrors(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/**
- * Exempt from the bounded-read rule: the bounded reader itself, files that ship with Berth, and the simulator, which
- * cannot import the runtime.
- */
+/** The bounded reader itself, files that ship with Berth, and the simulator, which cannot import the runtime. */
 const mayReadFreely = /^packages\/(?:runtime\/src\/state\/read-file|agent\/src\/api\/page\/page-assets|sim\/)/;
 
 export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {
@@ -46,9 +40,7 @@ function isPackageSource(file: SourceFile): boolean {
   return file.path.startsWith(`packages/${packageOf(file.path)}/src/`);
 }
 
-/**
- * Finds tests that sleep instead of waiting for a condition. A sleep inside a loop counts as polling and is allowed.
- */
+/** Tests must wait for a condition. A sleep inside a loop counts as polling and is allowed. */
 export function checkSleeps(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isTestFile(file.path))
@@ -94,7 +86,6 @@ function isInLoop(ancestors: readonly SyntaxNode[]): boolean {
   return ancestors.some((ancestor) => loops.has(ancestor.type));
 }
 
-/** Finds tests marked `.only`, `.skip`, `.todo` or `.fails`. */
 export function checkSkips(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isTestFile(file.path))

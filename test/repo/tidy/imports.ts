@@ -1,4 +1,3 @@
-/** Import rules: dependency direction, declared packages and cycles. */
 import { dirname, join, normalize } from "node:path/posix";
 import { type Finding, findingAt, isNode, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
@@ -40,7 +39,6 @@ export const agentLayers: readonly string[] = [
 
 const againstLayers = "move the shared code to a lower layer, or emit an event that the higher layer subscribes to";
 
-/** Finds imports from one directory of the agent into another that is not in a lower layer. */
 export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
   const directoryOf = (path: string) => /^packages\/agent\/src\/([^/]+)\//.exec(path)?.[1];
   const layerOf = (directory: string) => agentLayers.indexOf(directory);
@@ -61,7 +59,6 @@ export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
 /** Workspaces that must list each exported module in `exports`. */
 const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent"];
 
-/** Finds wildcard exports in workspaces that must list their modules, and exports of files that do not exist. */
 export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>
     Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
@@ -76,7 +73,6 @@ export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: re
   );
 }
 
-/** The part of a package.json that the rules read. */
 export interface Manifest {
   readonly name: string;
   readonly exports?: Readonly<Record<string, string>>;
@@ -85,13 +81,11 @@ export interface Manifest {
   readonly devDependencies?: Readonly<Record<string, string>>;
 }
 
-/** One import, export-from, `import()` or type import. */
 export interface Import {
   readonly target: string;
   readonly offset: number;
 }
 
-/** Returns all imports of a file, including type imports and `import()`. */
 export function importsOf(file: SourceFile): Import[] {
   const found: Import[] = [];
   walk(file.ast, (node) => {
@@ -110,15 +104,10 @@ const importing = new Set([
   "TSImportType",
 ]);
 
-/** `agent` for `packages/agent/src/x.ts`, undefined outside the packages. */
 export function packageOf(path: string): string | undefined {
   return /^packages\/([^/]+)\//.exec(path)?.[1];
 }
 
-/**
- * Returns the workspace of an import, such as `agent` for `@berth/agent/config`, or undefined for a third-party
- * package.
- */
 function workspaceOf(target: string): string | undefined {
   const name = /^@berth\/([^/]+)/.exec(target)?.[1] ?? /^(node-libvirt)(\/|$)/.exec(target)?.[1];
   return name !== undefined && name in layers ? name : undefined;
@@ -155,7 +144,6 @@ function checkRelative(file: SourceFile, own: string, target: string, offset: nu
   return [findingAt(file, offset, `${target} leaves its package`, "import the other package by its name, @berth/...")];
 }
 
-/** Finds dependencies in a package.json that violate the layering. */
 export function checkManifests(manifests: ReadonlyMap<string, Manifest>): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>
     Object.keys({ ...manifest.dependencies, ...manifest.devDependencies }).flatMap((dependency) => {
@@ -202,7 +190,6 @@ export function checkDeclared(
   });
 }
 
-/** Finds import cycles between files, including type imports and `import()`. */
 export function checkCycles(files: readonly SourceFile[], manifests: ReadonlyMap<string, Manifest>): Finding[] {
   const graph = new Map(files.map((file) => [file.path, targetsOf(file, manifests)]));
   return cycles(graph).map((cycle) => ({

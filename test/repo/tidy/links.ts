@@ -1,11 +1,7 @@
-/**
- * Checks links between Markdown pages and mentions of pages in comments. Each must resolve to a file, and to a heading
- * if it has an anchor.
- */
+/** Checks links between Markdown pages, including their anchors, and mentions of pages in comments. */
 import { dirname, join, normalize } from "node:path/posix";
 import { type Finding, lineOf, type TextFile } from "./source-file.ts";
 
-/** Finds broken links. `paths` lists every file of the checkout. */
 export function checkLinks(files: readonly TextFile[], paths: readonly string[]): Finding[] {
   const pages = new Map(
     files.filter(({ path }) => path.endsWith(".md")).map((file) => [file.path, anchorsOf(file.text)]),
@@ -27,10 +23,7 @@ interface Target {
   readonly offset: number;
 }
 
-/**
- * Returns the relative links of a Markdown page, or the pages under docs/ that another file mentions. Quoted paths are
- * data and are ignored.
- */
+/** Outside Markdown, only mentions of pages under docs/ count. Quoted paths are data and are ignored. */
 function targetsOf({ path, text }: TextFile): Target[] {
   if (!path.endsWith(".md"))
     return [...text.matchAll(/(?<!["'`])\bdocs\/[\w/-]+\.md\b/g)].map((match) => ({
@@ -43,7 +36,6 @@ function targetsOf({ path, text }: TextFile): Target[] {
   }));
 }
 
-/** Returns the anchors of a page's headings: lowercase, without punctuation, and with hyphens for spaces. */
 function anchorsOf(text: string): Set<string> {
   const prose = text.replace(/^```.*?^```/gms, "");
   return new Set(

@@ -1,4 +1,3 @@
-/** Pure packages receive time, randomness and I/O results as parameters, and must not access them directly. */
 import { importsOf, packageOf } from "./imports.ts";
 import { type Finding, findingAt, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
@@ -25,7 +24,6 @@ export function isPureSource(path: string): boolean {
   return (purePackages as readonly (string | undefined)[]).includes(own) && path.startsWith(`packages/${own}/src/`);
 }
 
-/** Finds uses of clocks, randomness, timers, `process`, `console` and `node:*` in the sources of pure packages. */
 export function checkPurity(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isPureSource(file.path))
@@ -64,7 +62,6 @@ function bannedNames(file: SourceFile): Finding[] {
   return findings;
 }
 
-/** Returns the names that the file declares or imports, which shadow globals. */
 function declaredNames(file: SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   walk(file.ast, (node) => {
@@ -80,7 +77,6 @@ function isMathRandom(node: SyntaxNode): boolean {
   return node.type === "MemberExpression" && nameOf(node.object) === "Math" && nameOf(node.property) === "random";
 }
 
-/** Whether the identifier is a property name, as in `x.process` or `{ process: 1 }`, rather than the global. */
 function isPropertyName(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
   if (parent === undefined || parent.computed === true) return false;
   if (parent.type === "MemberExpression") return parent.property === node;

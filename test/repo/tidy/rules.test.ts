@@ -1,4 +1,3 @@
-/** Tests each tidy rule with small synthetic sources: one that violates it, and a similar one that does not. */
 import { describe, expect, it } from "vitest";
 import { checkErrors, checkSkips, checkSleeps } from "./conduct.ts";
 import {
@@ -23,7 +22,6 @@ const manifests = new Map<string, Manifest>(
 );
 const root: Manifest = { name: "berth", devDependencies: { vitest: "1" } };
 
-/** Checks one source with one rule and returns the problem messages. */
 function problems(check: (files: SourceFile[]) => Finding[], path: string, text: string): string[] {
   return check([sourceFile(path, text)]).map(({ problem }) => problem);
 }

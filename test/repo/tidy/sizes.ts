@@ -1,4 +1,3 @@
-/** Length limits for files and functions. */
 import { type Finding, findingAt, lineOf, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
 export const fileLinesMax = 500;
@@ -32,7 +31,6 @@ export function checkFunctionLengths(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** Whether the function is a `describe` callback or contains a `describe` call, and so only groups tests. */
 function isSuite(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
   if (isDescribe(parent)) return true;
   let holdsOne = false;

@@ -1,4 +1,3 @@
-/** Source files with their syntax trees, parsed once for all rules. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { parseAst } from "rolldown/parseAst";
@@ -18,7 +17,6 @@ export interface SourceFile {
   readonly ast: SyntaxNode;
 }
 
-/** A rule violation with its remedy. */
 export interface Finding {
   /** `path:line` */
   readonly at: string;
@@ -33,7 +31,6 @@ export function sourceFile(path: string, text: string): SourceFile {
 
 const leftOut = new Set(["node_modules", ".git", ".hosts", "bench-results", "coverage", "dist"]);
 
-/** Lists all files below `root` by relative path, skipping generated directories. */
 export function listFiles(root: string, directory = root): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !leftOut.has(entry.name))
@@ -45,14 +42,12 @@ export function listFiles(root: string, directory = root): string[] {
     .sort();
 }
 
-/** Parses all TypeScript and JavaScript files below `root`. */
 export function readSources(root: string): SourceFile[] {
   return listFiles(root)
     .filter((path) => /\.(ts|js)$/.test(path))
     .map((path) => sourceFile(path, readFileSync(join(root, path), "utf8")));
 }
 
-/** A finding at the line of `offset`. */
 export function findingAt(file: SourceFile, offset: number, problem: string, remedy: string): Finding {
   return { at: `${file.path}:${lineOf(file.text, offset)}`, problem, remedy };
 }
@@ -83,7 +78,6 @@ export function isNode(value: unknown): value is SyntaxNode {
   return typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string";
 }
 
-/** The name of an identifier, or undefined for any other node. */
 export function nameOf(node: unknown): string | undefined {
   return isNode(node) && node.type === "Identifier" ? (node.name as string) : undefined;
 }

@@ -37,7 +37,6 @@ export async function createDrbdPair(pair: readonly [Machine, Machine], resource
   return `/dev/drbd${minor}`;
 }
 
-/** Brings the resource up, as a host does at boot. */
 export async function startDrbd(machine: Machine, name = "all"): Promise<void> {
   await machine.run(`modprobe drbd; drbdadm up ${name}`);
 }

@@ -1,4 +1,3 @@
-/** Runs libvirt and Berth on a lab machine. */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBundle } from "../../../packages/cli/build/bundle.ts";
@@ -7,16 +6,10 @@ import { labPackages } from "./packages.ts";
 import { serviceScript } from "./unit.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
-/**
- * libvirt's cache of QEMU capabilities, which take 10 s to probe in the lab. libvirt discards outdated or incomplete
- * entries.
- */
+/** Probing QEMU's capabilities takes 10 s in the lab. libvirt discards outdated or incomplete cache entries. */
 const libvirtCache = `${labPackages}-libvirt`;
 
-/**
- * A copy of Berth laid out as in its package. Running from a checkout would compare every source file with the bundle
- * at each start.
- */
+/** A copy of Berth laid out as in its package. A checkout would compare its sources with the bundle at each start. */
 export class Installation {
   readonly directory: string;
   readonly command: string;
@@ -36,7 +29,6 @@ export class Installation {
     writeFileSync(join(this.directory, "packages/cli/dist/sources.json"), "[]");
   }
 
-  /** Returns a file from `deploy/` with the installation path filled in. */
   deployed(path: string): string {
     return readFileSync(join(this.directory, "deploy", path), "utf8").replaceAll("@BERTH@", this.directory);
   }
@@ -72,10 +64,7 @@ export async function startLibvirt(machine: Machine, berth: Installation): Promi
     virsh version`);
 }
 
-/**
- * Starts a daemon with the settings of its unit, plus the lines in `dropIn`. It logs to `NAME.log` in the machine's
- * directory.
- */
+/** Applies the settings of the daemon's unit plus `dropIn`. The log is `NAME.log` in the machine's directory. */
 export async function startService(
   machine: Machine,
   berth: Installation,

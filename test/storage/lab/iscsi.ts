@@ -1,9 +1,7 @@
-/** An iSCSI target (tgt), its initiators (open-iscsi), and LVM on them. */
 import type { Machine } from "./machine.ts";
 
 const targetName = "iqn.2026-01.test:disks";
 
-/** Serves each of the machine's disks as a LUN. */
 export async function startIscsiTarget(server: Machine): Promise<void> {
   const luns = server.diskFiles.map(
     (_, index) => `$admin --op new --mode logicalunit --lun ${index + 1} -b /dev/ubd${String.fromCharCode(97 + index)}`,
@@ -33,9 +31,7 @@ export async function loginIscsi(client: Machine, server: Machine): Promise<stri
 /** Drop-in line that lets the agent create device nodes on a machine without udev. See {@link enableLvm}. */
 export const withoutUdev = "CapabilityBoundingSet=CAP_MKNOD";
 
-/**
- * Configures LVM to create device nodes itself, because the machines have no udev. Nothing is activated automatically.
- */
+/** LVM creates device nodes itself, because the machines have no udev. Nothing is activated automatically. */
 export async function enableLvm(machine: Machine): Promise<void> {
   await machine.run(`
     modprobe dm-mod

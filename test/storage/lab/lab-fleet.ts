@@ -33,7 +33,6 @@ export class LabFleet implements AsyncDisposable {
     this.berth = new Installation(join(lab.directory, "berth"));
   }
 
-  /** Installs Berth, creates the fleet and starts the witness. */
   async create(profile: Profile): Promise<void> {
     const plans = (["h1", "h2", witness] as const).map((host) => ({
       host,

@@ -1,10 +1,6 @@
-/**
- * LIO, the kernel's iSCSI target. Unlike tgt, it keeps a host's registration when that host logs in again, as SPC-3
- * requires.
- */
+/** Unlike tgt, the kernel's iSCSI target LIO keeps a host's registration across a new login, as SPC-3 requires. */
 import type { Machine } from "./machine.ts";
 
-/** Serves each of the machine's disks as a LUN. */
 export async function startLioTarget(server: Machine): Promise<void> {
   const luns = server.diskFiles.map((_, index) => {
     const [disk, lun] = [`$root/core/iblock_0/disk${index}`, `$group/lun/lun_${index + 1}`];

@@ -109,17 +109,13 @@ export class Machine {
     await power.gone;
   }
 
-  /**
-   * Runs a script with `bash -e` and returns its trimmed output. It is unaffected by cut links. Background processes
-   * keep running.
-   */
+  /** Runs `bash -e` and returns its trimmed output. Cut links do not affect it. Background processes keep running. */
   async run(script: string, options?: RunOptions): Promise<string> {
     const { status, stdout, stderr } = await this.attempt(script, options);
     if (status !== 0) throw new Error(`${this.name}: status ${status} of: ${script}\n${stdout}${stderr}`);
     return stdout.trim();
   }
 
-  /** Like {@link run}, for a script that may fail. */
   async attempt(script: string, { timeoutMs = 120_000 }: RunOptions = {}): Promise<CommandResult> {
     if (this.#power === undefined) throw new Error(`${this.name} is off`);
     const job = join(this.directory, "jobs", String(++this.#jobs));
@@ -142,7 +138,6 @@ export class Machine {
     return this.run(["node", path, ...args].map(quote).join(" "), options);
   }
 
-  /** Writes a file, creating its directory if necessary. */
   async writeFile(path: string, content: string): Promise<void> {
     await this.run(`mkdir -p "$(dirname ${quote(path)})"; printf %s ${quote(content)} >${quote(path)}`);
   }
@@ -159,8 +154,7 @@ export class Machine {
       ...[`PACKAGES=${labPackages}`, `NODE=${process.execPath}`],
     ];
     return [
-      // User-mode Linux consists of many processes. A PID namespace kills them together, at the latest when the test
-      // exits.
+      // User-mode Linux has many processes. A PID namespace kills them together, at the latest when the test exits.
       ...["setpriv", "--pdeathsig=KILL", "unshare", "--pid", "--fork", "--kill-child"],
       // Each system call is a context switch between two processes, which is much faster on a single CPU.
       ...["taskset", "-c", String(hostNumbers[this.name] % availableParallelism())],

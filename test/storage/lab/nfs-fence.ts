@@ -1,6 +1,4 @@
-/**
- * Sets up the NFS fence of `deploy/fence` as the manual describes: sshd on the server, and a key with a forced command.
- */
+/** Sets up the NFS fence as the manual describes: sshd on the server, and a key with a forced command. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

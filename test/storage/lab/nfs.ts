@@ -1,7 +1,4 @@
-/**
- * The Linux kernel's NFS server and client. Like all setup functions of the lab, these must be run again after a
- * reboot.
- */
+/** Like all setup functions of the lab, these must be run again after a reboot. */
 import type { Machine } from "./machine.ts";
 
 /** The exported directory on the server, on tmpfs. */

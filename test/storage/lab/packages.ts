@@ -1,7 +1,4 @@
-/**
- * Debian packages for the lab's machines. They are only unpacked, because installing them would start storage servers
- * on the test machine.
- */
+/** The lab's packages are only unpacked, because installing them would start storage servers on the test machine. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";

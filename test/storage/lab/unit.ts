@@ -1,7 +1,4 @@
-/**
- * Runs a service with the privileges and file system restrictions of its unit file, because the lab's machines have no
- * systemd.
- */
+/** Imitates the privileges and file system restrictions of a unit file, because the lab's machines have no systemd. */
 
 /**
  * A script that runs the service and restarts it. It applies `ProtectSystem=strict` with its exceptions, `PrivateTmp`,

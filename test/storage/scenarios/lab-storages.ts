@@ -1,4 +1,3 @@
-/** Shared storage setups that run in User-mode Linux. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
@@ -19,10 +18,7 @@ import { diskXml } from "./writing-guest.ts";
 
 export const nfsLeaseSeconds = 20;
 
-/**
- * A shared directory of the test machine. It is mounted through FUSE, because on hostfs Berth could not tell that both
- * hosts see the same file.
- */
+/** Mounts a directory through FUSE, because on hostfs Berth could not tell that both hosts see the same file. */
 const directorySetUp: LabStorageSetUp = async (lab, hosts) => {
   const image = join(lab.directory, "shared/db.img");
   mkdirSync(dirname(image));
@@ -111,5 +107,4 @@ export const nfs4Fenced: Storage = {
   start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
 };
 export const lvm: Storage = { name: "lvm", onPathLoss: "moves", start: () => startLabTestbed(lvmSetUp) };
-/** An LVM storage pool without fencing. */
 export const lvmPool: Storage = { name: "lvm-pool", start: () => startLabTestbed(lvmPoolSetUp) };

@@ -1,4 +1,3 @@
-/** A testbed in User-mode Linux, for storage that needs kernel modules. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { profiles } from "@berth/claims";
@@ -9,7 +8,6 @@ import type { Machine } from "../lab/machine.ts";
 import { commonConfig, type Testbed } from "./testbed.ts";
 import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 
-/** Storage that has been created and attached to both hosts. */
 export interface LabStorage {
   /** The guest's `<disk>`, of at least 8 MiB. */
   readonly disk: string;
@@ -25,9 +23,7 @@ export interface LabStorage {
   isWhole?(): Promise<boolean>;
 }
 
-/**
- * Creates the storage. When it is called, Berth is installed on the hosts as `/usr/bin/berth`, but is not running yet.
- */
+/** When this is called, Berth is installed on the hosts as `/usr/bin/berth`, but is not running yet. */
 export type LabStorageSetUp = (
   lab: Lab,
   hosts: readonly [Machine, Machine],
@@ -36,10 +32,7 @@ export type LabStorageSetUp = (
 
 const profile = profiles.lan;
 
-/**
- * Reads the guest's sectors from a file or device. `ddOptions` may be, for example, `iflag=direct` or `skip=1` (in
- * MiB).
- */
+/** `ddOptions` may be, for example, `iflag=direct` or `skip=1` (in MiB). */
 export async function readSectors(machine: Machine, path: string, ddOptions = ""): Promise<Buffer> {
   const copy = join(machine.directory, "sectors");
   await machine.run(`dd if=${path} of=${copy} bs=1M count=4 ${ddOptions}`);

@@ -1,4 +1,3 @@
-/** Shared storage setups that run on the test machine's own kernel. */
 import { randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -8,7 +8,6 @@ import { commonConfig, type Testbed } from "./testbed.ts";
 import { guestDirectory, type Host, hostNames, WritingGuest } from "./writing-guest.ts";
 
 export interface NativeStorage {
-  /** The guest's `<disk>`. */
   readonly disk: string;
   /** The storage server, which is not a member of the fleet. */
   readonly server?: FleetHost;

@@ -1,7 +1,4 @@
-/**
- * Faults that every kind of storage must survive. Each scenario begins and ends with a healthy fleet, so that they can
- * run in sequence on one testbed.
- */
+/** Each scenario begins and ends with a healthy fleet, so that they can run in sequence on one testbed. */
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -160,7 +157,6 @@ async function bootOf(bed: Testbed, owner: Host): Promise<number> {
   return (await bed.readDisk(owner)).readUInt32LE(8);
 }
 
-/** Returns the status, the guest's explanation and the tails of the logs, for failure reports. */
 export async function diagnose(bed: Testbed): Promise<string> {
   const outputs = hostNames.flatMap((host) =>
     [["status"], ["explain", guestName]].map(async (args) => {

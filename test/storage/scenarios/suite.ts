@@ -4,10 +4,7 @@ import type { Storage, Testbed } from "./testbed.ts";
 
 export type Scenario = (bed: Testbed) => Promise<void>;
 
-/**
- * Declares all scenarios for one kind of storage, on one testbed. `more` has the scenarios specific to that storage, by
- * title.
- */
+/** All scenarios share one testbed. `more` has those specific to this storage, by title. */
 export function describeFailover(storage: Storage, more: Readonly<Record<string, Scenario>> = {}): void {
   const { onPathLoss } = storage;
   const scenarios: Record<string, Scenario> = {

@@ -5,16 +5,12 @@ import type { Host, WritingGuest } from "./writing-guest.ts";
 export interface Testbed extends AsyncDisposable {
   readonly guest: WritingGuest;
   readonly profile: Profile;
-  /** The `berth` command on the test machine. */
   readonly command: string;
   socketOf(host: Host): string;
   /** Returns the `performance.now()` time of the cut. */
   powerCut(host: Host): Promise<number>;
   powerOn(host: Host): Promise<void>;
-  /**
-   * Partitions a host from the other two members. A storage server stays reachable, but a replica on the other host
-   * does not.
-   */
+  /** Partitions a host from the other members. A storage server stays reachable, but the peer's replica does not. */
   isolate(host: Host): Promise<void>;
   /** Cuts only the host's path to the storage, or to the other replica. */
   cutStorage(host: Host): Promise<void>;

@@ -1,4 +1,3 @@
-/** The guest of the storage scenarios: its policy, and a log of which of its writes were acknowledged on which host. */
 import { chmodSync, type FSWatcher, mkdirSync, readFileSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskRecordOf } from "../../support/fleet/disk-record.ts";
@@ -75,10 +74,7 @@ export class WritingGuest implements Disposable {
   }
 }
 
-/**
- * Detects lost writes, late writes and second copies. `disk` must have been read after the last acknowledgment; the
- * guest may have kept writing.
- */
+/** `disk` must have been read after the last acknowledgment; the guest may have kept writing. */
 export function dataFaults(acknowledged: readonly Acknowledgement[], disk: Buffer): string[] {
   const head = disk.readUInt32LE(0);
   const faults = [...diskRecordOf(disk, { before: head, after: Number.POSITIVE_INFINITY }).faults];

@@ -1,7 +1,4 @@
-/**
- * Headless Chromium, driven by the DevTools protocol over a pipe. It opens no port and requests only the page under
- * test.
- */
+/** Headless Chromium, driven by DevTools over a pipe. It opens no port and requests only the page under test. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -9,10 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 
-/** Path in Debian's package. */
 const chromium = "/usr/bin/chromium";
 
-/** Returns why a browser cannot be started on this machine, or undefined if it can. */
 export function browserProblem(): string | undefined {
   return existsSync(chromium) ? undefined : "chromium is not installed: npm run test:setup -- monitoring";
 }
@@ -38,7 +33,6 @@ const switches = [
   "--remote-debugging-pipe",
 ];
 
-/** One browser with one page. */
 export class Browser {
   readonly #process: ChildProcess;
   readonly #profileDirectory: string;
@@ -73,7 +67,6 @@ export class Browser {
     return browser;
   }
 
-  /** Sets the viewport size, the color scheme and whether scripts run. */
   async view({ width = 1440, height = 900, scripts = true, dark = false }: ViewOptions): Promise<void> {
     await this.#send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
     await this.#send("Emulation.setScriptExecutionDisabled", { value: !scripts });
@@ -81,7 +74,6 @@ export class Browser {
     await this.#send("Emulation.setEmulatedMedia", { features });
   }
 
-  /** Navigates to `url` and resolves on the page's load event. */
   async go(url: string): Promise<void> {
     const loaded = new Promise<void>((resolve) => {
       const listener = ({ method }: DevToolsMessage) => {
@@ -104,13 +96,11 @@ export class Browser {
     return (result as { value: T }).value;
   }
 
-  /** Resolves once an expression is true in the page. */
   async until(expression: string): Promise<void> {
     const pollScript = "(done) => { const look = () => ((EXPRESSION) ? done(true) : setTimeout(look, 100)); look(); }";
     await this.value(`new Promise(${pollScript.replace("EXPRESSION", () => expression)})`);
   }
 
-  /** Takes a PNG screenshot of the viewport. */
   async picture(): Promise<Buffer> {
     const { data } = await this.#send("Page.captureScreenshot", { format: "png" });
     return Buffer.from(String(data), "base64");

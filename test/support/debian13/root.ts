@@ -1,6 +1,4 @@
-/**
- * The root file system of a minimal Debian 13, in the user's cache. Tests mount an overlay on it and never write to it.
- */
+/** A minimal Debian 13 root file system in the user's cache. Tests mount an overlay on it and never write to it. */
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";

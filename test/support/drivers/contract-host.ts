@@ -1,13 +1,10 @@
-/** Fixtures of the hypervisor contract tests: the host that each driver's suite provides, and its opened adapter. */
 import type { Step } from "@berth/planner";
 import type { Hypervisor } from "../../../packages/drivers/src/hypervisor.ts";
 import { AgentError } from "../../../packages/runtime/src/agent-error.ts";
 
-/** Guest states from which each step is tested. */
 export const startStates = ["absent", "off", "running", "paused", "transient", "managed save", "crashed"] as const;
 export type StartState = (typeof startStates)[number];
 
-/** Returns the start states that the host supports. */
 export function statesOf({ arrangeManagedSave, arrangeTransient }: ContractHost): readonly StartState[] {
   const never = [arrangeManagedSave ?? "managed save", arrangeTransient ?? "transient"];
   return startStates.filter((state) => !never.includes(state));
@@ -30,15 +27,12 @@ export interface ContractHost {
   readonly arrangeUnknown?: (name: string) => Promise<() => Promise<void>>;
   /** Absent if the hypervisor's networks are always active. */
   readonly arrangeTransientNetwork?: (name: string) => Promise<void>;
-  /**
-   * Outcome of undefining an active network: libvirt's network driver keeps it running, and its test driver refuses.
-   */
+  /** libvirt's network driver keeps the network running, and its test driver refuses. */
   readonly undefineOfActiveNetwork: "active transient" | "OPERATION_INVALID";
   /** Contract rows that the hypervisor does not support, each with the expected error message. @default none */
   readonly refuses?: Readonly<Record<string, RegExp>>;
   /** Hypervisor-specific outcomes, by contract row and start state. @default none */
   readonly differs?: Readonly<Record<string, Partial<Record<StartState, string>>>>;
-  /** Directory for new volumes. */
   readonly volumeFolder: string;
   /** File name extension of new volumes. @default ".qcow2" */
   readonly volumeEnding?: string;
@@ -46,32 +40,21 @@ export interface ContractHost {
 }
 
 export interface ContractTraits {
-  /**
-   * Every guest powers off immediately on request, or is terminated by the hypervisor, so tests never wait for a
-   * shutdown.
-   */
+  /** Guests power off immediately on request, or the hypervisor terminates them, so no test waits for a shutdown. */
   readonly guestsPowerOff: boolean;
-  /**
-   * Guests are cloud instances. A cloud has no Berth-managed networks or disks, no XML definitions and no autostart.
-   */
+  /** A cloud has no Berth-managed networks or disks, no XML definitions and no autostart. */
   readonly inCloud?: boolean;
-  /**
-   * A guest has a single definition that takes effect immediately, and the hypervisor sends no change events. @default
-   * false
-   */
+  /** A guest has one definition that takes effect immediately, and there are no change events. @default false */
   readonly inVsphere?: boolean;
 }
 
-/** A step without its descriptive fields. */
 export type StepInit = DistributiveOmit<Step, "reason" | "tag">;
 
-/** Fills in the descriptive fields of a step. */
 export function stepOf(step: StepInit): Step {
   return { reason: "contract", tag: "live", ...step } as Step;
 }
 type DistributiveOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never;
 
-/** Network states from which each step is tested. */
 export const networkStates = ["absent", "inactive", "active", "transient"] as const;
 export type NetworkState = (typeof networkStates)[number];
 
@@ -85,7 +68,6 @@ export class ContractGround {
     this.#hypervisor = await this.#host.open();
   }
 
-  /** Opens the adapter again if it has lost its connection. */
   async reconnect(): Promise<void> {
     if (this.hypervisor.alive) return;
     await this.hypervisor.close();
@@ -125,7 +107,6 @@ export class ContractGround {
     return `${network.active ? "active" : "inactive"}${network.persistent ? "" : " transient"}`;
   }
 
-  /** Brings an absent guest into a state. */
   async arrange(name: string, state: StartState): Promise<void> {
     const { host } = this;
     if (state === "absent") return;
@@ -137,7 +118,6 @@ export class ContractGround {
     if (state === "crashed") await host.arrangeCrashed(name);
   }
 
-  /** Brings an absent network into a state. */
   async arrangeNetwork(name: string, state: NetworkState): Promise<void> {
     if (state === "absent") return;
     if (state === "transient") return this.host.arrangeTransientNetwork?.(name);
@@ -156,7 +136,6 @@ export class ContractGround {
     return observe();
   }
 
-  /** Destroys and undefines a guest in any state. */
   async remove(name: string): Promise<void> {
     await this.perform({ kind: "destroy-domain", domain: name });
     await this.perform({ kind: "undefine-domain", domain: name });

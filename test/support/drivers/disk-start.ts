@@ -7,10 +7,7 @@ export const partitionTypes = {
   linux: "af3dc60f838472478e793d69d8477de4",
 } as const;
 
-/**
- * Builds one partition for each type.
- * @param legacyBootable sets the legacy BIOS bootable attribute on the first partition
- */
+/** Builds one partition for each type. `legacyBootable` applies to the first partition. */
 export function diskStart(
   types: readonly (keyof typeof partitionTypes)[],
   sector = 512,

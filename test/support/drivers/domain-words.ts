@@ -1,9 +1,6 @@
 import { isActive, type ObservedDomain } from "@berth/model";
 
-/**
- * Summarizes a domain as `absent`, or as `running`, `paused` or `off` followed by `transient` and `saved` if they
- * apply.
- */
+/** Returns `absent`, or `running`, `paused` or `off` followed by `transient` and `saved` if they apply. */
 export function inWords(domain: ObservedDomain | undefined): string {
   if (domain === undefined) return "absent";
   const state = isActive(domain.state) ? domain.state : "off";

@@ -1,7 +1,4 @@
-/**
- * Extends the writing ROM to respond over the network. On each tick it answers a pending UDP datagram with the last
- * sequence number that it wrote to disk.
- */
+/** Extends the writing ROM to answer UDP datagrams with the last sequence number that it wrote to disk. */
 
 /** PCI slot of the guest's NE2000 NIC. */
 export const cardSlot = 5;

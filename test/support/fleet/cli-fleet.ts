@@ -1,4 +1,3 @@
-/** In-process agents with API sockets, and helpers that run CLI commands against any of them. */
 import { startApi } from "@berth/agent/api/start-api";
 import { profiles } from "@berth/claims";
 import { expect, onTestFinished } from "vitest";
@@ -25,10 +24,7 @@ export async function typingFleet(init: DaemonFleetInit) {
   };
   const items = async <Item = Record<string, unknown>>(host: string, line: string): Promise<Item[]> =>
     JSON.parse((await runCli(host, `${line} -o json`)).stdout).items;
-  /**
-   * Waits until each guest runs on one host, and every agent knows the guests' hosts and sees its peers up and holding
-   * a lease.
-   */
+  /** Waits until each guest runs on one host, and every agent knows this and sees its peers up and holding a lease. */
   const calm = async () => {
     const hostOfGuest = await fleet.settled(
       init.guests.map(({ name }) => name),

@@ -1,4 +1,3 @@
-/** Reads the write history from the disk of a writing guest (`writing-rom.ts`). */
 import { closeSync, fstatSync, openSync, readSync, truncateSync, writeFileSync } from "node:fs";
 
 const sectorBytes = 512;
@@ -7,22 +6,17 @@ const diskBytes = 64 << 20;
 
 /** The range of sequence numbers that one boot of a guest wrote. */
 export interface WritingBoot {
-  /** Host name, such as `h1`. */
   readonly host: string;
   readonly first: number;
   readonly last: number;
 }
 
-/**
- * All boots in write order, and the anomalies that are impossible if only one copy wrote at a time and no write landed
- * late.
- */
+/** Boots are in write order. `faults` is empty if only one copy wrote at a time and no write landed late. */
 export interface DiskRecord {
   readonly boots: readonly WritingBoot[];
   readonly faults: readonly string[];
 }
 
-/** Creates an empty disk. */
 export function makeDisk(path: string): void {
   writeFileSync(path, "");
   truncateSync(path, diskBytes);
@@ -33,8 +27,7 @@ export function readDisk(path: string): DiskRecord {
   const file = openSync(path, "r");
   try {
     const before = readHead(file);
-    // Sectors beyond the head are empty unless the head moved backward. A few minutes' worth of them is enough to
-    // detect that.
+    // Sectors beyond the head are empty unless the head moved backward, which a few minutes' worth of them reveals.
     const sectors = Math.min(fstatSync(file).size / sectorBytes, before + 4_096);
     const image = Buffer.alloc(sectors * sectorBytes);
     readSync(file, image, 0, image.length, 0);

@@ -18,7 +18,6 @@ export interface Cut {
   readonly port?: number;
 }
 
-/** The bridge and its links to the hosts. */
 export class Fabric {
   readonly #holder: ChildProcess;
   #cuts: readonly Cut[] = [];
@@ -57,14 +56,12 @@ export class Fabric {
     ]);
   }
 
-  /** Adds a tap port for a virtual machine, unless it exists. */
   async addTap(host: string): Promise<void> {
     await this.#inside(
       `ip link show ${host} || { ip tuntap add ${host} mode tap && ip link set ${host} master lan up; }`,
     );
   }
 
-  /** The command line that runs `command` in the bridge's namespace. */
   enter(...command: readonly string[]): [string, ...string[]] {
     return ["nsenter", "-t", String(this.#holder.pid), "-n", ...command];
   }

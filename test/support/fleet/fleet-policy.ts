@@ -1,11 +1,7 @@
-/** Generates the policy and configuration files of a test fleet. */
 import { join } from "node:path";
 import { tickingGuestXml } from "./ticking-guest.ts";
 
-/**
- * A guest's disk on shared storage. With `locked`, QEMU's image locks work across hosts. With `unlocked` they do not,
- * so no lock can mask a second copy of the guest.
- */
+/** With `locked`, QEMU's image locks work across hosts. With `unlocked`, no lock can mask a second copy. */
 export type GuestDisk = "locked" | "unlocked";
 
 export interface GuestPromise {
@@ -36,9 +32,7 @@ export interface NetworkPromise {
 /** Classes that are set on a host while the file `/etc/berth/class-NAME` exists. */
 export const fileClasses = ["web", "store"] as const;
 
-/**
- * Returns a guest's domain XML, for the policy and for manual starts. `storage` is the directory that all hosts share.
- */
+/** `storage` is the directory that all hosts share. */
 export function fleetGuestXml(
   { name, devices = "", disk, edit = (xml) => xml }: GuestPromise,
   storage: string,
@@ -97,10 +91,7 @@ ${[...lines, ...promises].join("\n")}}
 ${bodies.join("\n")}`;
 }
 
-/**
- * Returns the agent configuration. The shutdown timeout is short because test guests ignore shutdown requests. The
- * power-up wait is off because private hosts share the machine's uptime.
- */
+/** Test guests ignore shutdown requests, and private hosts share the machine's uptime, so neither is awaited long. */
 export function fleetConfig(more: readonly string[]): string {
   return ["shutdown_timeout: 1", "power_up_wait: 0", 'http_listen: ""', ...more, ""].join("\n");
 }

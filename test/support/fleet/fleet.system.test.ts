@@ -1,7 +1,4 @@
-/**
- * Tests the harness of the end-to-end tests: the recorder observes guests correctly, and partitions and power cuts
- * work.
- */
+/** Tests the harness itself: the recorder observes guests correctly, and partitions and power cuts work. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdir, readFile, readlink } from "node:fs/promises";
@@ -50,8 +47,7 @@ describe("a fleet of private hosts without Berth", () => {
   it("can be partitioned in one or both directions and healed, and a rebooted host is reachable again", async () => {
     await using fleet = await Fleet.start({ hosts: 2, guests, berth: false, hook: false });
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
-    // ping is avoided because its file capabilities may exceed those of a sandbox. A refused connection also proves a
-    // round trip.
+    // ping's file capabilities may exceed those of a sandbox. A refused connection also proves a round trip.
     const probe = `const door = require("node:net").connect({ host: "${h2.address}", port: 9 });
       door.setTimeout(Number(process.argv[1]), () => process.exit(1));
       door.on("connect", () => process.exit(0));

@@ -51,7 +51,6 @@ export interface FleetInit {
 
 const prefix = "berth-fleet-";
 
-/** A running fleet. `await using` takes it down. */
 export class Fleet {
   readonly folder: string;
   readonly fabric: Fabric;
@@ -122,7 +121,6 @@ export class Fleet {
     if (init.berth ?? true) await this.startBerth();
   }
 
-  /** Starts every dead-man and then every agent. */
   async startBerth(): Promise<void> {
     await Promise.all(this.hosts.map((host) => host.start("dead-man")));
     await Promise.all(this.hosts.map((host) => host.start("agent")));
@@ -134,7 +132,6 @@ export class Fleet {
     return found;
   }
 
-  /** The guest promises of the current policy. */
   get promises(): readonly GuestPromise[] {
     return this.#guests;
   }
@@ -143,7 +140,6 @@ export class Fleet {
     return this.#guests.map(({ name }) => name);
   }
 
-  /** Writes a new policy to every host and makes the agents reload it. */
   setPolicy(guests: readonly GuestPromise[], networks: readonly NetworkPromise[] = []): void {
     this.#guests = guests;
     this.#makeDisks();
@@ -156,14 +152,12 @@ export class Fleet {
     return join(this.folder, "storage");
   }
 
-  /** Returns a promised guest's domain XML, for starting a copy manually. */
   xmlOf(guest: string): string {
     const promise = this.#guests.find(({ name }) => name === guest);
     if (promise === undefined) throw new Error(`no guest ${guest}`);
     return fleetGuestXml(promise, this.storage);
   }
 
-  /** Reads the write history from the guest's disk. */
   diskOf(guest: string): DiskRecord {
     return readDisk(diskPath(guest, this.storage));
   }
@@ -181,7 +175,6 @@ export class Fleet {
     }
   }
 
-  /** Makes every agent reload its policy. */
   reload(): void {
     for (const host of this.hosts) if (host.isUp) host.reload();
   }
@@ -197,16 +190,12 @@ export class Fleet {
     return nowMs();
   }
 
-  /** Removes all cuts and returns the time from which all frames pass. */
   async heal(): Promise<number> {
     await this.fabric.cut([]);
     return nowMs();
   }
 
-  /**
-   * Waits until `holds` is true for the record since `sinceMs`.
-   * @throws Error after `withinMs`, with `what` and the state of the guests
-   */
+  /** Waits until `holds` is true for the record since `sinceMs`. @throws Error after `withinMs` */
   async until(
     what: string,
     holds: (record: RunRecord) => boolean | Promise<boolean>,
@@ -267,7 +256,6 @@ export class Fleet {
     await this.settled(guests, { withinMs: endMs - nowMs() });
   }
 
-  /** Returns the incarnation of every awake host. It rises when a host is fenced or reboots. */
   async incarnations(): Promise<ReadonlyMap<string, number>> {
     const awake = this.hosts.filter(({ isAwake }) => isAwake);
     const each = awake.map(async (host) => [host.name, (await host.snapshot()).claims.inc] as const);
@@ -298,7 +286,6 @@ export class Fleet {
     return owner;
   }
 
-  /** Summarizes guest locations and cuts for failure messages. */
   describe(record: RunRecord): string {
     const places = this.guests.map(
       (guest) => `${guest}: executes on [${executingOn(record, guest)}], present on [${presentOn(record, guest)}]`,
@@ -321,10 +308,7 @@ export class Fleet {
 /** Age at which a fleet directory is considered stale. No test runs this long. */
 const staleAfterMs = 24 * 3_600_000;
 
-/**
- * Removes the directories that killed tests left behind. Staleness is judged by age, because a pid says nothing about a
- * test in another pid namespace that shares the temporary directory.
- */
+/** Finds the leftovers of killed tests by age, because a pid says nothing about a test in another pid namespace. */
 function removeStaleDirectories(): void {
   for (const name of readdirSync(tmpdir())) {
     if (!name.startsWith(prefix)) continue;

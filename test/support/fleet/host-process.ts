@@ -55,7 +55,6 @@ export class HostProcess {
     return this.#entry.exitCode === null && this.#entry.signalCode === null;
   }
 
-  /** Whether the process was sent SIGSTOP and no SIGCONT since. */
   get stopped(): boolean {
     return this.#stopped;
   }
@@ -84,7 +83,6 @@ export class HostProcess {
     void this.ended.then(() => clearInterval(again));
   }
 
-  /** Kills the process and waits for it to exit. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.ended;

@@ -18,7 +18,6 @@ import {
   timeToExactlyOne,
 } from "./run-record.ts";
 
-/** The expected outcome of an incident. */
 export interface Outcome {
   /** Guests that must each execute on exactly one host at the end. @default all guests of the fleet */
   readonly guests?: readonly string[];
@@ -50,9 +49,7 @@ export function takeoverBoundMs(fleet: Fleet): number {
   return grantMs(fleet.profile) + fleet.profile.renewMs + 10_000;
 }
 
-/**
- * A shorter gap in a guest's ticks counts as CPU starvation rather than a pause, because three hosts share two CPUs.
- */
+/** A shorter gap in a guest's ticks counts as CPU starvation, not a pause, because three hosts share two CPUs. */
 const starvedMs = 1_500;
 
 export class Incident {
@@ -167,10 +164,7 @@ export function disturbancesOf(record: RunRecord, guest: string, sinceMs: number
   ].filter((entry) => entry.guest === guest && here.includes(entry.host));
 }
 
-/**
- * Returns the hypervisor processes that exited after `sinceMs`, as sorted `guest on host` strings. Processes that never
- * executed, such as those blocked by a disk lock, are omitted.
- */
+/** Returns `guest on host` for each exited process, except those that never executed, such as behind a disk lock. */
 export function endsOf(record: RunRecord, sinceMs: number): readonly string[] {
   const executed = ({ guest, host, openMs, closeMs = record.nowMs }: ProcessLife) => {
     const own = record.spans.filter((span) => span.guest === guest && span.host === host);

@@ -1,4 +1,3 @@
-/** A test fleet whose guests all start on h1, and helpers that migrate them. */
 import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -29,7 +28,6 @@ export async function startMovingFleet(init: FleetInit): Promise<Fleet> {
   return fleet;
 }
 
-/** Runs a `berth` command on a host. */
 export function berth(host: FleetHost, line: string): Promise<{ code: number; stdout: string; stderr: string }> {
   return host.libvirtd.run(launcher, ...line.split(" ")).then(
     (output) => ({ code: 0, ...output }),
@@ -51,20 +49,15 @@ export async function route(fleet: Fleet, guest: string): Promise<[from: FleetHo
   return [from, to, third];
 }
 
-/** Returns the status of the guest's last migration from this host. */
 export async function moveOf(from: FleetHost, guest: string): Promise<MoveItem | undefined> {
   return (await agentOf(from).move(from.name, "list", {})).items.find((item) => item.guest === guest);
 }
 
-/** Lists the host's local image directory. */
 export function localFiles(host: FleetHost): string[] {
   return readdirSync(host.disk(localFolder));
 }
 
-/**
- * Polls the answering guest with this number from `host`. The returned array grows with each response until the host
- * stops.
- */
+/** The returned array grows with each response of the answering guest until `host` stops. */
 export async function answersAt(host: FleetHost, number: number): Promise<readonly number[]> {
   const { mac, address } = cardOf(number);
   await host.libvirtd.run("ip", "neigh", "replace", address, "lladdr", mac, "dev", "br0");
@@ -80,10 +73,7 @@ export async function answersAt(host: FleetHost, number: number): Promise<readon
   return answers;
 }
 
-/**
- * Runs `virsh migrate --live`. `--unsafe` is needed because libvirt cannot know that these hosts share a local
- * directory.
- */
+/** `--unsafe` is needed because libvirt cannot know that these hosts share a local directory. */
 export async function virshMigrate(
   from: FleetHost,
   to: FleetHost,

@@ -1,4 +1,3 @@
-/** Transformations of domain XML for migration tests. */
 import { readFileSync } from "node:fs";
 import { tinyGuestType } from "../tiny-guest.ts";
 import { answeringRom, cardSlot } from "./answering-rom.ts";
@@ -13,10 +12,7 @@ export const localFolder = "/var/lib/libvirt/images";
  */
 const migratableTimer = "<clock offset='utc'><timer name='pit' tickpolicy='discard'/></clock>";
 
-/**
- * Fills guest memory with data. QEMU skips zero pages, so a migration would otherwise finish before a test could
- * interfere.
- */
+/** QEMU skips zero pages, so without data in memory a migration would finish before a test could interfere. */
 export function withBallast(xml: string, mib = 8): string {
   const file = romFile(`ballast-${mib}`, Buffer.alloc(mib << 20, "ballast"));
   const args = ["-device", `loader,file=${file},addr=0x100000,force-raw=on`].map((arg) => `<qemu:arg value='${arg}'/>`);

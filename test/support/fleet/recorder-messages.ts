@@ -1,4 +1,3 @@
-/** IPC messages between a test and its recorder process. */
 import type { RunRecord } from "./run-record.ts";
 
 /** A request to the recorder. The guests' serial sockets are at `<folder>/<host>/<guest>`. */
@@ -12,7 +11,6 @@ export type RecorderRequest =
   /** Subscribes to this libvirtd's events, replacing any earlier subscription for the host. */
   | { readonly kind: "watch"; readonly host: string; readonly uri: string }
   | { readonly kind: "unwatch"; readonly host: string }
-  /** Requests the record of everything at or after `sinceMs`. */
   | { readonly kind: "look"; readonly sinceMs: number };
 
 /** The response to the request with the same `id`. */

@@ -11,10 +11,7 @@ import { type ConnectionKeeper, keepConnected } from "node-libvirt";
 import type { RecorderAnswer, RecorderRequest } from "./recorder-messages.ts";
 import type { LifecycleRecord, ProcessLife, RunRecord, Span } from "./run-record.ts";
 
-/**
- * A guest that sends no tick for this long counts as not executing. This is twelve ticks, because a loaded machine
- * delays some.
- */
+/** A guest that is silent this long counts as not executing. Twelve ticks allow for a loaded machine. */
 const gapMs = 250;
 
 const spans: { -readonly [Key in keyof Span]: Span[Key] }[] = [];

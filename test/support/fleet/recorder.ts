@@ -1,4 +1,3 @@
-/** The test's client for the recorder process. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -45,7 +44,6 @@ export class Recorder {
     await this.#request({ kind: "unwatch", host });
   }
 
-  /** Returns the record of everything at or after `sinceMs`. */
   async look(sinceMs = 0): Promise<RunRecord> {
     const response = await this.#request({ kind: "look", sinceMs });
     if ("record" in response) return response.record;

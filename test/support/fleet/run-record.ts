@@ -1,7 +1,4 @@
-/**
- * The recorder's observations of guest execution, and pure functions that analyze them. All times are milliseconds on
- * the machine's monotonic clock, which all processes share.
- */
+/** All times are milliseconds on the machine's monotonic clock, which all processes share. */
 
 /** An interval in which a guest executed on one host without a gap, from its first tick to its last. */
 export interface Span {
@@ -14,10 +11,7 @@ export interface Span {
   readonly open: boolean;
 }
 
-/**
- * The lifetime of a guest's hypervisor process, whether executing or paused. `closeMs` is absent while the process
- * runs.
- */
+/** The lifetime of a guest's hypervisor process, executing or paused. `closeMs` is absent until it exits. */
 export interface ProcessLife {
   readonly host: string;
   readonly guest: string;
@@ -25,7 +19,6 @@ export interface ProcessLife {
   readonly closeMs?: number;
 }
 
-/** A libvirt lifecycle event with its arrival time. */
 export interface LifecycleRecord {
   readonly host: string;
   readonly guest: string;
@@ -34,7 +27,6 @@ export interface LifecycleRecord {
   readonly atMs: number;
 }
 
-/** Everything that the recorder observed since a given time. */
 export interface RunRecord {
   readonly nowMs: number;
   readonly spans: readonly Span[];
@@ -44,7 +36,6 @@ export interface RunRecord {
   readonly lagMaxMs: number;
 }
 
-/** Two copies of one guest that executed at the same time. */
 export interface Overlap {
   readonly guest: string;
   readonly hosts: readonly [string, string];
@@ -52,7 +43,6 @@ export interface Overlap {
   readonly ms: number;
 }
 
-/** Returns every overlap after `sinceMs` between spans of the same guest on different hosts. */
 export function overlapsOf(spans: readonly Span[], sinceMs = 0): readonly Overlap[] {
   const overlaps: Overlap[] = [];
   const ordered = [...spans].sort((a, b) => a.fromMs - b.fromMs);
@@ -68,7 +58,6 @@ export function overlapsOf(spans: readonly Span[], sinceMs = 0): readonly Overla
   return overlaps;
 }
 
-/** Returns the total duration of all overlaps. */
 export function overlapMs(spans: readonly Span[], sinceMs = 0): number {
   return overlapsOf(spans, sinceMs).reduce((sum, { ms }) => sum + ms, 0);
 }
@@ -83,7 +72,6 @@ export interface HandOver {
   readonly firstMs: number;
 }
 
-/** Returns all handovers in chronological order. */
 export function handOversOf(spans: readonly Span[]): readonly HandOver[] {
   const handOvers: HandOver[] = [];
   for (const own of byGuest(spans)) {
@@ -114,7 +102,6 @@ function byGuest(spans: readonly Span[]): Span[][] {
   return [...new Set(spans.map(({ guest }) => guest))].map((guest) => spans.filter((span) => span.guest === guest));
 }
 
-/** Hosts on which a guest executes at the end of the record. */
 export function executingOn(record: RunRecord, guest: string): readonly string[] {
   return [...new Set(record.spans.filter((s) => s.guest === guest && s.open).map(({ host }) => host))].sort();
 }

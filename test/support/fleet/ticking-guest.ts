@@ -10,7 +10,6 @@ import { join } from "node:path";
 import { tinyGuestType } from "../tiny-guest.ts";
 import { writingRom } from "./writing-rom.ts";
 
-/** Time between two bytes while the guest executes. */
 export const tickMs = 20;
 
 /** The 8254 timer counts at 1,193,182 Hz. */

@@ -15,7 +15,6 @@ const handlerOffset = 0xf080;
 const writingOffset = 0xf100;
 const ticksPerWrite = 5;
 
-/** Patches a ticking ROM so that it also writes to disk. */
 export function writingRom(ticking: Buffer): Buffer {
   const rom = Buffer.from(ticking);
   const at = rom.indexOf(idle);

@@ -1,4 +1,3 @@
-/** A Linux guest without a disk that runs the real QEMU guest agent. */
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
@@ -7,10 +6,7 @@ import { linuxGuestImage } from "./guest.ts";
 
 const script = join(import.meta.dirname, "agent-guest.sh");
 
-/**
- * Returns the directory with the guest's kernel and initramfs. A suite that uses it must declare the need
- * `agent-guest`.
- */
+/** A suite that uses this directory, with the kernel and initramfs, must declare the need `agent-guest`. */
 export function agentGuestFiles(): string {
   return join(dirname(linuxGuestImage()), `agent-guest-${hash("sha256", readFileSync(script)).slice(0, 12)}`);
 }

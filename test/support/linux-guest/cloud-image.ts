@@ -1,4 +1,3 @@
-/** A Debian cloud image with the real cloud-init and sshd. */
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";

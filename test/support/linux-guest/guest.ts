@@ -8,10 +8,7 @@ import { dirname, join } from "node:path";
 const script = join(import.meta.dirname, "build.sh");
 const init = join(import.meta.dirname, "init");
 
-/**
- * Returns the path of the pristine disk image, which contains a hash of the build scripts. Boot only copies of it. A
- * suite that uses it must declare the need `linux-guest`.
- */
+/** Boot only copies of this image. A suite that uses it must declare the need `linux-guest`. */
 export function linuxGuestImage(): string {
   const version = hash("sha256", Buffer.concat([readFileSync(script), readFileSync(init)])).slice(0, 12);
   return join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth", `linux-guest-${version}.qcow2`);
@@ -35,15 +32,11 @@ export interface LinuxGuest {
   readonly options?: readonly string[];
 }
 
-/** Where each host keeps the guest's serial output, across restarts of the guest. */
 export function consoleLogOf(name: string): string {
   return `/var/log/libvirt/qemu/${name}-console.log`;
 }
 
-/**
- * Returns the shell command that defines and starts the guest. The guest is always emulated, and virt-install chooses
- * all devices except the console.
- */
+/** The guest is always emulated, and virt-install chooses all devices except the console. */
 export function virtInstallCommand({ name, disk, network, firmware = "bios", options = [] }: LinuxGuest): string {
   return [
     `virt-install --connect qemu:///system --name ${name} --import --disk ${disk} --noautoconsole`,

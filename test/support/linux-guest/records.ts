@@ -14,7 +14,6 @@ export interface GuestRecord {
 export interface GuestConsole {
   /** Records for which fsync had returned. */
   readonly synced: readonly GuestRecord[];
-  /** Writes and mounts that failed. */
   readonly failures: readonly string[];
   /** One for each DHCP lease. */
   readonly addresses: readonly string[];
@@ -39,9 +38,7 @@ export interface GuestDisk {
   readonly records: readonly GuestRecord[];
 }
 
-/**
- * Reads a copy of the disk of a guest that is off. After a crash, the journal is replayed first, as a mount would do.
- */
+/** Reads a copy of a stopped guest's disk. After a crash, the journal is replayed first, as a mount would do. */
 export function inspectDisk(image: string): GuestDisk {
   const directory = mkdtempSync(join(tmpdir(), "berth-guest-disk-"));
   const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin` };

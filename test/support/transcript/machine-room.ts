@@ -11,7 +11,6 @@ import { Fabric } from "../fleet/fabric.ts";
 import { type Said, SystemdHost } from "../systemd-host.ts";
 import { tinyGuestXml, tinyRom, tinyRomFile } from "../tiny-guest.ts";
 
-/** A set of machines. Call `open` before all tests and `close` after them. */
 export class MachineRoom {
   readonly #hosts = new Map<string, SystemdHost>();
   #names: readonly string[] = [];
@@ -19,10 +18,7 @@ export class MachineRoom {
   #fabric: Fabric | undefined;
   readonly #rootOf: (name: string) => string;
 
-  /**
-   * @param rootOf returns the file system that a machine boots from, such as `debian13Root`. @default this machine's
-   * root
-   */
+  /** @param rootOf the file system that a machine boots from, such as `debian13Root` */
   constructor(rootOf: (name: string) => string = () => "/") {
     this.#rootOf = rootOf;
   }
@@ -78,10 +74,7 @@ export class MachineRoom {
     this.#hosts.delete(name);
   }
 
-  /**
-   * Runs a command in bash as root, in root's home directory. `--norc` is needed because bash reads `.bashrc` when its
-   * input is a socket.
-   */
+  /** `--norc` is needed because bash reads `.bashrc` when its input is a socket. */
   run(name: string, command: string): Said {
     return this.host(name).run(`cd; USER=root exec bash --norc -c '${command.replaceAll("'", "'\\''")}'`);
   }

@@ -5,7 +5,6 @@ import type { Said } from "../systemd-host.ts";
 import { matchShown, placeholder } from "./shown-output.ts";
 import { readTranscript, type Step, type TypedStep } from "./transcript.ts";
 
-/** The hosts on which a page is replayed. */
 export interface Stage {
   /** Runs a shell command as root. */
   run(host: string, command: string): Said | Promise<Said>;
@@ -15,7 +14,6 @@ export interface Stage {
   readonly soonMs?: number;
 }
 
-/** One replay of a page, which keeps the captured placeholder values. */
 export class Replay {
   readonly #page: string;
   readonly #stage: Stage;

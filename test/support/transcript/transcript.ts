@@ -10,7 +10,6 @@
  * names an external event, such as a fire.
  */
 
-/** A command with its expected output (`shown`) and exit code. */
 export interface TypedStep {
   readonly kind: "typed";
   /** Line number in the page, starting at 1. */
@@ -22,7 +21,6 @@ export interface TypedStep {
   readonly isRepeated: boolean;
 }
 
-/** A command or an external event. */
 export type Step = TypedStep | { readonly kind: "meanwhile"; readonly line: number; readonly what: string };
 
 /** The steps below one heading. */
@@ -33,10 +31,7 @@ export interface Section {
 
 const prompt = /^([a-z][\w-]*)# +(.*)$/;
 
-/**
- * Returns the sections that have steps.
- * @throws Error for a block that is unterminated or does not begin with a command
- */
+/** Omits sections without steps. @throws Error for a block that is unterminated or starts with no command */
 export function readTranscript(markdown: string): readonly Section[] {
   const lines = markdown.split("\n");
   const sections = [{ title: "", steps: [] as Step[] }];

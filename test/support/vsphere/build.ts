@@ -1,7 +1,4 @@
-/**
- * Builds a vSphere simulator from Debian's packages of Go and govmomi. The binary is cached outside the repository,
- * keyed by the versions of these packages and of the simulator's sources.
- */
+/** Builds the simulator from Debian's Go and govmomi, and caches it by their versions and its own sources. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -11,10 +8,7 @@ import { join } from "node:path";
 const library = "/usr/share/gocode/src/github.com/vmware/govmomi/simulator/virtual_machine.go";
 const folder = join(tmpdir(), `berth-vsphere-simulator-${process.getuid?.()}`);
 
-/**
- * Patches that make govmomi's simulator refuse what a real host refuses. Each is an anchor in its source and the code
- * to insert before the anchor.
- */
+/** Each patch inserts code before an anchor, so that govmomi's simulator refuses what a real host refuses. */
 const strictnessPatches: readonly (readonly [before: string, added: string])[] = [
   [
     "	runner := &powerVMTask{vm, types.VirtualMachinePowerStatePoweredOff, ctx}\n",

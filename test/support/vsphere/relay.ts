@@ -62,7 +62,6 @@ export async function startRelay({ address, loginFile }: SimulatedVsphere): Prom
 export const envelope = (content: string) =>
   `<Envelope xmlns="http://schemas.xmlsoap.org/soap/envelope/" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"><Body>${content}</Body></Envelope>`;
 
-/** Edits each object in a response whose text contains `mark`. */
 export function editObjects(mark: string, edit: (object: string) => string): RelayRule {
   return async ({ forward }) =>
     (await forward()).replace(/<objects>[\s\S]*?<\/objects>/g, (object) =>

@@ -1,4 +1,3 @@
-/** A simulated ESX host or vCenter, with a login file for it. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -21,7 +20,6 @@ export interface SimulatedVsphere {
   stop(): Promise<void>;
 }
 
-/** Starts the simulator, building it first if necessary. */
 export async function startVsphere(kind: "host" | "vcenter" = "host"): Promise<SimulatedVsphere> {
   const folder = mkdtempSync(join(tmpdir(), "berth-vsphere-"));
   const program = buildSimulator();

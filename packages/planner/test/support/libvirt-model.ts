@@ -48,7 +48,6 @@ export class LibvirtModel {
   readonly networks = new Map<string, ModelNetwork>();
   readonly volumes = new Set<string>();
   readonly volumeBytes = new Map<string, number>();
-  /** Records of the applied definitions, by kind and name. */
   readonly applied = new Map<string, AppliedDefinition>();
   #serial = 0;
 

@@ -23,7 +23,6 @@ export interface Pass {
   readonly refused?: ReadonlyMap<string, string>;
 }
 
-/** Observes the model, fetches what the planner needs, and plans. */
 export function planPass(model: LibvirtModel, pass: Pass): Plan {
   const observation = model.observe();
   const settings = pass.settings ?? defaultPlannerSettings;

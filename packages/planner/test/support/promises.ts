@@ -11,12 +11,10 @@ const position: SourcePosition = { file: "policy.cf", line: 7, column: 3 };
 const fix: PromiseAction = { policy: "fix", ifElapsedMinutes: 1, expireAfterMinutes: 1 };
 const common = { resources: {}, action: fix, classes: {}, meta: [], dependsOn: [], bundle: "main", position };
 
-/** Returns a guest promise with defaults for everything that `parts` omits. */
 export function guest(name: string, parts: Partial<GuestPromise> = {}): GuestPromise {
   return { ...common, kind: "guest", type: "kvm", name, state: "create", hostClass: "any", hostHolds: true, ...parts };
 }
 
-/** Returns a network promise with defaults for everything that `parts` omits. */
 export function network(name: string, parts: Partial<NetworkPromise> = {}): NetworkPromise {
   return {
     ...common,

@@ -1,4 +1,3 @@
-/** Helpers that converge a host and assert that a second run has nothing to do. */
 import { ComparisonCache } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { checkPlan, type PromisePlan } from "@berth/planner";
@@ -7,7 +6,6 @@ import { LibvirtModel } from "./libvirt-model.ts";
 import { performPlan, planPass } from "./pass.ts";
 import { sole } from "./promises.ts";
 
-/** Ownership in which this host is the sole owner of the guest `g`. */
 export const ownership = new Map([["g", sole]]);
 
 export function runningHost(xml: string): LibvirtModel {
@@ -17,10 +15,7 @@ export function runningHost(xml: string): LibvirtModel {
   return model;
 }
 
-/**
- * Plans, checks and performs one run, and asserts that a second run has no steps. Returns the guest's plans of both
- * runs.
- */
+/** Converges once and asserts that a second run has no steps. Returns the guest's plans of both runs. */
 export function converge(model: LibvirtModel, promise: GuestPromise): [PromisePlan, PromisePlan] {
   const pass = { promises: [promise], ownership, cache: new ComparisonCache() };
   const first = planPass(model, pass);

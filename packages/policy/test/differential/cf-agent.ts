@@ -33,7 +33,6 @@ export class CfAgent {
     return agent;
   }
 
-  /** Runs a policy and returns its reports, in order. */
   async reportsOf(policy: string): Promise<readonly string[]> {
     const path = join(this.#directory, `policy${this.#runs++}.cf`);
     await writeFile(path, policy, { mode: 0o600 });

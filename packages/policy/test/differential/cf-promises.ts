@@ -2,7 +2,6 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Result of checking one policy with cf-promises. */
 export interface Verdict {
   readonly accepted: boolean;
   readonly output: string;
@@ -11,12 +10,7 @@ export interface Verdict {
 /** cf-promises takes a few tens of milliseconds, so two concurrent runs keep a two-core machine busy. */
 const concurrency = 2;
 
-/**
- * Checks each policy with cf-promises.
- *
- * @param directory an empty directory for the policy files
- * @returns verdicts in the order of the policies
- */
+/** Writes the policies to `directory`, which must be empty, and returns the verdicts in the same order. */
 export async function runCfPromises(directory: string, policies: readonly string[]): Promise<readonly Verdict[]> {
   const verdicts: Verdict[] = [];
   let next = 0;

@@ -4,11 +4,7 @@ import type { Diagnostic } from "@berth/model";
 export interface Difference {
   readonly title: string;
   readonly acceptedBy: "cf-promises" | "berth";
-  /**
-   * Whether this difference explains a disagreement.
-   * @param errors Berth's errors, empty if Berth accepts the policy
-   * @param output the output of cf-promises
-   */
+  /** `errors` are Berth's and are empty if it accepts the policy. `output` is that of cf-promises. */
   explains(errors: readonly Diagnostic[], output: string, policy: string): boolean;
 }
 

@@ -2,7 +2,6 @@
 import { inBundle } from "../support.ts";
 import { edgePromises } from "./edge-promises.ts";
 
-/** Top-level fragments to append to a valid policy. */
 const blocks: readonly string[] = [
   "",
   " ",
@@ -118,7 +117,6 @@ const blocks: readonly string[] = [
   'body action p {}\nbundle agent o { reports: "x" action => p("1"); }',
 ];
 
-/** Complete policies that test `body common control`. */
 const controls: readonly string[] = [
   "bundle agent main {}",
   "bundle agent __main__ {}",

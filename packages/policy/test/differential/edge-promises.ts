@@ -1,4 +1,3 @@
-/** Edge cases of promise syntax, to be placed inside a bundle. */
 export const edgePromises: readonly string[] = [
   // Headings and guards
   'reports: "x";',

@@ -1,9 +1,6 @@
 import type { Random } from "./random.ts";
 
-/**
- * Generates a host-independent policy that reports its own results. It covers all variable types, derived classes,
- * iteration, arrays, functions and bundle arguments.
- */
+/** Generates a host-independent policy that reports its own results. */
 export function randomReportingPolicy(random: Random): string {
   return [
     'body common control { bundlesequence => { "main", "after" }; }',
@@ -13,7 +10,6 @@ export function randomReportingPolicy(random: Random): string {
   ].join("\n");
 }
 
-/** Helper bundles that test arguments, class scope and list splicing. */
 const helpers: readonly string[] = [
   'bundle agent child(first, second)\n{\nvars:\n  "own" string => "own $(first)";\nreports:\n  "child $(first) $(second) $(own) $(main.s0)";\n}',
   'bundle agent plain\n{\nclasses:\n  "local" expression => "any";\nreports:\n  local::\n  "plain $(this.bundle)";\n  c0::\n  "plain sees c0";\n}',

@@ -3,10 +3,7 @@ import { functionTable } from "../../src/functions/function-table.ts";
 import type { Parameter, PolicyFunction } from "../../src/functions/function-types.ts";
 import type { Random } from "./random.ts";
 
-/**
- * Host-independent variables for the calls. Each array has one key, because cf-agent's order of several keys is
- * unspecified.
- */
+/** Each array has one key, because cf-agent's order of several keys is unspecified. */
 const variables = `  "s" string => "Some text: a-b_c 12";
   "n" int => "12";
   "empty" string => "";
@@ -21,7 +18,6 @@ const variables = `  "s" string => "Some text: a-b_c 12";
   "rows" data => '[ { "id": "r1", "v": 1 }, { "id": "r2", "v": 2 }, "r3", [ "r4", "r5" ] ]';
   "e" data => '{}';`;
 
-/** Sample arguments by parameter type. Those in `samplesByName` take precedence. */
 const samplesByType: Readonly<Record<string, readonly string[]>> = {
   string: [
     '"one"',
@@ -164,7 +160,6 @@ export const comparedFunctions: readonly string[] = [
   ...["string_upcase", "sublist", "sum", "type", "unique", "variance", "version_compare"],
 ].filter((name) => functionTable.has(name));
 
-/** A generated call, with the promise that stores its result and the report that prints it. */
 export interface FunctionCall {
   readonly text: string;
   readonly kind: "vars" | "classes";

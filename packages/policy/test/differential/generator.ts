@@ -1,14 +1,10 @@
 import type { Random } from "./random.ts";
 
-/**
- * Generates a policy that CFEngine accepts, with random layout and quoting, so that a corpus covers every syntax form.
- * All referenced bodies and bundles exist.
- */
+/** Generates a policy that CFEngine accepts, with random layout and quoting to cover every syntax form. */
 export function randomPolicy(random: Random): string {
   return new PolicyWriter(random).write();
 }
 
-/** Damages a policy by deleting, duplicating, swapping or inserting a few tokens. */
 export function mutate(random: Random, policy: string): string {
   let text = policy;
   const tokens = [...text.matchAll(/[;,{}()"'`]|=>|->|::?|\b[a-z_]+\b/g)];

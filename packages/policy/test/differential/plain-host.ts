@@ -3,9 +3,7 @@ import type { BrokenDownTime, HostFacts, PolicyWorld } from "../../src/index.ts"
 
 const time: BrokenDownTime = { year: 2026, month: 1, day: 1, weekday: 4, hour: 0, minute: 0, second: 0 };
 
-/**
- * Facts of a minimal Linux host. The compared policies use only classes that are true on every Linux host, or on none.
- */
+/** A minimal host suffices: the compared policies use only classes that are true on every Linux host, or on none. */
 export const plainFacts: HostFacts = {
   hostName: "plain",
   aliases: [],
@@ -20,7 +18,6 @@ export const plainFacts: HostFacts = {
   workDir: "/var/lib/berth",
 };
 
-/** A world that can only read this machine's files. */
 export const realWorld: PolicyWorld = {
   readFile(path) {
     try {

@@ -1,6 +1,4 @@
-/**
- * A small seeded random number generator (mulberry32, public domain). The same seed yields the same corpus everywhere.
- */
+/** The mulberry32 generator (public domain). The same seed yields the same corpus everywhere. */
 export class Random {
   #state: number;
 
@@ -31,7 +29,6 @@ export class Random {
     return value;
   }
 
-  /** Returns between `min` and `max` results of `make`. */
   several<T>(min: number, max: number, make: () => T): T[] {
     return Array.from({ length: min + this.below(max - min + 1) }, make);
   }

@@ -1,12 +1,8 @@
-/**
- * Generates bundles with arbitrary dependencies on each other's classes and variables, whose results reveal the
- * evaluation order.
- */
+/** Generates bundles that depend on each other's classes and variables, so their results reveal evaluation order. */
 import type { Random } from "./random.ts";
 
 const parts = [0, 1, 2, 3];
 
-/** Generates four bundles, and the bundle `site`, which calls some of them and reports everything that they define. */
 export function randomSite(random: Random, site: string): string {
   const bundles = parts.map((part) => randomPart(random, site, part));
   const calls = parts.filter(() => random.below(2) === 0).map((part) => `"${site}_${part}";`);

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { errorCodes, evaluate } from "../evaluation-support.ts";
 
-/** Evaluates a policy with one guest and the given `body agent control`. */
 const controlled = (control: string, host = "any", action = "") =>
   evaluate(`body agent control\n{\n${control}\n}
     bundle agent main\n{\nguest_environments:\n"g" environment_host => "${host}"${action};\n}\nbody action now { action_policy => "fix"; }`);

@@ -1,7 +1,3 @@
-/**
- * Tests evaluation across bundles and files: methods, the bundle sequence, inputs, namespaces and unhandled promise
- * types.
- */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, reportsOf } from "../evaluation-support.ts";
 

@@ -34,7 +34,6 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Runs a CFEngine command in the test's work directory and returns its output. */
 function run(command: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, {
@@ -49,9 +48,7 @@ function run(command: string, args: readonly string[]): Promise<string> {
   });
 }
 
-/**
- * Returns cf-agent's reports. The policy is validated first, because cf-agent would otherwise run its failsafe policy.
- */
+/** Validates the policy first, because cf-agent would otherwise run its failsafe policy. */
 async function reportsOfCfAgent(name: string, text: string): Promise<readonly string[]> {
   const path = join(directory, `${name}.cf`);
   await writeFile(path, text, { mode: 0o600 });

@@ -1,4 +1,3 @@
-/** Tests evaluation within a bundle: iteration, variables, classes, reports and invalid conditions. */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, reportsOf } from "../evaluation-support.ts";
 

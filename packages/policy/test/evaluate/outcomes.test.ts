@@ -1,6 +1,4 @@
-/**
- * Shared bodies and bundles for the tests of outcome classes. The expected results were observed with cf-agent 3.21.0.
- */
+/** The expected results were observed with cf-agent 3.21.0. */
 import { describe, expect, test } from "vitest";
 import { brief, evaluate, reportsOf } from "../evaluation-support.ts";
 

@@ -17,7 +17,6 @@ function evaluate(text: string) {
   return evaluatePolicy({ entryFile: "p.cf", text, facts: plainFacts, world: realWorld });
 }
 
-/** Returns Berth's reports, each truncated to its first line. */
 function ourReports(text: string): readonly string[] {
   return evaluate(text).reports.map((report) => report.split("\n", 1)[0] ?? "");
 }

@@ -1,4 +1,3 @@
-/** A fake host for function tests, with files, users, name resolution and commands. */
 import { createHash } from "node:crypto";
 import type { PolicyWorld } from "../../src/index.ts";
 import { evaluate, worldOf } from "../evaluation-support.ts";
@@ -61,7 +60,6 @@ const world: Partial<PolicyWorld> = {
   }),
 };
 
-/** Evaluates `promises` as the bundle `main` on the fake host. */
 export function evaluated(promises: string) {
   return evaluate(`bundle agent main { ${promises} }`, files, {
     world: worldOf(files, world),

@@ -1,10 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { errorCodes, evaluate, worldOf } from "../evaluation-support.ts";
 
-/**
- * Variables for the calls below, whose expected results were observed with cf-agent 3.21.0 unless a row notes
- * otherwise.
- */
+/** The expected results were observed with cf-agent 3.21.0, unless a row notes otherwise. */
 const given = `
   "l" slist => { "a", "b", "c" };  "twice" slist => { "a", "b", "c", "a" };  "none" slist => { };
   "n" ilist => { "3", "1", "10" };
@@ -13,7 +10,6 @@ const given = `
 
 const files = { "/f/t.txt": "l1\nl2\n\nl4\n", "/f/d.json": '{"k":["x","y"]}', "/f/bad.json": "{" };
 
-/** Returns the formatted value of a variable that is declared as `type => call`. */
 function resultOf(type: string, call: string): string | undefined {
   const text = `bundle agent main { vars: ${given} "x" ${type} => ${call}; }`;
   return evaluate(text, files).variables.get("default:main.x");

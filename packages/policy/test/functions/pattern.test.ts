@@ -19,7 +19,6 @@ function matchesIn(source: string, text: string): string[] {
   return found;
 }
 
-/** Generates sequences of characters and classes, with and without overlap and repetition. */
 const sequences = fc
   .array(
     fc.tuple(

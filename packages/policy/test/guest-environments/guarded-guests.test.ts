@@ -3,7 +3,6 @@ import { evaluate, worldOf } from "../evaluation-support.ts";
 
 const guest = (name: string, more = "") => `"${name}" environment_host => "any"${more};`;
 
-/** Returns the names of the guests promised on this host, and of the guarded guests. */
 function names(text: string, more = {}): { here: string[]; elsewhere: string[] } {
   const { promises, guarded } = evaluate(text, {}, more);
   return { here: promises.map(({ name }) => name), elsewhere: guarded.map(({ name }) => name) };

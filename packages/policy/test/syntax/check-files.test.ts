@@ -3,7 +3,6 @@ import { checkFiles } from "../../src/syntax/check-files.ts";
 import { parsePolicy } from "../../src/syntax/parse-policy.ts";
 import { diagnose, findingsOf, inBundle } from "../support.ts";
 
-/** Formats each diagnostic as `CODE line:column hint`. */
 function hintsOf(text: string): readonly string[] {
   return diagnose(text).diagnostics.map(({ code, position, hint }) =>
     `${code} ${position.line}:${position.column} ${hint ?? ""}`.trimEnd(),

@@ -70,7 +70,6 @@ const anyText = fc.oneof(
   fc.uint8Array({ maxLength: 300 }).map((bytes) => new TextDecoder().decode(bytes)),
 );
 
-/** Generates a seed policy with a few random deletions and insertions. */
 const mutatedSeed = fc
   .tuple(
     fc.constantFrom(...seeds),

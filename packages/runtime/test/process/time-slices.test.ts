@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { runInSlices } from "../../src/process/time-slices.ts";
 
-/** Generates `steps` steps that each keep the CPU busy for `stepMs`. */
 function* work(steps: number, stepMs: number, onStep: (step: number) => void): Generator<undefined, string> {
   for (let step = 0; step < steps; step += 1) {
     const began = performance.now();

@@ -12,9 +12,7 @@ const descriptions = {
   replicas: "with replicated disks",
 };
 
-/**
- * Defines one test per hundred seeds. A failure prints the seed, the shortest trace and the command that replays it.
- */
+/** A failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, options: GeneratorOptions = {}): void {
   const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
     (name) => options[name] === true,

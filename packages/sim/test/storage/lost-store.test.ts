@@ -13,10 +13,7 @@ const withGuest = (spec: FleetSpec, change: Partial<GuestSpec>): FleetSpec => ({
   guests: spec.guests.map((guest) => ({ ...guest, ...change })),
 });
 
-/**
- * Returns where the guest executes shortly before h1 regains its storage, and the problem that h1 reports for it.
- * Asserts that the whole run has no violation.
- */
+/** Returns where the guest executes shortly before h1 regains its storage, and the problem that h1 reports. */
 function outcome(spec: FleetSpec, atMs = 75_000) {
   expect(runFleet(spec).violation).toBeUndefined();
   const world = new World(spec);

@@ -1,4 +1,3 @@
-/** Tests the storage model as QEMU and the kernel use it: locks, and what happens to requests in flight. */
 import { describe, expect, test } from "vitest";
 import type { GuestProcess } from "../../src/host/guest-process.ts";
 import { type CallResult, Hypervisor, measuredTimes, type Operation } from "../../src/host/hypervisor.ts";

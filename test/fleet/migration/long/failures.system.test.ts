@@ -30,7 +30,6 @@ afterEach(async ({ task }) => {
     console.log(`QEMU on ${name}:\n${(await libvirtd.run("sh", "-c", shutdownLog)).stdout}`);
 });
 
-/** Starts a slow migration and resolves once it has reached `phase`. */
 async function startSlowMigration(
   guest: string,
   title: string,
@@ -64,7 +63,6 @@ function firewall(host: FleetHost, verdict: string): Promise<AsyncDisposable> {
   return filter(host, `in tcp dport { 7949, ${directPorts} } ${verdict}`);
 }
 
-/** Installs nftables rules until the result is disposed of. Each rule begins with its chain, `in` or `out`. */
 async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Promise<AsyncDisposable> {
   const chains = ["in", "out"].map(
     (direction) => `add chain inet wall ${direction} { type filter hook ${direction}put priority 0; }`,
@@ -74,10 +72,7 @@ async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Pro
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
 }
 
-/**
- * Limits a host's link to 8 Mbit/s until the result is disposed of. libvirt's bandwidth limit does not apply to
- * post-copy.
- */
+/** Throttles the link itself, because libvirt's bandwidth limit does not apply to post-copy. */
 async function slowLink({ libvirtd }: FleetHost): Promise<AsyncDisposable> {
   await libvirtd.run("tc", ..."qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 50ms".split(" "));
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root")) };
@@ -89,10 +84,7 @@ async function killAgent(host: FleetHost): Promise<void> {
   await host.start("agent");
 }
 
-/**
- * Returns why a host does not claim the guest `local`. A host that lacks the guest's data reports this once the owner
- * is overdue.
- */
+/** A host that lacks the data of the guest `local` reports this once the owner is overdue. */
 const whyNotOn = async (host: FleetHost) =>
   (await host.snapshot()).claims.guests.find(({ guest }) => guest === "local")?.reason;
 
@@ -136,10 +128,7 @@ function commonCases(guest: string): void {
   });
 }
 
-/**
- * Stalls the stream while the guest is paused. The high downtime limit makes QEMU pause the guest immediately and send
- * its memory in the last phase.
- */
+/** The high downtime limit makes QEMU pause the guest immediately and send its memory in the last phase. */
 async function stallWhilePaused(transport: string): Promise<void> {
   await using _slow = await slowLink(await fleet.ownerOf("shared"));
   const [from, to] = await route(fleet, "shared");

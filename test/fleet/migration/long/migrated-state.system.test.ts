@@ -1,7 +1,4 @@
-/**
- * The state that migrates with a guest, and the obstacles that the preflight check finds, on real libvirtds. Run with
- * `npm run moves`.
- */
+/** Tests the state that migrates with a guest, and the preflight check. Run with `npm run moves`. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openLibvirtMover } from "@berth/drivers/libvirt/migration/libvirt-mover";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";

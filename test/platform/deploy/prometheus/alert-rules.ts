@@ -7,13 +7,11 @@ const head = `# Alerts for a fleet of Berth, one for each finding that an operat
 # Prometheus takes them by "rule_files". A fleet-wide finding is one alert, however many hosts tell it.
 `;
 
-/** Converts a finding code such as `GUEST_NOWHERE` to an alert name such as `BerthGuestNowhere`. */
 export function alertName(code: string): string {
   const words = code.toLowerCase().split("_");
   return `Berth${words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join("")}`;
 }
 
-/** Returns the contents of the rules file. */
 export function alertRules(): string {
   const rules = Object.entries<FindingRule>(findingRules).flatMap(([code, rule]) => ruleOf(code as FindingCode, rule));
   return `${head}groups:\n  - name: berth\n    rules:\n${[...rules, agentGone].map(ruleText).join("")}`;
@@ -43,7 +41,6 @@ function ruleText({ alert, expr, for: after, severity, summary, description, run
   return lines.map((line) => `      ${line}\n`).join("");
 }
 
-/** Quotes a YAML scalar, with single quotes only if it contains double quotes. */
 function quoted(text: string): string {
   return text.includes('"') ? `'${text.replaceAll("'", "''")}'` : `"${text}"`;
 }

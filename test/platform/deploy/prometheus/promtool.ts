@@ -5,7 +5,6 @@ import { fileURLToPath } from "node:url";
 
 const cache = fileURLToPath(new URL("../../../../node_modules/.cache/prometheus", import.meta.url));
 
-/** Returns the path of the system's promtool, or else the path that `unpackPromtool` installs it to. */
 export function findPromtool(): string {
   return existsSync("/usr/bin/promtool") ? "/usr/bin/promtool" : join(cache, "usr/bin/promtool");
 }

@@ -59,10 +59,7 @@ function executing(among: readonly Machine[] = hosts): Promise<readonly [owner: 
   }, waitOptions);
 }
 
-/**
- * Injects a fault into the owner and checks that the guest's first tick on the other host follows its last on the
- * owner. Returns the former owner.
- */
+/** Checks that the guest's first tick on the other host follows its last on the owner. Returns the former owner. */
 async function expectFailover(fault: (owner: Machine) => Promise<unknown>): Promise<Machine> {
   const [owner, other] = await executing();
   const atMs = performance.now();

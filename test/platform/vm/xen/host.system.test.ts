@@ -1,7 +1,4 @@
-/**
- * Tests one Xen host: the hypervisor contract, the five promised states, and Xen-specific behavior. Run with `npm run
- * xen`.
- */
+/** Tests the hypervisor contract, the promised states and Xen's specifics on one host. Run with `npm run xen`. */
 import { afterAll, beforeAll } from "vitest";
 import { describeHypervisorContract } from "../../../../packages/agent/test/drivers/hypervisor-contract.ts";
 import { describeStateMatrix } from "../../../../packages/agent/test/drivers/state-matrix.ts";

@@ -1,10 +1,7 @@
 import { connect, type Socket } from "node:net";
 import type { CommandResult } from "../machine.ts";
 
-/**
- * A pool of persistent shells on a machine, reached through a socket. Under emulated Xen, running a command through
- * QEMU's guest agent takes several times as long.
- */
+/** Persistent shells are several times faster under emulated Xen than commands through QEMU's guest agent. */
 export class Shells {
   readonly #path: string;
   readonly #idle: Socket[] = [];
@@ -34,7 +31,6 @@ export class Shells {
     return promise;
   }
 
-  /** Like {@link run}, but throws if the command fails. */
   async must(line: string): Promise<string> {
     const { status, out } = await this.run(line);
     if (status !== 0) throw new Error(`${line}: ended with ${status}\n${out}`);

@@ -1,7 +1,4 @@
-/**
- * A Xen host for the contract tests. For speed, the adapter runs on the test machine: libvirt's socket is forwarded to
- * it, and `xl` is run in the host.
- */
+/** For speed, the adapter runs on the test machine. libvirt's socket is forwarded to it, and `xl` runs in the host. */
 
 import type { MatrixHost } from "../../../../packages/agent/test/drivers/state-matrix.ts";
 import { openLibvirtHypervisor } from "../../../../packages/drivers/src/libvirt/libvirt-hypervisor.ts";
@@ -10,7 +7,6 @@ import { Xl } from "../../../../packages/drivers/src/xen/xl.ts";
 import type { Shells } from "./shells.ts";
 import { guestKernel } from "./xen-lab.ts";
 
-/** Returns the XML of a guest that runs the kernel in `guest.c`. */
 export const xenGuestXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) =>
   `<domain type='xen'>
   <name>${name}</name>${uuid === undefined ? "" : `<uuid>${uuid}</uuid>`}
@@ -22,17 +18,13 @@ export const xenGuestXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcp
 
 const subnets = new Map<string, number>();
 
-/**
- * Defines a bridge with an address and no firewall rules. Installing them on the emulated CPU would exceed the timeout
- * of libvirt calls.
- */
+/** The network has no firewall rules, because installing them on the emulated CPU would make libvirt calls time out. */
 function networkXml(name: string): string {
   if (!subnets.has(name)) subnets.set(name, subnets.size);
   const address = `<ip address='10.80.${subnets.get(name)}.1' prefix='24'/>`;
   return `<network><name>${name}</name><forward mode='open'/><dns enable='no'/>${address}</network>`;
 }
 
-/** Returns an `xl` client that runs its commands on the machine. */
 export function xlOf(machine: Shells, isBroken = () => false): Xl {
   return new Xl({
     run: async (args) => {
@@ -43,10 +35,7 @@ export function xlOf(machine: Shells, isBroken = () => false): Xl {
   });
 }
 
-/**
- * @param uri the machine's libvirt URI. Closing the returned host leaves the machine running, because it is slow to
- * boot.
- */
+/** Closing the returned host leaves the machine running, because it is slow to boot. */
 export function xenHost(machine: Shells, uri: string): MatrixHost {
   let isXlBroken = false;
   const open = async () =>

@@ -1,6 +1,4 @@
-/**
- * Xen hosts with Debian's default setup, each in an emulated machine, on a bridge in the test's own network namespace.
- */
+/** Emulated Xen hosts with Debian's default setup, on a bridge in the test's own network namespace. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
@@ -12,9 +10,7 @@ import { Machine } from "../machine.ts";
 
 /** Path of the guests' kernel (`guest.c`) on every host. */
 export const guestKernel = "/var/tmp/guest";
-/** Address of the bridge, which programs started with `spawn` use. */
 export const bridgeAddress = "10.79.0.254";
-/** Total memory of a host, and the share of dom0. */
 export const hostMemory = { memoryMib: 3072, dom0Mib: 1024 };
 
 export class XenLab {
@@ -34,10 +30,7 @@ export class XenLab {
     return lab;
   }
 
-  /**
-   * Boots a host and waits until its libvirtd responds.
-   * @param guests the guests whose ticks are forwarded to the test
-   */
+  /** Resolves when libvirtd responds. The ticks of `guests` are forwarded to the test. */
   async host(name: string, guests: readonly string[] = []): Promise<Machine> {
     const [image, directory] = [debianImage("xen"), join(this.directory, name)];
     mkdirSync(directory);
@@ -63,10 +56,7 @@ export class XenLab {
     return machine;
   }
 
-  /**
-   * Forwards a local Unix socket to an endpoint in a host, through a TCP port, and returns the socket's path.
-   * @param what the endpoint, as a socat address
-   */
+  /** Returns the path of a local Unix socket that leads through TCP `port` to the socat address `what` in the host. */
   async forward(host: Machine, port: number, what: string): Promise<string> {
     const socket = join(this.directory, host.name, `${port}.sock`);
     await host.must(`systemd-run -q socat TCP-LISTEN:${port},fork,nodelay,backlog=64 ${what}`);

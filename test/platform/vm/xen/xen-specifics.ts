@@ -1,4 +1,3 @@
-/** Tests of behavior specific to Xen and its libvirt driver. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
