@@ -8,28 +8,18 @@ import { SummaryReporter } from "./test/repo/setup/summary-reporter.ts";
 const unmetBySuite = new Map(Object.entries(suites).map(([name, { needs }]) => [name, unmet(needs)]));
 const unmetByTag = new Map(taggedPrerequisites.map((name) => [name, unmet([name])]));
 
-/**
- * Isolation is off: unit tests leave no state in modules, and reloading modules for each file would take a third of
- * their time.
- */
+/** Unit tests leave no state in modules, and reloading modules for each file would take a third of their time. */
 const unit = { isolate: false, maxWorkers: "100%", testTimeout: 30_000 };
-/**
- * Files could all run in parallel, since each has its own namespaces, directories and addresses. Workers are limited
- * because fleets that share a CPU lose leases.
- */
+/** Files are isolated from each other, but workers are limited because fleets that share a CPU lose leases. */
 const withDaemons = { maxWorkers: Math.min(2, availableParallelism()), testTimeout: 120_000, hookTimeout: 120_000 };
 
-/**
- * Groups run in sequence. The system tier shares its workers with the extended suites, many of which have only one
- * file.
- */
+/** Groups run in sequence. The system tier shares workers with the extended suites, many of which have one file. */
 function groupOrder(name: string, serial = false): number {
   if (name === "unit") return 0;
   if (name === "integration") return 1;
   return serial ? 3 : 2;
 }
 
-/** One project for each suite of test/repo/setup/suites.ts. */
 const projects = Object.entries(suites).map(
   ([name, { files, serial }]): TestProjectInlineConfiguration => ({
     test: {

@@ -1,4 +1,3 @@
-/** Manual actions outside Berth, and guests that crash: whether and when Berth restarts or resumes them. */
 import { expect, test } from "vitest";
 import type { GuestObservation } from "../src/index.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
@@ -6,7 +5,6 @@ import { promised } from "./support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3"];
 
-/** Returns a fleet in which one guest has run for a while, and the guest's owner. */
 function steady() {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
@@ -18,7 +16,6 @@ function steady() {
   return { fleet, owner, seen, notes };
 }
 
-/** Changes the domain's state from outside Berth. */
 function setDomainState(
   fleet: SmallFleet,
   host: string,
@@ -31,7 +28,6 @@ function setDomainState(
   fleet.observe(host);
 }
 
-/** Ends the guest's process, with the cause that the hypervisor reports. */
 function end(fleet: SmallFleet, host: string, cause: GuestObservation["cause"]): void {
   fleet.machine(host).domains.delete("g");
   fleet.deliver(host, {
@@ -225,10 +221,7 @@ test("memory that was saved before another host had the guest is not restored", 
   expect(fleet.lastAction(owner)).not.toHaveProperty("restores");
 });
 
-/**
- * Crashes the guest `times` times, each just after its start. Returns where it restarted each time, and after how many
- * seconds.
- */
+/** Crashes the guest just after each start. Returns where it restarted each time, and after how many seconds. */
 function crashed(fleet: SmallFleet, times: number) {
   return Array.from({ length: times }, () => {
     end(fleet, fleet.running("g")[0] ?? "", "crashed");

@@ -1,13 +1,9 @@
-/**
- * Adversarial schedules that try to leave a guest down forever or make it execute twice. Each exercises the rule that
- * prevents it.
- */
+/** Adversarial schedules that try to leave a guest down forever or make it execute twice. */
 import { expect, test } from "vitest";
 import { type HostId, type Message, profiles } from "../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
 
-/** Returns a fleet whose only guest is running, and the guest's owner. */
 function settled(init: SmallFleetInit): { fleet: SmallFleet; owner: HostId } {
   const fleet = new SmallFleet(init);
   fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);

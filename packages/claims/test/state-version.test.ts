@@ -25,10 +25,7 @@ test("a new state version is above all known ones, even when epochs restart afte
   expect([isRecordCurrent(undefined, version), isRecordCurrent(undefined, undefined)]).toEqual([false, true]);
 });
 
-/**
- * Parses a `runId` as release 500fbbe does, and returns the hosts that it would fence if none is confirmed dead or has
- * reincarnated.
- */
+/** The hosts that release 500fbbe would fence for this `runId`, if none is confirmed dead or has reincarnated. */
 function fencedByRelease(runId: string): string[] {
   const [, ...entries] = runId.split("\t");
   const hosts = entries.map((text) => {
@@ -109,10 +106,7 @@ test("the next owner's start requires the recorded state version", () => {
   expect(start()).toMatchObject({ requires: recorded });
 });
 
-/**
- * Whether the owner sends its claim again within two minutes of recording a version that one voter may not have
- * received.
- */
+/** Whether the owner resends its claim within two minutes of recording a version that one voter may have missed. */
 function repeatsClaim(isOneVoterPartitioned: boolean): boolean {
   const { fleet, owner, recorded, view } = startedPaused();
   const other = [...fleet.machines.keys()].find((host) => host !== owner);

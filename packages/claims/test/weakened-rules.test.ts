@@ -1,7 +1,4 @@
-/**
- * Rules that ordinary faults rarely need, so that random schedules seldom exercise them. Each is weakened here in a
- * scenario that needs it, and the same scenario passes under the production rules.
- */
+/** Random schedules seldom exercise these rules, so each is weakened here in a scenario that needs it. */
 import { describe, expect, test } from "vitest";
 import type { Message } from "../src/messages.ts";
 import { grantMs, profiles } from "../src/profile.ts";
@@ -19,10 +16,7 @@ function settled(rules: Partial<Rules>): { fleet: SmallFleet; owner: string } {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-/**
- * Runs a scenario under the production rules and under the weakened ones. `unsafe` returns whether a guarantee was
- * violated.
- */
+/** `unsafe` runs the scenario and returns whether a guarantee was violated. */
 function withAndWithoutRule(name: string, rules: Partial<Rules>, unsafe: (rules: Partial<Rules>) => boolean): void {
   describe(name, () => {
     test("is safe under the production rules", () => expect(unsafe({})).toBe(false));

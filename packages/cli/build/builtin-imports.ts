@@ -7,10 +7,7 @@
 
 /** Modules that are loaded on the first call of one of their functions. Only functions are imported from them. */
 const lazy: readonly string[] = ["node:child_process", "node:crypto"];
-/**
- * Modules that are loaded lazily only if the import names no class, because a class must exist before it can be
- * extended.
- */
+/** Loaded lazily only if the import names no class, because a class must exist before it can be extended. */
 const lazyFunctions: readonly string[] = ["node:http", "node:net"];
 
 const namedImport = /^import \{([^}]*)\} from "(node:[^"]+)";$/gm;

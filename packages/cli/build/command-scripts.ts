@@ -6,7 +6,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { InputOptions, OutputOptions, RolldownBuild } from "rolldown";
 
-/** Writes `scripts.cjs` and its chunks next to the bundle, using the bundle's options. */
 export async function writeCommandScripts(
   rolldown: (input: InputOptions) => Promise<RolldownBuild>,
   input: InputOptions,
@@ -29,7 +28,6 @@ export async function writeCommandScripts(
 const heavyRequire =
   /^let ([\w$]+) = (require\("node:(?:child_process|crypto|http|net|process|worker_threads|fs\/promises|timers\/promises)"\));(?:\n\1 = .*__toESM\(.*)?$/gm;
 
-/** Defers loading Node's heavy built-in modules until their first use. */
 function requireLazily(code: string): string {
   return code.replace(heavyRequire, 'let $1 = new Proxy({}, { get: (_, key) => (key === "default" ? $2 : $2[key]) });');
 }

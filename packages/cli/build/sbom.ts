@@ -12,11 +12,7 @@ interface Manifest {
   readonly license?: string;
 }
 
-/**
- * Writes `sbom.cdx.json` into `directory`.
- *
- * @param modules paths of all bundled modules
- */
+/** @param modules paths of all bundled modules */
 export function writeSbom(checkout: string, modules: readonly string[], directory: string): void {
   const read = (file: string): unknown => JSON.parse(readFileSync(file, "utf8"));
   const own = read(join(checkout, "package.json")) as Manifest;

@@ -15,7 +15,6 @@ beforeEach(async () => {
   ({ directory, agent } = await startFakeFleet());
 });
 
-/** Runs a command line against this test's agent. */
 function berth(line: string, init: RunInit = {}): Promise<Run> {
   return run([...line.split(" "), "--socket", agent.socketPath], init);
 }

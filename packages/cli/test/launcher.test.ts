@@ -18,7 +18,6 @@ const isVersion = expect.stringMatching(
   new RegExp(`^${version.replaceAll(".", "\\.")}(\\+[0-9a-f]{10}(\\.dirty)?)?\n$`),
 );
 
-/** An environment whose PATH contains no `node_modules` directory. */
 const plainEnvironment = {
   HOME: directory,
   PATH: (process.env.PATH ?? "")

@@ -12,14 +12,11 @@ import { run } from "./support/terminal-double.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-faults-"));
-/**
- * The bundle is placed where `npm install` would put it, so that Berth's own stack frames also contain `node_modules`.
- */
+/** Placed where `npm install` would put it, so that Berth's own stack frames also contain `node_modules`. */
 const dist = join(directory, "node_modules/berth/packages/cli/dist");
 beforeAll(async () => expect(await buildBundle(dist)).toBe(true));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** Starts an agent, then opens and closes a connection to it. */
 async function provokeFault(entry: string, caller: "event-loop" | "berth") {
   const host = mkdtempSync(join(directory, "host-"));
   const paths = { state_dir: join(host, "state"), run_dir: join(host, "run"), policy: join(host, "none.cf") };

@@ -21,7 +21,6 @@ function sim(...argv: readonly string[]): void {
   expect(status, stderr).toBe(0);
 }
 
-/** Runs a command line on one host of the fleet. */
 function berth(host: string, line: string): Promise<Run> {
   return run([...line.split(" "), "--config", join(dir, host, "config.yaml")]);
 }
@@ -34,7 +33,6 @@ async function guestsOn(host: string): Promise<readonly GuestItem[]> {
   return JSON.parse((await berth(host, "get guests -o json")).stdout).items;
 }
 
-/** Returns each guest's state and host, as reported by `host`. */
 async function locationsOn(host: string): Promise<Record<string, string>> {
   return Object.fromEntries((await guestsOn(host)).map((guest) => [guest.name, `${guest.state} ${guest.host}`]));
 }
@@ -55,7 +53,6 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 }, 30_000);
 
-/** Prints each agent's event log, to help diagnose a failed test. */
 async function printEvents(): Promise<void> {
   for (const host of ["h1", "h2", "h3"]) console.log(`${host}:\n${(await berth(host, "events")).stdout}`);
 }

@@ -16,7 +16,6 @@ import {
 const uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f";
 const domain = { name: "web1", uuid, id: 7 };
 
-/** Returns the outcome of a `hostname` call to a server that runs `script`. */
 async function outcomeOf(script: Script): Promise<{ value: string } | { code: string; message: string }> {
   await using server = await ScriptedServer.start(script);
   await using connection = await connect(server.uri, { deadlineMs: 2_000 });
@@ -31,7 +30,6 @@ async function outcomeOf(script: Script): Promise<{ value: string } | { code: st
   );
 }
 
-/** Returns the valid reply with one 32-bit word replaced. */
 function corrupted(call: ReceivedCall, offset: number, word: number): Buffer {
   const frame = good(call);
   frame.writeUInt32BE(word, offset);

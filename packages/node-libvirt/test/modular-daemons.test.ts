@@ -1,7 +1,4 @@
-/**
- * The error that `virtqemud` in libvirt 11.3 returns permanently on a connection after a secondary daemon has
- * restarted.
- */
+/** The error that `virtqemud` 11.3 returns permanently on a connection after a secondary daemon has restarted. */
 import { expect, test, vi } from "vitest";
 import { type Connection, connect } from "../src/connection.ts";
 import { domainStateReason } from "../src/domain-state.ts";

@@ -15,7 +15,6 @@ const stats = [
   },
 ];
 
-/** A corruption to apply to the server's otherwise valid output. */
 interface Damage {
   readonly at: number;
   readonly kind: "flip" | "insert" | "remove" | "end";

@@ -1,4 +1,3 @@
-/** A fake libvirt daemon that sends exactly what a test scripts, including invalid messages. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -37,7 +36,6 @@ export class Peer {
     this.socket.write(replyFrame(call.header, codec, value));
   }
 
-  /** Sends an error reply in libvirt's format. */
   refuse(call: ReceivedCall, error: { code: number; domain: number; message: string | null; level?: number }): void {
     this.socket.write(
       encodeFrame({ ...call.header, type: messageType.reply, status: messageStatus.error }, (writer) => {
@@ -96,7 +94,6 @@ export function eventFrame<T>(procedure: number, codec: Codec<T>, value: T): Buf
 /** Handles each call that arrives after the handshake. */
 export type Script = (call: ReceivedCall, peer: Peer) => void;
 
-/** Controls how the server responds to the handshake and to pings. */
 export interface HandshakeOptions {
   /** @default [0], no authentication */
   readonly authTypes?: readonly number[];
@@ -108,7 +105,6 @@ export interface HandshakeOptions {
   readonly silent?: boolean;
 }
 
-/** A listening fake daemon, disposable with `await using`. */
 export class ScriptedServer {
   readonly peers: Peer[] = [];
   readonly #server: Server;
@@ -148,7 +144,6 @@ export class ScriptedServer {
     return new Promise((resolve) => this.#server.listen(this.socketPath, resolve));
   }
 
-  /** Closes the listener and every connection, like a daemon that stops. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     for (const peer of this.peers) peer.socket.destroy();

@@ -215,7 +215,6 @@ describe("XdrReader", () => {
   );
 });
 
-/** Counts the characters, items and fields of a decoded value, to measure how much a payload expanded. */
 function textLength(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (value instanceof Map) return textLength([...value]);

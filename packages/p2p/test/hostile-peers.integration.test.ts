@@ -1,7 +1,3 @@
-/**
- * Tests with faulty or malicious peers: the host stays up, its memory stays bounded, and the cause is counted and
- * logged.
- */
 import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
@@ -21,10 +17,7 @@ function counted(host: FleetHost, counter: PeerCounter) {
   return expect.poll(() => host.network.counters()[counter], soon);
 }
 
-/**
- * Starts a host and an attacker with a member's key. The attacker has a raw message stream and has read the host's
- * hello.
- */
+/** The attacker has a member's key and a raw message stream, and has read the host's hello. */
 async function startAttack(fleet: Fleet, role: "voter" | "observer" = "voter") {
   const victim = await fleet.add();
   const key = await createHostKey();
@@ -43,7 +36,6 @@ function addressOf({ network }: FleetHost) {
   return multiaddr(`${network.addresses[0]}/p2p/${network.peerId}`);
 }
 
-/** Asserts that the host still serves a well-behaved member. */
 async function stillServes(fleet: Fleet, victim: FleetHost): Promise<void> {
   const honest = await fleet.add();
   const index = fleet.hosts.indexOf(victim);

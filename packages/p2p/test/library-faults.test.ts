@@ -1,10 +1,7 @@
 import { expect, test } from "vitest";
 import { watchUncaught } from "../src/library-faults.ts";
 
-/**
- * Classifies a synthetic error by its name and stack frames. `packages/cli/test/library-faults.integration.test.ts`
- * tests real errors in a real agent.
- */
+/** The error is synthetic; `packages/cli/test/library-faults.integration.test.ts` tests real ones. */
 function verdictOn(name: string, ...frames: readonly string[]): string {
   const stack = [name, ...frames].join("\n    at ");
   let verdict = "";

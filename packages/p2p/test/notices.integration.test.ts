@@ -1,4 +1,3 @@
-/** Tests notices between agents over real links, including abuse by a hostile member. */
 import { describe, expect, it } from "vitest";
 import { type FleetHost, startFleet } from "../../../test/support/peer-fleet.ts";
 import { type AgentNotice, maxNoticeLength } from "../src/agent-notice.ts";

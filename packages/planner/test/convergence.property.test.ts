@@ -1,7 +1,4 @@
-/**
- * Property test: for any host state, promises and ownership, one convergence run keeps the promises and a second does
- * nothing.
- */
+/** For any host state, promises and ownership, one convergence run keeps the promises and a second does nothing. */
 import { ComparisonCache } from "@berth/domain-xml";
 import type { DomainState, EnvironmentPromise, EnvironmentResources, Ownership } from "@berth/model";
 import { checkPlan, defaultPlannerSettings } from "@berth/planner";
@@ -70,7 +67,6 @@ const ownerships: fc.Arbitrary<Ownership | undefined> = fc.constantFrom<Ownershi
   undefined,
 );
 
-/** Generates one guest: its state on the host, its promise and its owner. */
 const guestCase = (name: string) =>
   fc.record({
     name: fc.constant(name),

@@ -39,10 +39,7 @@ export function isRemoteMount(mount: Mount): boolean {
   return backend.shared && backend !== unknown;
 }
 
-/**
- * Whether access to a mount may hang. This includes unknown FUSE file systems, which depend on a process and often on a
- * server.
- */
+/** Unknown FUSE file systems count too, because they depend on a process and often on a server. */
 export function canHang(mount: Mount): boolean {
   return isRemoteMount(mount) || /^fuse(?:\.|$)/.test(mount.type);
 }

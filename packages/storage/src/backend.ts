@@ -16,15 +16,12 @@ export interface DiskLocation {
   readonly network?: DiskSource;
 }
 
-/**
- * A host's view of its storage. Functions throw if a path cannot be read, and return undefined if it does not exist.
- */
+/** The functions throw if a path cannot be read, and return undefined if it does not exist. */
 export interface StorageProbe {
   readonly fileId: (path: string) => string | undefined;
   readonly blockDevice: (path: string) => BlockDevice | undefined;
 }
 
-/** The host facilities that a back end may use. */
 export interface StorageHost {
   readonly self: HostId;
   readonly run: RunTool;
@@ -43,20 +40,14 @@ export interface Acquisition extends StorageHost {
   readonly formerOwners: readonly HostId[];
   /** Known IP addresses of the former owners, excluding any that this host also has. */
   readonly formerAddresses?: readonly string[];
-  /**
-   * Call this immediately before any operation that affects another host.
-   * @throws unless this host has the guest's claim and a lease
-   */
+  /** Call immediately before affecting another host. @throws unless this host has the guest's claim and a lease */
   readonly requireClaim: () => void;
   /**
    * Reports a problem that does not prevent the guest's start. It remains a finding until `advise` reports nothing or
    * the guest leaves this host.
    */
   readonly warn: (text: string) => void;
-  /**
-   * Registers this host with the device's SCSI units and preempts the former owners. Present only with
-   * `scsi_reservations`.
-   */
+  /** Registers this host with the SCSI units and preempts the former owners. Present only with `scsi_reservations`. */
   readonly reserve?: ((device: BlockDevice) => Promise<void>) | undefined;
 }
 
@@ -99,10 +90,7 @@ export interface StorageBackend {
   readonly shared: boolean;
   /** Whether QEMU's image lock reliably excludes a writer on another host. */
   readonly locksReachPeers: boolean;
-  /**
-   * Whether the kernel may still deliver writes to shared storage after QEMU was killed. Only a reset or a fence stops
-   * such writes.
-   */
+  /** Whether the kernel may write to shared storage after QEMU was killed. Only a reset or a fence stops that. */
   readonly writesOutliveQemu: boolean;
   /** Whether this back end handles the location. Must do no I/O. */
   detects(location: DiskLocation): boolean;

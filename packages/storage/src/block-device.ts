@@ -24,10 +24,7 @@ export interface LogicalVolume extends VolumeName {
   readonly physical: readonly string[];
 }
 
-/**
- * Returns undefined if the path is missing or not a block device. Reads only the device node and sysfs, never the
- * device's data.
- */
+/** Reads only the device node and sysfs, never the data. Undefined if the path is missing or not a block device. */
 export function readBlockDevice(path: string): BlockDevice | undefined {
   const node = statSync(path, { throwIfNoEntry: false });
   if (node === undefined || !node.isBlockDevice()) return undefined;
@@ -57,10 +54,7 @@ function slavesOf(sysfsPath: string): readonly string[] {
   return existsSync(directory) ? readdirSync(directory).map((name) => `${directory}/${name}`) : [];
 }
 
-/**
- * Describes the device if it is an active logical volume. Its UUID is `LVM-`, 32 characters each for group and volume,
- * and a suffix for LVM's internal devices.
- */
+/** The UUID is `LVM-`, 32 characters each for group and volume, and a suffix for LVM's internal devices. */
 function activeVolume(sysfsPath: string): LogicalVolume | undefined {
   const uuidOf = (path: string) => readAttribute(`${path}/dm/uuid`) ?? "";
   const [, prefix] = /^(LVM-[^-]{32})[^-]{32}$/.exec(uuidOf(sysfsPath)) ?? [];

@@ -8,14 +8,11 @@ import { inactiveDevice, listedGroups, listVolumes, type VolumeGroups } from "./
 import { mapperPathOf, type VolumeName, volumeNameOf } from "./lvm/volume-path.ts";
 import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
 
-/**
- * Translates `pool/volume` to the underlying file, device or network disk. Returns undefined if the volume is unknown.
- */
+/** Translates `pool/volume` to the underlying file, device or network disk; undefined if the volume is unknown. */
 export type VolumeResolver = (volume: string) => DiskSource | undefined;
 
 export interface DiskHost extends StorageProbe {
   readonly mounts: readonly Mount[];
-  /** Returns a symbolic link's target, or undefined if the path is not a link. */
   readonly readLink: (path: string) => string | undefined;
   readonly resolveVolume?: VolumeResolver | undefined;
   /** The latest LVM listing, which identifies inactive volumes. The object is replaced whenever the listing changes. */
@@ -25,9 +22,7 @@ export interface DiskHost extends StorageProbe {
 export interface ClassifiedDisk {
   readonly backend: StorageBackend;
   readonly location: DiskLocation;
-  /**
-   * Key of the disk's resource claim, equal on all hosts that reach the disk. Undefined if the disk has no identity.
-   */
+  /** Key of the disk's resource claim, equal on all hosts that reach the disk. Undefined if there is no identity. */
   readonly identity: string | undefined;
 }
 
@@ -61,9 +56,7 @@ function locate(disk: DiskSource, host: DiskHost): DiskLocation {
   }
 }
 
-/**
- * Whether a disk may need `acquire`, which plain files never do. Does no I/O, and gives the same result on all hosts.
- */
+/** Plain files never need `acquire`. Does no I/O, and gives the same result on all hosts. */
 export function mayBeAcquired({ type, place }: Pick<DiskSource, "type" | "place">): boolean {
   return (type !== "file" && type !== "dir") || place.startsWith("/dev/");
 }
@@ -73,20 +66,14 @@ export function locatePath(path: string, { mounts, readLink }: DiskHost): Resolv
   return resolvePath(path, mounts, readLink, canHang);
 }
 
-/**
- * Returns the mount point if the path is on a mount that can hang. The root mount is excluded, because the agent itself
- * runs from it.
- */
+/** The path's mount point, if that mount can hang. The root mount is excluded, because the agent runs from it. */
 export function riskyMountOf(path: string, host: DiskHost): string | undefined {
   // A path that contains NUL never reaches a file system.
   const mount = path.includes("\0") ? undefined : locatePath(path, host)?.mount;
   return mount !== undefined && mount.point !== "/" && canHang(mount) ? mount.point : undefined;
 }
 
-/**
- * Returns a `DiskHost` for this machine that never touches a mount that can hang. It caches mounts and links, so create
- * a new instance for each batch of disks.
- */
+/** Never touches a mount that can hang. The result caches mounts and links, so create one for each batch of disks. */
 export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
   const links = new Map<string, string | undefined>();
   const readLink = (path: string) => {
@@ -107,12 +94,10 @@ export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
   return host;
 }
 
-/** Whether a disk's identity can depend on a storage pool or on LVM. Does no I/O. */
 export function mayBeVolume({ type, place }: DiskSource): boolean {
   return type === "volume" || type === "block" || place.startsWith("/dev/");
 }
 
-/** Returns the logical volume that a path names, directly or through a symbolic link. */
 export function volumeAt(path: string, host: DiskHost): VolumeName | undefined {
   return volumeNameOf(path) ?? volumeNameOf(locatePath(path, host)?.local ?? "");
 }

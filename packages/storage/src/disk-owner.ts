@@ -5,10 +5,7 @@ import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
 export const qemuHooks = ["/etc/libvirt/hooks/qemu.d/50-berth", "/etc/libvirt/hooks/qemu"];
 
-/**
- * Returns why deploy/libvirt-hook.sh cannot stop this host's libvirt from changing a shared disk's owner, with the
- * remedy; undefined if there is no problem.
- */
+/** Why deploy/libvirt-hook.sh cannot stop libvirt from changing a shared disk's owner, and the remedy; or undefined. */
 export function diskOwnerProblem(root = "/"): string | undefined {
   const read = (path: string) => readTextOrUndefined(join(root, path));
   const exists = (path: string) => existsSync(join(root, path));

@@ -7,10 +7,7 @@ interface StorageUse {
   readonly writesOutlive: boolean;
 }
 
-/**
- * Records how each running guest reaches its storage, because the kernel no longer shows that once the guest's process
- * has exited.
- */
+/** Records how each guest reaches its storage, because the kernel no longer shows that once its process has exited. */
 export class GuestStorage {
   readonly #recorded = new Map<GuestId, StorageUse>();
   /** Connections to destroy, batched per event loop iteration so that one `ss` call serves all guests. */
@@ -33,7 +30,6 @@ export class GuestStorage {
     return this.#recorded.get(guest)?.writesOutlive ?? false;
   }
 
-  /** Whether the guest reaches any storage over a network, directly or through the kernel. */
   isRemote(guest: GuestId, process: ProcessIdentity): boolean {
     if (!this.#recorded.has(guest)) this.record(new Map([[guest, process]]));
     const use = this.#recorded.get(guest);
@@ -44,7 +40,6 @@ export class GuestStorage {
     for (const guest of this.#recorded.keys()) if (!guests.has(guest)) this.#recorded.delete(guest);
   }
 
-  /** Destroys the connections of a guest, including those recorded earlier. */
   sever(guest: GuestId, process: ProcessIdentity | undefined): void {
     const known = this.#recorded.get(guest);
     if (this.#severing === undefined) {
@@ -65,8 +60,8 @@ export class GuestStorage {
   #severAll(): void {
     const connections = [...(this.#severing?.values() ?? [])].flat();
     this.#severing = undefined;
-    // The result is ignored: a host that cannot destroy connections reports that at startup, and the guest is killed in
-    // any case.
+    // The result is ignored: a host that cannot destroy connections reports so at startup, and the guest is killed
+    // anyway.
     if (connections.length > 0) void destroyConnections(connections);
   }
 }

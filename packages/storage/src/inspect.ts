@@ -8,7 +8,6 @@ import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
 import { readMounts } from "./mounts.ts";
 import { runProbe } from "./probe-process.ts";
 
-/** Status of an existing path, as in stat(2). */
 export interface PresentPath {
   readonly is: "present";
   readonly inode: string;
@@ -29,7 +28,6 @@ export type PathStatus =
   | { readonly is: "denied" }
   | { readonly is: "unknown"; readonly why: string };
 
-/** The data needed to recognize a disk on any host. */
 export interface DiskFingerprint {
   readonly shared: boolean;
   /** Two disks are the same if they share any of these ids. */
@@ -60,10 +58,7 @@ const networkDisk: PresentPath = {
   changedNs: 0n,
 };
 
-/**
- * Stats absolute paths in child processes, with a separate process for each mount. An inactive logical volume counts as
- * present.
- */
+/** Stats absolute paths in one child process per mount. An inactive logical volume counts as present. */
 export async function statPaths(
   paths: readonly string[],
   host: DiskHost,
@@ -134,9 +129,7 @@ function statusOfError(error: string): PathStatus {
   return error === "Permission denied" ? { is: "denied" } : { is: "unknown", why: error || "it cannot be inspected" };
 }
 
-/**
- * @param self this host's name, which distinguishes local disks that have no other identity from those of other hosts
- */
+/** @param self this host's name, which tells local disks without another identity from those of other hosts */
 export async function inspectDisks(
   sources: readonly DiskSource[],
   host: DiskHost,
@@ -229,7 +222,6 @@ export async function newerOverlays(
   );
 }
 
-/** Returns the backing file name from a qcow2 header. Offsets are from QEMU's docs/interop/qcow2. */
 function backingFileOf(header: Buffer): string | undefined {
   if (header.length < headerBytes || header.toString("latin1", 0, 4) !== "QFI\xfb") return undefined;
   const offset = Number(header.readBigUInt64BE(8));

@@ -12,16 +12,11 @@ interface Probe {
   respondedMs: number;
 }
 
-/**
- * Checks without blocking whether mounts respond, with one child process per mount. It uses statfs(2), which is never
- * served from a cache.
- */
+/** Checks without blocking, in one child process per mount. It uses statfs(2), which is never served from a cache. */
 export class MountProbes {
   readonly #probes = new Map<string, Probe>();
 
-  /**
-   * Starts a probe unless one is running, and returns the result of the earlier probes. An error counts as a response.
-   */
+  /** Starts a probe unless one is running, and returns the earlier probes' result. An error counts as a response. */
   ask(mount: string, path: string): MountResponse {
     const nowMs = performance.now();
     const probe = this.#probes.get(mount) ?? { startedMs: undefined, respondedMs: Number.NEGATIVE_INFINITY };

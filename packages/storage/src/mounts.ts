@@ -1,6 +1,4 @@
-/**
- * Finds a path's file system from mountinfo without touching the path, which would hang if its server is unreachable.
- */
+/** Finds a path's file system from mountinfo, because touching the path would hang if its server is unreachable. */
 import { dirname, join, resolve } from "node:path";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
@@ -12,7 +10,6 @@ export interface Mount {
   readonly root: string;
   /** File system type, such as `ext4`, `nfs4` or `fuse.glusterfs`. */
   readonly type: string;
-  /** Device, or server and export. */
   readonly source: string;
   /** The mount option, such as `nolock`, that makes file locks local to this host. */
   readonly localLocks?: string;
@@ -40,11 +37,7 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
 /** Cache of the parsed mount table, which is read several times a second and rarely changes. */
 let lastRead: { readonly text: string; readonly mounts: readonly Mount[] } = { text: "", mounts: [] };
 
-/**
- * Returns a process's mount table, which is empty if the process has exited.
- *
- * @throws AgentError STATE_FILE_UNAVAILABLE
- */
+/** The table is empty if the process has exited. @throws AgentError STATE_FILE_UNAVAILABLE */
 export function readMounts(pid: number | "self" = "self"): readonly Mount[] {
   const text = readTextOrUndefined(`/proc/${pid}/mountinfo`) ?? "";
   if (text !== lastRead.text) lastRead = { text, mounts: parseMounts(text) };
@@ -90,10 +83,7 @@ export function resolvePath(
   return { mount, local, path: join(mount.root, local.slice(mount.point === "/" ? 0 : mount.point.length)) };
 }
 
-/**
- * Returns the mount with the longest mount point that contains the path. Of two mounts on the same point, the later
- * hides the earlier.
- */
+/** The longest mount point that contains the path wins. Of two mounts on one point, the later hides the earlier. */
 export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefined {
   let found: Mount | undefined;
   for (const mount of mounts) {

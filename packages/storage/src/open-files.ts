@@ -1,6 +1,4 @@
-/**
- * Inspects a process's open files through procfs, never touching the files themselves, because their storage may hang.
- */
+/** Inspects open files through procfs, never touching the files themselves, because their storage may hang. */
 import { readdirSync, readlinkSync } from "node:fs";
 import type { DiskLocation } from "./backend.ts";
 import { backendOf } from "./backend-table.ts";
@@ -10,7 +8,6 @@ import { type Mount, mountOf, readMounts } from "./mounts.ts";
 
 export interface OpenFile {
   readonly fd: string;
-  /** The descriptor's link target: a path, or a name such as `socket:[INODE]`. */
   readonly target: string;
 }
 
@@ -22,10 +19,7 @@ export function openFiles(pid: number): readonly OpenFile[] {
   });
 }
 
-/**
- * Whether writes to any of these files can reach shared storage after the process is killed. Undefined if the process
- * has exited.
- */
+/** Whether writes to these files can reach shared storage after a kill. Undefined if the process has exited. */
 export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): boolean | undefined {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   if (mounts.length === 0) return undefined;
@@ -49,13 +43,11 @@ export function isOnReplica(pid: number): boolean {
 export interface WritableFile {
   /** The descriptor's path in procfs. */
   readonly path: string;
-  /** Whether QEMU holds its image lock on the file. */
   readonly isLocked: boolean;
   /** Identifies the file's mount if other hosts may share it. */
   readonly remoteMount: string | undefined;
 }
 
-/** Returns the files, excluding devices, that a process has open for writing. */
 export function writableFiles(pid: number): readonly WritableFile[] {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   return openFiles(pid).flatMap((file) => {

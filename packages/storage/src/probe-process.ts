@@ -1,7 +1,4 @@
-/**
- * Runs probes of guest storage in child processes. Any path that a definition names may hang, and a thread that blocks
- * on it cannot be recovered.
- */
+/** Probes run in child processes, because any guest path may hang and a thread blocked on it cannot be recovered. */
 import { spawn } from "node:child_process";
 
 export interface ProbeOutput {
@@ -12,7 +9,6 @@ export interface ProbeOutput {
 /** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
 
-/** The most recently queued probe of each mount. */
 const queues = new Map<string, Promise<unknown>>();
 const stuck = new Set<string>();
 

@@ -11,12 +11,7 @@ export interface ToolOptions {
   readonly package?: string;
 }
 
-/**
- * Runs a program without a shell.
- *
- * @returns its standard output
- * @throws ToolError
- */
+/** Runs a program without a shell and returns its standard output. @throws ToolError */
 export type RunTool = (command: readonly [string, ...string[]], options?: ToolOptions) => Promise<string>;
 
 export class ToolError extends AgentError {

@@ -1,4 +1,3 @@
-/** Implementations of `store` and `probe` for disks on mounts, and on servers that QEMU connects to. */
 import { connect, isIP } from "node:net";
 import type { DiskLocation, StorageBackend, StoreState } from "./backend.ts";
 import { attempt } from "./kernel-files.ts";
@@ -38,10 +37,7 @@ const defaultPorts: Readonly<Record<string, number>> = {
   ...{ ssh: 22, http: 80, https: 443, ftp: 21, ftps: 990 },
 };
 
-/**
- * Returns the disk's TCP servers, skipping Unix sockets. A port follows the last colon, unless that colon is part of an
- * IPv6 address.
- */
+/** Skips Unix sockets. A port follows the last colon, unless that colon is part of an IPv6 address. */
 function endpointsOf({ network }: DiskLocation): readonly { readonly host: string; readonly port: number }[] {
   return (network?.servers ?? []).flatMap((server) => {
     const [, host = server, given] = /^([^:]+|\[.*\]|.*:.*[^:]):(\d{2,5})$/.exec(server) ?? [];
@@ -56,10 +52,7 @@ function serverName(location: DiskLocation): string | undefined {
   return servers.length === 0 ? undefined : `${location.network?.protocol} server ${servers.sort().join(",")}`;
 }
 
-/**
- * Only opens a TCP connection, because a login could take the server's only session or end a `qemu-nbd` that is not
- * persistent.
- */
+/** Only connects, because a login could take the server's only session or end a `qemu-nbd` that is not persistent. */
 async function probeServers(location: DiskLocation): Promise<StoreState> {
   const states = await Promise.all(endpointsOf(location).map(({ host, port }) => probeServer(host, port)));
   return states.find(({ is }) => is === "responds") ?? states[0] ?? { is: "unknown", why: "it names no server" };

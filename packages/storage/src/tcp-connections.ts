@@ -8,7 +8,6 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { readAttribute } from "./kernel-files.ts";
 import type { OpenFile } from "./open-files.ts";
 
-/** The two ends of a TCP connection, in the syntax of `ss`. */
 export interface Endpoints {
   readonly local: string;
   readonly remote: string;
@@ -55,10 +54,7 @@ export async function destroyConnections(connections: readonly Endpoints[]): Pro
   return destroyed;
 }
 
-/**
- * Like {@link destroyConnections}, for all connections with this address and port at the given end. Listening sockets
- * are not affected.
- */
+/** Like {@link destroyConnections}, for all connections with this endpoint. Listening sockets are not affected. */
 export function destroyConnectionsAt(end: keyof Endpoints, endpoint: string): Promise<number | string> {
   return runSs(["-K", "-H", "-t", "-n", `${end === "local" ? "src" : "dst"} ${endpoint}`]);
 }
@@ -105,10 +101,7 @@ export async function probeConnectionDestroy(): Promise<string | undefined> {
   }
 }
 
-/**
- * Converts a /proc/net/tcp address, which has 32-bit words in host byte order and then the port: `0100007F:1F90` is
- * 127.0.0.1:8080.
- */
+/** /proc/net/tcp has 32-bit words in host byte order, then the port: `0100007F:1F90` is 127.0.0.1:8080. */
 function formatEndpoint(end: string): string {
   const [address = "", port = ""] = end.split(":");
   const bytes = (address.match(/.{8}/g) ?? []).flatMap((word) => (word.match(/../g) ?? []).reverse());

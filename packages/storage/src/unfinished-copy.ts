@@ -27,7 +27,6 @@ export async function unmarkUnfinished(disk: string): Promise<void> {
   await syncDirectory(dirname(disk));
 }
 
-/** Returns why no guest may start from these disks, or undefined if none is marked as an unfinished copy. */
 export async function unfinishedCopyProblem(
   sources: readonly DiskSource[],
   host: DiskHost,

@@ -1,4 +1,3 @@
-/** Test fixture that serves the local API on a real socket in a temporary directory, and can send raw requests. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
@@ -18,7 +17,6 @@ export class ApiFixture {
     onTestFinished(() => rmSync(this.directory, { recursive: true }));
   }
 
-  /** Starts the API for a fake agent, and closes it when the test ends. */
   async serve(
     change: {
       agent?: ReturnType<typeof fakeAgent>;
@@ -54,7 +52,6 @@ export class ApiFixture {
     });
   }
 
-  /** Sends one HTTP request over the socket, bypassing the client. */
   raw(method: string, path: string, body?: string): Promise<{ status: number; text: string }> {
     return new Promise((resolve, reject) => {
       const clientRequest = request({ socketPath: this.socketPath, method, path, agent: false }, (response) => {

@@ -1,21 +1,16 @@
-/** A fake agent that serves a fixed snapshot, for tests of the API layer. */
-
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { type RecordedOperations, recordedOperations } from "../../../../test/support/recorded-operations.ts";
 import type { RunningAgent } from "../../src/api/running-agent.ts";
 import type { AgentEvent } from "../../src/core/events/event-file.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 
-/** A fake agent that records the commands it receives. */
 export interface FakeAgent extends RunningAgent {
   readonly operated: RecordedOperations["operated"];
   readonly ordered: RecordedOperations["ordered"];
   emit(event: AgentEvent): void;
-  /** The number of registered event listeners. */
   readonly listeners: number;
 }
 
-/** Returns the snapshot of a single-host fleet with one guest. */
 export function oneHost(change: Partial<AgentSnapshot> = {}): AgentSnapshot {
   const profile = { name: "lan", renewMs: 1000, fenceMs: 4000, killMs: 500, stopMs: 1000, watchdogMs: 0, rho: 0.01 };
   const claim = { owner: "h1", inc: 1, epoch: 1, runId: "h1/1/1" };
@@ -79,7 +74,6 @@ export function oneHost(change: Partial<AgentSnapshot> = {}): AgentSnapshot {
   };
 }
 
-/** Creates an agent that serves `snapshot()` and records commands. */
 export function fakeAgent(snapshot: () => AgentSnapshot = oneHost): FakeAgent {
   const events: AgentEvent[] = [];
   const listeners = new Set<(event: AgentEvent) => void>();
@@ -119,7 +113,6 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** Creates a log that records its lines. */
 export function recordingLog(): { readonly log: AgentLog; readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   const write =

@@ -1,4 +1,3 @@
-/** Tests of health, readiness and metrics over HTTP. */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { request } from "node:http";

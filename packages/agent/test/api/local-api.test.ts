@@ -1,4 +1,3 @@
-/** Tests of the local API over a real socket: access control, the client, and operator commands. */
 import { chmodSync, existsSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -189,10 +188,7 @@ describe("a user without permission", () => {
   });
 });
 
-/**
- * Returns the error code that an unprivileged user gets. Root drops to `nobody`; any other user removes their own
- * access to the socket.
- */
+/** Root drops to `nobody`; any other user removes their own access to the socket. */
 async function codeOfAnotherUser(path: string): Promise<string> {
   if (process.getuid?.() !== 0) {
     chmodSync(path, 0o000);

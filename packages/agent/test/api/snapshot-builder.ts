@@ -1,4 +1,3 @@
-/** Builds the snapshot of a fleet as seen by its first host, with any number of hosts and guests. */
 import type { GuestAdvert, HostAdvert } from "@berth/claims";
 import type { ObservedDomain } from "@berth/model";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
@@ -7,7 +6,6 @@ import { oneHost } from "./fake-agent.ts";
 
 type Gossip = AgentSnapshot["gossip"][number];
 
-/** The fleet to build a snapshot of. */
 export interface FleetLayout {
   /** The host names. The snapshot is that of the first host. */
   readonly hosts: readonly string[];
@@ -18,13 +16,11 @@ export interface FleetLayout {
   /** For each host, the peers that report reaching it. */
   readonly heardBy?: Readonly<Record<string, readonly string[]>>;
   readonly voters?: readonly string[];
-  /** Additional gossip entries. */
   readonly gossip?: readonly Gossip[];
   readonly advert?: Readonly<Record<string, Partial<HostAdvert>>>;
   readonly change?: Partial<AgentSnapshot>;
 }
 
-/** Builds a host's advert for a guest that it owns. */
 export function guestAdvertEntry(origin: string, guest: string, change: Partial<GuestAdvert> = {}): Gossip {
   const body: GuestAdvert = {
     ...{ kind: "guest", guest, uuid: `uuid-${guest}`, promised: true, mode: "quorum" },

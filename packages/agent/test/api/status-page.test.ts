@@ -1,4 +1,3 @@
-/** Tests of the status page's markup and timelines, without a browser. */
 import { describe, expect, it } from "vitest";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
 import { outages, type TimelineEntry } from "../../src/api/page/outages.ts";

@@ -238,8 +238,7 @@ test("SIGTERM ends the run early, with a report of the unfinished promises", asy
   const child = spawn(process.execPath, [script, argument], { stdio: ["pipe", "pipe", "inherit"] });
   const output = text(child.stdout);
   child.stdin.end("go\n");
-  // The process handles signals once it has printed its first line. A signal before the shutdown step begins is just as
-  // valid, so nothing else needs to be awaited.
+  // The process handles signals once it has printed its first line. A signal before the shutdown step is just as valid.
   await once(child.stdout, "data");
   const killing = setInterval(() => child.kill("SIGTERM"), 100);
   await once(child, "exit");

@@ -1,4 +1,3 @@
-/** Runs a dry run of a policy that changes everything, and records the RPC calls to libvirtd. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -45,9 +45,7 @@ interface Fixture {
 }
 
 const guestStates = ["create", "running", "suspended", "down", "delete"] as const;
-/**
- * Generates a random policy. Every guest has XML, so that `running` and `suspended` are reachable even if it is absent.
- */
+/** Every guest has XML, so that `running` and `suspended` are reachable even if it is absent. */
 function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)] as Item;
   const guests = Array.from({ length: fixture.guests }, (_, index): GuestLine => {
@@ -71,7 +69,6 @@ function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
   return [...networks, ...guests];
 }
 
-/** A convergence process that has loaded its modules and waits for the signal to begin. */
 class WaitingPass {
   readonly child: ChildProcess;
   readonly #lines: Interface;
@@ -108,7 +105,6 @@ class WaitingPass {
   }
 }
 
-/** Whether a process was killed, and the time from its `begin` and `step` lines to its exit. */
 interface ExitResult {
   readonly killed: boolean;
   readonly beginMs: number;
@@ -121,10 +117,7 @@ interface Tally {
   halfway: number;
 }
 
-/**
- * Runs the kill rounds. Where a kill lands depends on chance and on load, so up to three times `rounds` are run until
- * enough runs were killed, and enough of them halfway.
- */
+/** Where a kill lands depends on chance and load, so up to three times `rounds` are run to reach `enough`. */
 async function killRounds(fixture: Fixture, rounds: number, enough: Tally, random: () => number): Promise<Tally> {
   const tally = { killed: 0, halfway: 0 };
   const continues = (round: number) =>
@@ -179,7 +172,6 @@ function stepsIn(report: PassReport): number {
   return report.promises.reduce((sum, { steps }) => sum + steps.length, 0);
 }
 
-/** Runs one convergence run without a kill, to measure its duration and fill the compile cache. */
 async function completePass(fixture: Fixture, random: () => number): Promise<ExitResult> {
   const file = join(directory, "whole.cf");
   writeFileSync(file, fleetPolicy(randomFleet(fixture, random)));

@@ -40,7 +40,6 @@ export class PassFixture {
   readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#directory, "embedded.json")) });
   readonly #pass: FleetPass;
   readonly #policy = new PolicyState();
-  /** Whether this host owns the guests. */
   owned = false;
 
   constructor() {
@@ -58,7 +57,6 @@ export class PassFixture {
     });
   }
 
-  /** Performs one convergence run with a policy of these promises. */
   async run(...lines: readonly GuestLine[]): Promise<readonly PromiseReport[]> {
     await this.#promise(lines);
     return (await this.#pass.run()).promises;

@@ -45,7 +45,6 @@ function item(name: string, stage: PromisePlan["stage"], steps: readonly Step[])
   };
 }
 
-/** Performs the items, and returns a log of `begin|end name kind` lines. */
 async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLine: (line: string) => void = () => {}) {
   const log: string[] = [];
   const results = await performPlan({ items }, hypervisor, {

@@ -1,4 +1,3 @@
-/** Tests what the event log retains after a restart, a crash, file damage and a step of the wall clock. */
 import {
   appendFileSync,
   mkdirSync,

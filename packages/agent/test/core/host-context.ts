@@ -13,9 +13,6 @@ export function peer(hostId: string, change: Partial<MemberStatus> = {}): Member
   return { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, heardBy: [], ...change };
 }
 
-/**
- * The context of one service under test: it records what is sent and logged, and the test sets the time and the peers.
- */
 export function hostContext(self = "h2") {
   const sent: { to: string; notice: AgentNotice }[] = [];
   const logged: LogEvent[] = [];

@@ -1,7 +1,4 @@
-/**
- * Runs what `berth agent` runs, as a separate process: the agent of a single-host fleet in the directory given as the
- * argument.
- */
+/** Runs a single-host fleet's agent as `berth agent` does, in the directory given as the argument. */
 import { writeSync } from "node:fs";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";

@@ -4,10 +4,7 @@ import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths } from "../../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 
-/**
- * Writes a dead-man's heartbeat without running a dead-man, since guests of the embedded hypervisor have no process to
- * kill. Tests stop it to simulate a failed dead-man.
- */
+/** Only writes heartbeats, since guests of the embedded hypervisor have no process to kill. */
 export class DeadManDouble {
   readonly #path: string;
   #poll = 0;

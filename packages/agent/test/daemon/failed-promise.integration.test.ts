@@ -9,7 +9,6 @@ import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
-/** A hypervisor that refuses to define networks. */
 const withoutNetworks: HypervisorOpener = async (_uri, { stateDir }) => {
   const hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(stateDir, "embedded.json")) });
   const perform = hypervisor.perform.bind(hypervisor);

@@ -5,10 +5,7 @@ import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, predefinedGuest } from "./daemon-guests.ts";
 
-/**
- * Promises a guest that runs on `host`. That host gets the policy first, because another host with a definition could
- * otherwise claim the guest.
- */
+/** `host` gets the policy first, because another host with a definition could otherwise claim the guest. */
 async function adopt(fleet: DaemonFleet, host: string, guest: string): Promise<void> {
   const policy = fleetPolicy([predefinedGuest(guest)]);
   fleet.writePolicy(policy, host);

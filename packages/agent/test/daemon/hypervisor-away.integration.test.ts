@@ -54,8 +54,7 @@ test("a guest is shown as unknown on every host, but neither stopped nor moved, 
   const daemon = daemons.get(owner) ?? expect.fail(`no ${owner}`);
   daemon.away = true;
   await fleet.until(() => fleet.snapshot(owner).hypervisorProblem !== undefined, true);
-  // Wait until other hosts are known as candidates, which is when an owner that considered itself ineligible would
-  // release the guest.
+  // An owner that considered itself ineligible would release the guest once other hosts are known as candidates.
   const seen = new Set<string | undefined>();
   const since = fleet.snapshot(owner).upMs;
   await fleet.until(() => seen.add(phase()) && fleet.snapshot(owner).upMs - since > 3_000, true);

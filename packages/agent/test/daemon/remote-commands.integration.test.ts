@@ -1,5 +1,3 @@
-/** Tests of remote commands between real agents over real connections. */
-
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";

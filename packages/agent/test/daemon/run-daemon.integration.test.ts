@@ -13,10 +13,7 @@ import { builtGuest } from "./daemon-guests.ts";
 
 const main = fileURLToPath(new URL("daemon-process.ts", import.meta.url));
 
-/**
- * Spawns the agent whose state is in `directory`. It handles signals once this resolves; `hasStarted` reports when
- * startup is complete.
- */
+/** The agent handles signals once this resolves; `hasStarted` reports when startup is complete. */
 async function startDaemon(directory: string) {
   const child = spawn(process.execPath, [main, directory], { stdio: ["ignore", "pipe", "pipe"] });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -46,7 +43,6 @@ function promiseGuest(command: string): void {
   writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${answer}\n$&`));
 }
 
-/** Returns the comment of the guest's promise in the policy in force. */
 async function comment(): Promise<string | undefined> {
   const { socketPath } = defaultAgentConfig(join(directory, "run"));
   return (await agentClient({ socketPath }).snapshot()).policy.promises[0]?.comment;

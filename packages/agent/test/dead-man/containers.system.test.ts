@@ -1,4 +1,3 @@
-/** Tests how the dead-man fences containers while libvirtd is down, and what the hypervisor reports afterward. */
 import { existsSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FenceDriver } from "@berth/drivers/fence-driver";

@@ -1,7 +1,4 @@
-/**
- * A fake agent that extends the dead-man's deadline ten times a second until it is killed.
- * Arguments: run directory, lease duration in milliseconds, guests as JSON.
- */
+/** A fake agent that keeps extending the dead-man's deadline. Arguments: run directory, lease in ms, guests as JSON. */
 import { argv } from "node:process";
 import { after } from "@berth/claims";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";

@@ -1,4 +1,3 @@
-/** A private host with real QEMU guests, in which dead-man processes run. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +18,6 @@ const feeder = fileURLToPath(new URL("./dead-man-feeder.ts", import.meta.url));
 /** Kept between runs, as in the systemd unit. The cache halves the dead-man's startup time. */
 const compileCache = join(tmpdir(), "berth-compile-cache");
 
-/** A guest's lifecycle event and the time at which it was received. */
 export interface SeenEvent {
   readonly guest: string;
   readonly event: string;
@@ -29,7 +27,6 @@ export interface SeenEvent {
 /** Feed timeouts that are long enough for a loaded machine, so that no guest is killed that could have been paused. */
 export const generousTimeouts = { killMs: 5_000, stopMs: 10_000, pollMs: 50 };
 
-/** The private host of one test file. */
 export class DeadManHost {
   readonly libvirtd: PrivateLibvirtd;
   readonly clock: HostClock;
@@ -64,7 +61,6 @@ export class DeadManHost {
     return found?.state?.state ?? "off";
   }
 
-  /** Returns the pid and start time of a guest's QEMU process, as seen inside the private host. */
   processOf(name: string): ProcessIdentity {
     return this.identity(Number(readFileSync(this.libvirtd.outsidePath(`/run/libvirt/qemu/${name}.pid`), "utf8")));
   }
@@ -97,7 +93,6 @@ export class DeadManHost {
   }
 }
 
-/** One run directory and the processes that use it. */
 export class DeadManRun {
   readonly link: DeadManLink;
   readonly #host: DeadManHost;
@@ -114,7 +109,6 @@ export class DeadManRun {
     return this.#host.libvirtd.outsidePath(this.#inside);
   }
 
-  /** The combined standard error of the dead-man processes in this run directory. */
   get log(): string {
     return this.#log;
   }
@@ -171,14 +165,12 @@ export class DeadManRun {
     return readTmpfsFile(deadManPaths(this.outside).heartbeat) as DeadManHeartbeat | undefined;
   }
 
-  /** Sends a signal to the pid in the dead-man's heartbeat. */
   async signal(name: "KILL" | "TERM" | "STOP" | "CONT"): Promise<void> {
     const pid = this.heartbeat()?.pid;
     if (pid !== undefined) await this.#host.libvirtd.run("sh", "-c", `kill -${name} ${pid}`).catch(() => {});
   }
 }
 
-/** Builds a guest's entry for the feed. */
 export function listed(guest: string, more: Partial<FeedGuest> = {}): FeedGuest {
   return { guest, uuid: "", resumeInFlight: false, onIsolated: { kind: "pause" }, ...more };
 }

@@ -1,7 +1,3 @@
-/**
- * Tests the dead-man as a real process with a real libvirtd and real guests, while the other components are stopped or
- * absent.
- */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { findGuestProcesses, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";

@@ -1,4 +1,3 @@
-/** Tests what happens to the disks of real guests when their host's lease expires. */
 import { spawn } from "node:child_process";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
@@ -63,7 +62,6 @@ async function startDeadMan(): Promise<void> {
   }, generous);
 }
 
-/** Lets the lease expire, and waits until the dead-man has logged the release of each guest's disks. */
 async function isolate(...guests: readonly string[]): Promise<void> {
   run.feed(
     100,

@@ -14,7 +14,6 @@ export interface GuestLine {
   readonly extra?: Readonly<Record<string, string>>;
 }
 
-/** Returns a policy with one bundle that has a promise for each line. */
 export function fleetPolicy(lines: readonly GuestLine[]): string {
   const bodies: string[] = [];
   const body = (kind: string, name: string, attributes: Readonly<Record<string, string>>) => {
@@ -52,7 +51,6 @@ ${promises.join("\n")}}
 ${bodies.join("\n")}`;
 }
 
-/** Wraps a value in double quotes, unless it is a list or an `@` reference. */
 function quoted(value: string): string {
   return /^(\{.*\}|@.*)$/s.test(value) ? value : `"${value.replaceAll('"', '\\"')}"`;
 }

@@ -1,4 +1,3 @@
-/** Tests `berth doctor` on fake hosts that are prepared in a directory. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";

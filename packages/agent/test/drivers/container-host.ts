@@ -18,8 +18,7 @@ export async function containerHost(): Promise<MatrixHost> {
       const pid = controller.stdout.trim();
       await libvirtd.run("sh", "-c", `kill -9 $(pgrep -P ${pid})`);
       while ((await virsh("domstate", name)) === "running") {
-        // libvirt 9 sometimes misses the exit of a container that has just started, and then reports it as running
-        // forever.
+        // libvirt 9 sometimes misses the exit of a container that has just started, and reports it as running forever.
         const isGone = await libvirtd.run("test", "!", "-e", `/proc/${pid}`).then(
           () => true,
           () => false,
@@ -38,10 +37,7 @@ export function containerPaths({ outsidePath }: PrivateLibvirtd) {
   return { cgroupRoot: outsidePath("/sys/fs/cgroup"), runDirectory: outsidePath("/run/libvirt/lxc") };
 }
 
-/**
- * Returns a container that shares the host's file system, and whose init sleeps. With `deaf`, init ignores shutdown
- * requests.
- */
+/** With `deaf`, the container's init ignores shutdown requests. */
 export const containerXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) => {
   const trap = deaf === true ? "" : "trap 'exit 0' TERM; ";
   return `<domain type='lxc'>

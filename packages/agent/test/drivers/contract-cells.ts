@@ -1,4 +1,3 @@
-/** The expected result of each kind of step from each start state, on every hypervisor. */
 import type { NetworkState, StartState, StepInit } from "../../../../test/support/drivers/contract-host.ts";
 
 /** For each start state, the state after the step or the expected error code. */

@@ -1,4 +1,3 @@
-/** Hypervisor contract test for a guest whose state cannot be read: it is never reported as absent or off. */
 import type { PollOptions } from "@berth/drivers/hypervisor";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";

@@ -1,6 +1,5 @@
 import type { GuestPromise } from "@berth/model";
 
-/** Returns an evaluated guest promise, with defaults for everything that `differences` omits. */
 export function guestPromise(name: string, differences: Partial<GuestPromise> = {}): GuestPromise {
   return {
     kind: "guest",

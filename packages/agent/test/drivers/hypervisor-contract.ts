@@ -1,7 +1,4 @@
-/**
- * The contract that every hypervisor driver must meet: for each kind of step and each start state, the resulting state
- * or error code. A suite calls {@link describeHypervisorContract} with its own host.
- */
+/** The contract of every hypervisor driver: the resulting state or error code for each step and start state. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import {
   ContractGround,
@@ -33,10 +30,7 @@ export function describeHypervisorContract(
   });
 }
 
-/**
- * Returns the expected results on this host. A step that its hypervisor does not support fails for every existing
- * guest.
- */
+/** A step that this host's hypervisor does not support fails for every existing guest. */
 function expectedHere(fixture: ContractGround, kind: string, expected: Readonly<Record<StartState, string>>) {
   const isRefused = fixture.host.refuses?.[kind] !== undefined;
   const own = fixture.host.differs?.[kind];

@@ -1,4 +1,3 @@
-/** Tests a long-lived libvirt connection: cached runs, external changes, and libvirtd restarts. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -16,7 +16,6 @@ export interface LibvirtContractInit {
   readonly crash: (virsh: (...args: string[]) => Promise<string>, name: string) => Promise<void>;
 }
 
-/** Returns a contract host on a private libvirtd. States that no step can produce are arranged with virsh. */
 export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
   const directory = mkdtempSync(join(tmpdir(), "berth-contract-"));
   let files = 0;

@@ -28,7 +28,6 @@ import {
   checkOrRecordSupport,
 } from "./support-record.ts";
 
-/** A contract host with the configuration that convergence runs need. */
 export interface MatrixHost extends ContractHost {
   readonly type: "kvm" | "test" | "xen" | "zone" | "esx" | "ec2";
   /** @default the driver that the configuration selects */
@@ -271,7 +270,6 @@ export function describeStateMatrix(
   });
 }
 
-/** Asserts that every promise was kept, without steps or pending changes. */
 export function expectQuiet(report: PassReport): void {
   const notQuiet = report.promises.filter(
     ({ outcome, steps, pending }) => outcome !== "kept" || steps.length > 0 || pending.length > 0,

@@ -1,4 +1,3 @@
-/** Reads and writes the support table in docs/policy.md, which lies between two marker comments. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

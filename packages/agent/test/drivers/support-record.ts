@@ -10,10 +10,7 @@ import type { PassReport } from "../../src/converge/pass-report.ts";
 
 const directory = join(import.meta.dirname, "support");
 
-/**
- * The observed support of one hypervisor: the state that each promise led to, and the effect of each attribute. Stored
- * as JSON.
- */
+/** The state that each promise led to, and the effect of each attribute. Stored as JSON. */
 export interface ObservedSupport {
   readonly states: Readonly<Record<string, string>>;
   readonly attributes: Readonly<Record<string, AttributeSupport>>;
@@ -48,7 +45,6 @@ export interface AttributeTrial {
   readonly interface?: Readonly<Record<string, string>>;
 }
 
-/** The inputs of the trials: minimal resources, an image, a network and a definition. */
 export interface TrialDependencies {
   readonly resources: Readonly<Record<string, string>>;
   readonly baseline: string;

@@ -14,7 +14,6 @@ const replyPayloads = (version: number): ReadonlyMap<number, readonly number[]> 
 /** Number of 32-bit header words: length, program, version, procedure, type, serial, status. */
 const headerWords = 7;
 
-/** A listening fake daemon; `await using` closes it. */
 export class VersionDaemon {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -36,7 +35,6 @@ export class VersionDaemon {
     return daemon;
   }
 
-  /** Drops all connections, as a stopping daemon does. */
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));

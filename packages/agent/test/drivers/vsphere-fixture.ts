@@ -10,7 +10,6 @@ import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
-/** A Berth host connected to one simulated vSphere server through a relay. */
 export class VsphereFixture {
   readonly vsphere: SimulatedVsphere;
   readonly relay: VsphereRelay;

@@ -41,7 +41,6 @@ describe("a fleet that manages vSphere guests", () => {
     await vsphere?.stop();
   });
 
-  /** Returns the power state and boot time of each guest named web1. */
   const runs = async () => {
     const paths = ["name", "runtime.powerState", "summary.runtime.bootTime"];
     const found = await session.retrieveAll("VirtualMachine", paths);

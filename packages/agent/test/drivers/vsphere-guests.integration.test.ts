@@ -1,8 +1,3 @@
-/**
- * Tests what is specific to vSphere guests: devices, pending changes, networks, sizes, and a vCenter with several
- * hosts.
- */
-
 import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { expectQuiet } from "./state-matrix.ts";

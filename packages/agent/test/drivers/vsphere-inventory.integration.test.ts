@@ -1,7 +1,3 @@
-/**
- * Tests convergence on a vCenter whose inventory others change: snapshots, duplicate names, moves, and unreadable
- * guests.
- */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newElement, type XmlElement } from "@berth/domain-xml";

@@ -12,7 +12,6 @@ function action(kind: Exclude<Action["kind"], "resume" | "fence-disk" | "move">,
   return { id: lastId, guest, kind, why: "test" };
 }
 
-/** Creates an executor on a fake hypervisor whose steps end when the test resolves them. */
 function createExecutor(change: Partial<ActionDependencies> = {}) {
   const begun: string[] = [];
   const ends = new Map<string, PromiseWithResolvers<void>>();

@@ -4,7 +4,6 @@ import { Observer } from "../../src/guests/observer.ts";
 
 const pollResult: PollResult = { observation: { domains: [], networks: [] }, byUri: new Map() };
 
-/** Creates an observer whose polls the test resolves, and a log of its callbacks. */
 function observer(idleMs = 60_000) {
   const calls: string[] = [];
   const polls: PromiseWithResolvers<PollResult>[] = [];

@@ -1,5 +1,3 @@
-/** Tests which addresses a joining host may add to the member list, and how invalid listed addresses are corrected. */
-
 import { createHostKey } from "@berth/p2p/identity/host-key";
 import type { FleetMember, MemberDocumentBody } from "@berth/p2p/member-document";
 import { expect, test } from "vitest";

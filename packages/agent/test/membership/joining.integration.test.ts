@@ -1,4 +1,3 @@
-/** Tests joining a fleet with a token: success, each kind of refusal, and invalid clients of the join listener. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -17,7 +16,6 @@ import { MembershipFixture, type RunningHost, soon, upOf } from "./membership-fi
 
 const refused = (why: RegExp) => ({ code: "TOKEN_REFUSED", message: expect.stringMatching(why) });
 
-/** Creates a fleet and starts its first host. */
 async function startFirstHost(fixture: MembershipFixture, fleet?: string): Promise<RunningHost> {
   const { stateDir } = await fixture.create("h1", fleet);
   return await fixture.start(stateDir);
@@ -251,7 +249,6 @@ describe("the join listener", () => {
     await expect.poll(() => first.manager.joinAddresses, soon).toEqual([]);
   });
 
-  /** Opens a stream to the join listener from an unknown peer. */
   async function openExchange(fixture: MembershipFixture) {
     const first = await startFirstHost(fixture);
     const token = parseToken(await fixture.token(first.stateDir));

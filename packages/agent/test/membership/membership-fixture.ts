@@ -32,7 +32,6 @@ export class MembershipFixture implements AsyncDisposable {
   readonly #running = new Set<RunningHost>();
   #count = 0;
 
-  /** Returns the path of an unused state directory. */
   newStateDir(): string {
     this.#count += 1;
     return join(this.#root, `h${this.#count}`);
@@ -74,7 +73,6 @@ export class MembershipFixture implements AsyncDisposable {
     return host;
   }
 
-  /** Creates a join token on the given host and returns its string. */
   async token(stateDir: string, change: Partial<Parameters<typeof invite>[1]> = {}): Promise<string> {
     return (await invite(stateDir, { nowMs: Date.now(), ...change })).text;
   }
@@ -103,12 +101,10 @@ export class MembershipFixture implements AsyncDisposable {
   }
 }
 
-/** Returns the number of peers that a host is connected to. */
 export function upOf({ network }: RunningHost): number {
   return network.members().filter(({ state }) => state === "up").length;
 }
 
-/** Polling options for conditions that eventually become true. */
 export const soon = { timeout: 30_000, interval: 20 };
 
 /** Returns an address that nothing listens on. */

@@ -1,7 +1,3 @@
-/**
- * Tests membership with running agents: new member lists spread, forged ones are rejected, and removed hosts are
- * disconnected.
- */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";

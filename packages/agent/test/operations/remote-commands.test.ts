@@ -1,5 +1,3 @@
-/** Tests remote commands between hosts without a network: addressing, authorization and the order of auditing. */
-
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
@@ -25,7 +23,6 @@ function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus 
   };
 }
 
-/** Creates h1's `RemoteCommands` and records its side effects. */
 function h1(change: Partial<RemoteCommandDependencies> & { readonly sent?: SendOutcome } = {}) {
   const { sent = queued, ...overrides } = change;
   const notices: SentNotice[] = [];
@@ -56,7 +53,6 @@ function h1(change: Partial<RemoteCommandDependencies> & { readonly sent?: SendO
   return { exchange, told: notices, done, records, notes };
 }
 
-/** Waits until exactly one command has been sent, and returns its ID. */
 async function idOf(notices: readonly SentNotice[]): Promise<string> {
   await expect.poll(() => notices.length).toBe(1);
   const notice = notices[0]?.notice;

@@ -4,7 +4,6 @@ import { decodeFrame, encodeFrame, frameBytesMax } from "@berth/p2p/schemas/wire
 import { expect, test } from "vitest";
 import { placementKey } from "../../src/policy/placement-key.ts";
 
-/** Builds a distinct class expression per guest, from fifty qualified host names. */
 function classOf(guest: number): string {
   return Array.from({ length: 50 }, (_, index) => `kvm_${index}_dc${guest}_example_com`).join("|");
 }

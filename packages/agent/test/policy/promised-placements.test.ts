@@ -1,4 +1,3 @@
-/** Loads a policy and returns the placement and start order rules of its guests. */
 import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";

@@ -21,7 +21,6 @@ function load(body: string, memo = new PolicyMemo()) {
   return loadPolicy({ files: [file], config, othersWait: true }, memo);
 }
 
-/** Awaits a promise and counts how often a 1 ms timer fired on this thread meanwhile. */
 async function turnsDuring(run: Promise<unknown>): Promise<number> {
   let turns = 0;
   const timer = setInterval(() => {

@@ -1,6 +1,4 @@
-/**
- * Tests the readiness check against a real libvirtd. Paths and network devices are checked in the test's own process.
- */
+/** Paths and network devices are checked in the test's own process, not in the private libvirtd's host. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

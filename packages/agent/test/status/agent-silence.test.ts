@@ -12,10 +12,7 @@ const excuses: Excuses = {
 };
 const ping = (result: PingResult, second: number) => ({ ping: { result, askedMs: second * 1_000 } });
 
-/**
- * Returns the second at which the guest is restarted, given a 30 s timeout and a guest agent that responds until second
- * 9. `change` returns null to skip an evaluation.
- */
+/** The timeout is 30 s and the guest agent responds until second 9. `change` returns null to skip an evaluation. */
 function restartAt(change: (second: number) => Partial<SilenceInput> | null | false = () => false): number | undefined {
   let silence = noSilence(0);
   for (let second = 1; second < 500; second += 1) {

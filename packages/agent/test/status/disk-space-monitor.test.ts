@@ -1,4 +1,3 @@
-/** Tests that low space on the state disk is reported early, and that a reserve is kept while there is space. */
 import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,5 +1,3 @@
-/** Tests that one host's events reach the others and remain known when that host is gone. */
-
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice } from "@berth/p2p/transport/notice-parts";

@@ -1,4 +1,3 @@
-/** Tests that the status views and operator checks use the hosts' readiness results. */
 import type { StartObstacle } from "@berth/claims";
 import { expect, it } from "vitest";
 import { readinessResults } from "../../src/doctor/readiness-check.ts";

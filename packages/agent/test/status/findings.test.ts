@@ -1,4 +1,3 @@
-/** Tests of the finding rules that all views share. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
 import { fleetKeyWarning } from "../../src/membership/key-copies.ts";

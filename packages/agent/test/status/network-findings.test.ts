@@ -5,7 +5,6 @@ import { ClockSkew } from "../../src/status/peer-status/clock-skew.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 import { buildSnapshot } from "../api/snapshot-builder.ts";
 
-/** Returns h1's findings for the given peer status of h2. */
 function findings(h2: Partial<MemberStatus>, change: Partial<AgentSnapshot> = {}) {
   const snapshot = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1" }, change });
   const peers = snapshot.peers.map((peer) => (peer.member.hostId === "h2" ? { ...peer, ...h2 } : peer));
@@ -40,10 +39,7 @@ it("reports a flapping link, unless an MTU black hole explains it", () => {
   ]);
 });
 
-/**
- * Returns the clock skew findings for notices from h2. Each notice is its arrival time and the apparent clock offset,
- * in seconds.
- */
+/** Each notice from h2 is its arrival time and the apparent clock offset, in seconds. */
 function skewLines(...notices: readonly (readonly [number, number])[]) {
   const skew = new ClockSkew();
   for (const [at, offset] of notices) skew.add("h2", { bootMs: at * 1_000, offsetMs: offset * 1_000 });

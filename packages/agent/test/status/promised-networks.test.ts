@@ -6,9 +6,7 @@ import { promiseItems } from "../../src/status/views/promise-items.ts";
 import { oneHost } from "../api/fake-agent.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
-/**
- * Returns the state that `berth get promises` shows for a network whose goal in the last convergence run was "active".
- */
+/** The state that `berth get promises` shows for a network whose goal in the last convergence run was "active". */
 function shownState(type: NetworkPromise["type"], outcome: Outcome, change: Partial<AgentSnapshot>) {
   const promise = { ...guestPromise("default"), kind: "network", type } as NetworkPromise;
   const report = { name: "default", kind: "network", here: "active", outcome, reason: "", pending: [] };

@@ -1,7 +1,3 @@
-/**
- * Tests for a guest that can start nowhere: the obstacle on each host is reported, and its promise is not shown as
- * kept.
- */
 import type { HostAdvert } from "@berth/claims";
 import type { GuestPromise, Outcome } from "@berth/model";
 import type { HostHealth } from "@berth/p2p/agent-notice";

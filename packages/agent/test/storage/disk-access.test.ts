@@ -13,9 +13,7 @@ const diskXml = (name: string, more = "") => `<disk type='block'><source dev='/d
 const domainXml = (...disks: string[]) => `<domain><devices>${disks.join("")}</devices></domain>`;
 const xml = domainXml(diskXml("a"));
 
-/**
- * Creates a host whose disks belong to the back end `inactive` until it has acquired them, and to `active` afterward.
- */
+/** The host's disks belong to the back end `inactive` until it has acquired them, and to `active` afterward. */
 function setUp() {
   const runDir = mkdtempSync(join(tmpdir(), "berth-access-"));
   onTestFinished(() => rmSync(runDir, { recursive: true }));

@@ -26,9 +26,7 @@ async function storeWith(pair: Partial<RecordedReplicas> | undefined) {
   return { stateDir, records };
 }
 
-/**
- * Creates host h2, which has claimed `db` after h1. The kernel and the voters are faked; `test/storage` uses real ones.
- */
+/** h2 has claimed `db` after h1. The kernel and the voters are faked; `test/storage` uses real ones. */
 async function h2(pair: Partial<RecordedReplicas> | undefined) {
   const { stateDir, records } = await storeWith(pair);
   const state = {

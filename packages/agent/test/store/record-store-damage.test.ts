@@ -7,9 +7,7 @@ import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { forgotten, identity, newPath, owned, sorted } from "./store-fixture.ts";
 
-/**
- * Returns a copy of an open store with 220 commits. As after a crash, the last commits are only in the write-ahead log.
- */
+/** Copies an open store with 220 commits. As after a crash, the last commits are only in the write-ahead log. */
 async function crashedStore(): Promise<{ readonly path: string; readonly expected: string[] }> {
   const original = newPath();
   const first = await openRecordStore(original);
@@ -137,8 +135,7 @@ describe("a damaged store", () => {
       rmSync(copy, { recursive: true });
     }
     expect(outcomes.refused).toBeGreaterThan(10);
-    // This is why the write-ahead log and the checksums exist: LevelDB alone silently opens such a store with data
-    // missing.
+    // LevelDB alone silently opens such a store with data missing, hence the write-ahead log and the checksums.
     expect(outcomes.olderWithoutTheGuards).toBeGreaterThan(0);
   });
 
@@ -158,10 +155,7 @@ describe("a damaged store", () => {
   });
 });
 
-/**
- * Counts the entries that LevelDB alone finds in a copy, without the store's checks. Undefined if the copy does not
- * open.
- */
+/** Counts the entries in a copy, without the store's checks. Undefined if the copy does not open. */
 async function keysByLevelAlone(path: string): Promise<number | undefined> {
   const copy = `${path}.alone`;
   cpSync(join(path, "level"), copy, { recursive: true });

@@ -1,4 +1,3 @@
-/** Tests the store under real faults: processes killed during a write, a full disk, and two processes opening it. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, cpSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -119,7 +118,6 @@ describe("a store that another process has open", () => {
   });
 });
 
-/** Runs `work` on a small private file system, which it may fill. */
 async function onSmallDisk(size: string, work: (disk: string) => Promise<void>): Promise<void> {
   const disk = mkdtempSync(join(directory, "disk-"));
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", disk]);
@@ -130,7 +128,6 @@ async function onSmallDisk(size: string, work: (disk: string) => Promise<void>):
   }
 }
 
-/** Writes until the disk is full, like a runaway log file. */
 function fill(disk: string): void {
   const file = openSync(join(disk, "log"), "a");
   try {

@@ -1,6 +1,3 @@
-/**
- * Tests the record store: what it returns, what it refuses to open, and the list that it maintains for the dead-man.
- */
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";

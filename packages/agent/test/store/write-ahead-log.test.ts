@@ -1,4 +1,3 @@
-/** The write-ahead log keeps every acknowledged commit in two files until LevelDB has it. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { acquireFileLock } from "@berth/runtime/state/file-lock";

@@ -13,7 +13,6 @@ import { configuration } from "../support/small-machine.ts";
 const at = (ms: number): Now => ({ bootMs: ms, monoMs: ms });
 const header = { fleet: "f", cfg: 1, life: 3 };
 
-/** Creates a claimant on h1, with voters on v1 to v3. */
 function newClaimant() {
   const outbox = new Outbox({ rules });
   const membership = new Membership({ outbox }, { fleet: "f", config: configuration(["v1", "v2", "v3"]) });

@@ -6,7 +6,6 @@ import { promised } from "../support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3", "h4", "h5"];
 
-/** Returns a fleet in which one guest has run for a while, and the guest's owner. */
 function steady(diskFence: NonNullable<PromisedGuest["diskFence"]>) {
   const fleet = new SmallFleet({ hosts, voters: hosts, guests: [{ ...promised("g"), diskFence }] });
   fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
@@ -14,7 +13,6 @@ function steady(diskFence: NonNullable<PromisedGuest["diskFence"]>) {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-/** The host that owns the guest and has a lease. */
 const ownerOf = (fleet: SmallFleet) =>
   hosts.find((host) => {
     const view = fleet.view(host);

@@ -13,10 +13,7 @@ const ofStays = ["disk/kept", "stays", "uuid/uuid-stays"];
 const all = ["disk/d", "disk/kept", "g", "stays", "uuid/uuid-g", "uuid/uuid-stays"];
 const collected = [...ofStays, "floor/"].sort();
 
-/**
- * Builds a fleet in which `g` ran on h4, was shut down and was removed from policy. No host has sent a `remains` event
- * yet.
- */
+/** `g` ran on h4, was shut down and was removed from policy. No host has sent a `remains` event yet. */
 function retired(init: Partial<SmallFleetInit> = {}): SmallFleet {
   const fleet = new SmallFleet({ hosts, guests: [stays], retentionMs: 1_000, ...init });
   fleet.setPolicy([stays, { ...g, eligible: false, classMatch: false }]);

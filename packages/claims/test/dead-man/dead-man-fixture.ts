@@ -27,7 +27,6 @@ export class DeadManFixture {
   states = new Map<string, DeadManObservation["state"]>();
   /** Calls of these kinds do nothing and do not return, until {@link release}. */
   hanging = new Set<"suspend" | "let-go">();
-  /** The hypervisor cannot release disk locks. */
   cannotReleaseLocks = false;
   kernelStorage = false;
   /** The state that a process shows after the freeze signal; undefined if the driver refuses to freeze. */
@@ -67,7 +66,6 @@ export class DeadManFixture {
     return fed;
   }
 
-  /** Completes the hung calls. */
   release(): void {
     this.hanging.clear();
     for (const work of this.#held.splice(0)) work();

@@ -1,4 +1,3 @@
-/** Guests that the dead-man freezes with a signal, where a suspend is not enough. */
 import { describe, expect, test } from "vitest";
 import type { FrozenState } from "../../src/dead-man/types.ts";
 import { clock, DeadManFixture, feed, guest, process } from "./dead-man-fixture.ts";

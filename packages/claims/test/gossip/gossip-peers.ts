@@ -7,16 +7,13 @@ import { Random } from "../../src/random.ts";
 import { productionRules } from "../../src/rules.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** The time at which every {@link Peer} starts. */
 export const start = { bootMs: 0, monoMs: 0 };
 
-/** The advert of a healthy host. */
 export const hostAdvert: HostAdvert = {
   ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 0, load: 0, draining: false, hypervisor: true, matches: [] },
   leased: true,
 };
 
-/** Returns h1's advert for a guest that it owns and runs. */
 export function guestAdvert(guest: string, epoch: number): GuestAdvert {
   return {
     ...{ kind: "guest", guest, uuid: `u-${guest}`, promised: true, mode: "quorum", owner: "h1", inc: 1, epoch },

@@ -3,7 +3,6 @@ import type { OperatorCommand, PromisedGuest } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
-/** Two hosts and a witness, with one guest. */
 function settled(change: Partial<PromisedGuest> = {}) {
   const hosts = ["h1", "h2"];
   const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });

@@ -6,7 +6,6 @@ import { promised } from "../support/small-machine.ts";
 const names = (count: number) => Array.from({ length: count }, (_, i) => `g${i}`);
 const five = ["h1", "h2", "h3", "h4", "h5"];
 
-/** Returns five hosts with voters on h1 to h3 and one running guest. */
 function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = {}): {
   fleet: SmallFleet;
   owner: string;
@@ -190,7 +189,6 @@ test("a host that cannot start a guest hands it to another host", () => {
   expect(fleet.running("g")[0]).not.toBe(first);
 });
 
-/** Counts the PREPARE messages of claims and refreshes that were sent since `sinceMs`. */
 function claimTraffic(fleet: SmallFleet, sinceMs: number): number {
   return fleet.messages.filter(({ message, atMs }) => message.kind === "prepare" && atMs > sinceMs).length;
 }

@@ -8,7 +8,6 @@ import { promised } from "../support/small-machine.ts";
 const three = ["h1", "h2", "h3"];
 const longEnoughMs = 15 * 60_000;
 
-/** Returns three hosts on which a guest ran, was removed from policy, and shut down. */
 function fleetWithRemovedGuest() {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g"), promised("stays")] });
   fleet.advanceUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 10_000);

@@ -1,4 +1,3 @@
-/** Which former owners are reported to a start that may have to take the guest's disks from them. */
 import { expect, test } from "vitest";
 import type { PromisedGuest } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -6,10 +5,7 @@ import { promised } from "../support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3", "h4", "h5"];
 
-/**
- * Returns a fleet in which one guest has run for a while. `nextStart` waits for the next start and returns the former
- * owners that it is given.
- */
+/** `nextStart` waits for the guest's next start and returns the former owners that it is given. */
 function steady(change: Partial<PromisedGuest> = {}) {
   const fleet = new SmallFleet({
     hosts,

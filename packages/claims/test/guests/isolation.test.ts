@@ -3,10 +3,7 @@ import type { OnIsolated } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
-/**
- * Partitions the owner in a fleet of two hosts without a witness. It has no quorum, and no other host can take the
- * guest.
- */
+/** With two hosts and no witness, the partitioned owner has no quorum and no other host can take the guest. */
 function partitioned(onIsolated: OnIsolated, mode: "quorum" | "gossip" = "quorum"): SmallFleet {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g", { onIsolated, mode })] });
   fleet.machine("h1").policy = [];

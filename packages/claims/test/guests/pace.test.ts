@@ -5,7 +5,6 @@ import { promised } from "../support/small-machine.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `vm${i}`);
 
-/** Counts the starts that were issued and have not ended. */
 function pending(fleet: SmallFleet, host: string): number {
   const { actions, domains } = fleet.machine(host);
   return actions.filter((action) => action.startsWith("start-paused")).length - domains.size;

@@ -1,7 +1,4 @@
-/**
- * Policy changes and manual actions during partitions and agent outages must leave no guest off, paused or running
- * twice.
- */
+/** Policy changes and manual actions during partitions and outages must leave no guest off, paused or running twice. */
 import { expect, test } from "vitest";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";

@@ -1,4 +1,3 @@
-/** Recovery after a fleet-wide power cut in which one host has lost its policy or its disk. */
 import { expect, test } from "vitest";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
@@ -19,8 +18,7 @@ test("a guest starts on another host if its owner boots first without a valid po
   const { fleet, owner, others } = allOff();
   fleet.machine(owner).policy = undefined;
   fleet.powerOn(owner);
-  // The first host to ask learns of the old claim from a voter that is still in quarantine. By then no voter lists the
-  // owner as late.
+  // The first host to ask learns of the old claim from a voter in quarantine. By then no voter lists the owner as late.
   fleet.drop = (from, _to, { kind }) => kind === "prepare-reply" && from === owner && fleet.nowMs < startedMs + 8_000;
   const startedMs = fleet.nowMs;
   for (const host of others) {

@@ -1,4 +1,3 @@
-/** Guests whose hypervisor cannot tell whether they are running or dead. */
 import { expect, test } from "vitest";
 import { createDeadManWith, productionRules } from "../../src/testing.ts";
 import { SmallFleet } from "../support/small-fleet.ts";

@@ -7,7 +7,6 @@ import { productionRules } from "../../src/rules.ts";
 import type { Now } from "../../src/time.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** One holder with three voters, whose replies the test supplies. */
 class OneHolder {
   readonly outbox = new Outbox({ rules: productionRules });
   readonly holder: Holder;

@@ -7,7 +7,6 @@ const push = (entries: readonly GossipEntry[], cfg = 1): GossipPush => {
   return { kind: "gossip-push", fleet: "f", cfg, entries };
 };
 
-/** A timer on Vitest's fake timers, optionally with a separate clock. */
 const timer = (nowMs: () => number = () => performance.now()): BatchTimer => ({
   nowMs,
   after: (ms, work) => {

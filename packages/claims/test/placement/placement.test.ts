@@ -22,7 +22,6 @@ function guest(
   return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes: affinity, host };
 }
 
-/** Builds a snapshot with hosts h1, h2 and so on, of these memory sizes. */
 function snapshotOf(
   sizesGib: readonly number[],
   guests: readonly PlacementGuest[],

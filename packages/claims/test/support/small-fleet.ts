@@ -32,7 +32,6 @@ export interface SmallFleetInit {
   readonly guests?: readonly PromisedGuest[];
   readonly rules?: Partial<Rules>;
   readonly profile?: Profile;
-  /** Hosts that are initially powered off. */
   readonly off?: readonly HostId[];
   readonly members?: readonly FleetHost[];
   readonly retentionMs?: number;
@@ -47,7 +46,6 @@ export class SmallFleet {
   nowMs = 1_000;
   /** Whether agents receive the list of reachable peers every second. A real agent gets it a few seconds late. */
   reportsPeers = true;
-  /** Drops a message when it returns true. */
   drop: (from: HostId, to: HostId, message: Message) => boolean = () => false;
   messages: { readonly from: HostId; readonly to: HostId; readonly message: Message; readonly atMs: number }[] = [];
   readonly #queue: { readonly atMs: number; readonly run: () => void }[] = [];
@@ -75,7 +73,6 @@ export class SmallFleet {
     return found;
   }
 
-  /** Creates the voter disk of a host that is in the first configuration. */
   #createVoterDisk(name: HostId): void {
     const voter = this.config.voters.find((v) => v.host === name);
     if (voter === undefined) return;
@@ -194,7 +191,6 @@ export class SmallFleet {
     return { bootMs: this.nowMs, monoMs: this.nowMs };
   }
 
-  /** Delivers one event to an agent, and executes the resulting batch. */
   deliver(name: HostId, event: HostEvent): void {
     const m = this.machine(name);
     const { agent } = m;
@@ -248,7 +244,6 @@ export class SmallFleet {
     });
   }
 
-  /** Returns the last action that was issued on a host. */
   lastAction(name: HostId): Action | undefined {
     return this.#lastActions.get(name);
   }
@@ -338,7 +333,6 @@ export class SmallFleet {
     this.#queue.splice(low, 0, { atMs, run });
   }
 
-  /** Advances time, calling `watch` after every task. */
   advance(ms: number, watch?: () => void): void {
     const endMs = this.nowMs + ms;
     for (;;) {
@@ -362,7 +356,6 @@ export class SmallFleet {
     return this.nowMs - sinceMs;
   }
 
-  /** Returns the hosts on which the guest is executing. */
   running(guest: GuestId): readonly HostId[] {
     const on = [...this.machines.values()].filter((m) => m.powered && m.domains.get(guest)?.state === "running");
     return on.map((m) => m.name).sort();

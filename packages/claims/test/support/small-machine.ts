@@ -1,4 +1,3 @@
-/** One machine of `SmallFleet`: its disk, its guests, and the actions that its agent issued. */
 import {
   type Action,
   type Configuration,
@@ -16,7 +15,6 @@ import {
   type StartAwaits,
 } from "../../src/index.ts";
 
-/** Returns a default promise for a guest, with `change` applied. */
 export function promised(guest: GuestId, change: Partial<PromisedGuest> = {}): PromisedGuest {
   return {
     guest,
@@ -33,7 +31,6 @@ export function promised(guest: GuestId, change: Partial<PromisedGuest> = {}): P
   };
 }
 
-/** A configuration whose voters are these hosts' disks. */
 export function configuration(hosts: readonly HostId[], profile: Profile = profiles.lan): Configuration {
   return { number: 1, voters: hosts.map((host) => ({ voter: `disk-${host}`, host })), profile };
 }
@@ -49,7 +46,6 @@ export interface Machine {
   domains: Map<GuestId, GuestObservation>;
   /** Undefined while the policy file is invalid; the agent then receives no policy. */
   policy: readonly PromisedGuest[] | undefined;
-  /** Every action that was issued, in order. */
   actions: string[];
   notes: LogEvent[];
   /** Each step of every batch, in order of execution. */
@@ -60,7 +56,6 @@ export interface Machine {
   wakeAtMs: number;
   /** Actions of these kinds never end and have no effect. */
   hanging: Set<Action["kind"] | "let-go" | "sever" | "kill">;
-  /** Actions of these kinds fail. */
   failing: Set<Action["kind"]>;
   /** While set, starts fail and report that they wait for this. */
   awaits: StartAwaits | undefined;

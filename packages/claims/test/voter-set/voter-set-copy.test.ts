@@ -38,7 +38,6 @@ const isActive = (fleet: SmallFleet, host: HostId) =>
 const suspends = (fleet: SmallFleet) =>
   hosts.flatMap((host) => fleet.machine(host).actions.filter((action) => /suspend/.test(action)));
 
-/** Sends one request to the voter on h1, as h4. */
 function send(fleet: SmallFleet, request: object): Message | undefined {
   const sent = fleet.messages.length;
   fleet.deliver("h1", { kind: "message", from: "h4", message: { fleet: "f", cfg: 1, life: 0, ...request } as Message });

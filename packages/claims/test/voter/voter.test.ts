@@ -11,7 +11,6 @@ import type { Ballot, ClaimValue, Profile } from "../../src/types.ts";
 import { Voter } from "../../src/voter/voter.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** One voter with its disk, and a clock that the test advances. */
 class OneVoter {
   readonly store = new Map<string, DurableRecord>();
   now: Now = { bootMs: 1_000, monoMs: 1_000 };

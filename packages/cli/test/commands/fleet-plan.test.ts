@@ -1,5 +1,3 @@
-/** `berth plan` in a fleet: each guest's failover destination, and the guests that have none. */
-
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { beforeEach, describe, expect, it } from "vitest";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";

@@ -1,7 +1,4 @@
-/**
- * A network is imported on one host and converged on another, whose network of that name has its own UUID, MAC address
- * and bridge.
- */
+/** The second host's network of the same name has its own UUID, MAC address and bridge. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,7 +22,6 @@ function berth(host: PrivateLibvirtd, ...args: string[]) {
   return run([...args, "--uri", `kvm=${host.qemuUri()}`, "--state-dir", stateDir]);
 }
 
-/** Converges the policy on the second host and returns the outcome of the network's promise, if it applies there. */
 async function converge(policy: string): Promise<string | undefined> {
   const file = join(directory, "site.cf");
   writeFileSync(file, policy);

@@ -1,4 +1,3 @@
-/** Imports manually created guests from a real libvirtd. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

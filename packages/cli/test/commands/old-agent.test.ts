@@ -1,7 +1,4 @@
-/**
- * During an upgrade, the new CLI talks to a running 0.2.0+500fbbe agent, which executes any well-formed command without
- * safety checks.
- */
+/** During an upgrade, the new CLI talks to a 0.2.0+500fbbe agent, which executes commands without safety checks. */
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -10,9 +7,7 @@ import { run } from "../support/terminal-double.ts";
 
 const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;
 
-/**
- * Runs a command through a proxy that handles operator commands as 0.2.0+500fbbe does and forwards all other requests.
- */
+/** Runs a command through a proxy that handles operator commands as 0.2.0+500fbbe does and forwards the rest. */
 async function withOldAgent(line: string) {
   const { agent, directory: folder } = await startFakeFleet();
   const executed: unknown[] = [];

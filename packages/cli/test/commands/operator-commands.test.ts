@@ -1,6 +1,3 @@
-/**
- * Tests which operator commands are accepted and which are refused for safety. A refused command must not be executed.
- */
 import { beforeEach, describe, expect, it } from "vitest";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
@@ -15,7 +12,6 @@ function berth(line: string, environment: Readonly<Record<string, string>> = {})
   return run([...line.split(" "), "--socket", agent.socketPath], { environment });
 }
 
-/** Makes all hosts reachable, including h3. */
 function allReachable(): void {
   const { peers } = fleetSnapshot();
   agent.setSnapshot(

@@ -1,4 +1,3 @@
-/** Commands that stop guests print the consequences and ask for confirmation, except in scripts. */
 import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
 import { includesScript } from "../../src/core/asked-by-script.ts";

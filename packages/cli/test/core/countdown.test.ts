@@ -1,4 +1,3 @@
-/** The countdown before a push, on a real terminal. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, it } from "vitest";

@@ -1,4 +1,3 @@
-/** Tests the long-running commands: `events --follow` and `--watch`. */
 import { beforeEach, describe, expect, it } from "vitest";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";

@@ -1,4 +1,3 @@
-/** `berth reboot`, `stop` and `start` on real agents with the embedded hypervisor. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,7 +31,6 @@ async function guestOn(host: string): Promise<GuestItem> {
   return (await itemsOf(host, "get guests"))[0];
 }
 
-/** Waits until all hosts see the guest running, and returns it with its owner and the two other hosts. */
 async function running() {
   const hosts = ["h1", "h2", "h3"];
   for (const host of hosts) await expect.poll(async () => (await guestOn(host)).state, waitOptions).toBe("running");

@@ -5,10 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { Session } from "../../src/core/session.ts";
 import { type AgentUnit, startAgentUnit } from "../../src/membership/agent-unit.ts";
 
-/**
- * Runs `startAgentUnit` against a fake systemctl that exits with the given status for each verb. Returns the output and
- * the calls.
- */
+/** A fake systemctl exits with the given status for each verb. Returns the output and the calls. */
 function start(
   stateDir: string,
   exitCodes: Readonly<Record<string, number>> | undefined,

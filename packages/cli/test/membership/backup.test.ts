@@ -1,7 +1,4 @@
-/**
- * `berth fleet backup|restore`: a host that lost its disk regains its identity, but none of its outdated protocol
- * state.
- */
+/** A host that lost its disk regains its identity from a backup, but none of its outdated protocol state. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";

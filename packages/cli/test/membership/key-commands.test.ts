@@ -19,7 +19,6 @@ function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
   return run(argv, { environment: { USER: "ada" }, ...init });
 }
 
-/** Returns the host's health condition about the fleet key, as `berth status` would report it. */
 function keyWarning(host: string): string | undefined {
   const stateDir = join(directory, host);
   return fleetKeyWarning({ ...openFleetHome(stateDir), isHere: true, copies: readKeyCopies(stateDir) });

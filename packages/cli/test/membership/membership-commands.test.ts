@@ -16,7 +16,6 @@ useFleetFiles((fixture) => {
 
 const environment = { USER: "ada" };
 
-/** Runs a command line on a host's state directory, against this test's agent. */
 function berth(line: string, host = "h1", rest: readonly string[] = []): Promise<Run> {
   const argv = [...line.split(" "), ...rest, "--state-dir", join(directory, host), "--socket", agent.socketPath];
   return run(argv, { environment });

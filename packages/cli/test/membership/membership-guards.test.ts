@@ -1,4 +1,3 @@
-/** Tests the security effects of restores, revocations and key rotations, and the audit trail of membership changes. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { readAudit } from "@berth/agent/membership/audit-trail";

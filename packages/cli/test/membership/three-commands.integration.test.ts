@@ -1,4 +1,3 @@
-/** Creates a fleet of two hosts and a witness with three commands, using real processes. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +10,6 @@ import { ownLoopback } from "../../../../test/support/loopback.ts";
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const waitOptions = { timeout: 40_000, interval: 200 };
 
-/** A temporary directory and the agents started in it, which `end` cleans up. */
 class FleetFixture {
   readonly root = mkdtempSync(join(tmpdir(), "berth-three-"));
   readonly #agents = new Map<string, ChildProcess>();
@@ -20,7 +18,6 @@ class FleetFixture {
     writeFileSync(join(this.root, "site.cf"), "bundle agent main\n{\n}\n");
   }
 
-  /** Runs one command on a host and waits for it to exit. */
   async berth(host: string, ...argv: string[]): Promise<{ exitCode: number | null; stdout: string; stderr: string }> {
     const child = this.#spawn(host, argv);
     const texts = { stdout: "", stderr: "" };

@@ -1,4 +1,3 @@
-/** Tests `berth witness` without a systemd unit, as in a container. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,3 @@
-/** Tests the structured output of operator commands. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -21,7 +20,6 @@ function berth(line: string, more: readonly string[] = []): Promise<Run> {
   return run([...line.split(" "), ...more, "--socket", agent.socketPath], { environment: { USER: "ada" } });
 }
 
-/** Runs a command on one host's state directory. */
 function onHost(line: string, host = "h1"): Promise<Run> {
   return berth(line, ["--state-dir", join(directory, host)]);
 }

@@ -1,7 +1,3 @@
-/**
- * Tests `berth policy push` and `rollback` on a real state directory, with a fake agent that serves the fixture's
- * fleet.
- */
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";

@@ -3,7 +3,6 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { type Route, SimulatedNetwork } from "../../src/simulation/simulated-network.ts";
 
-/** Extracts the host and port from a multiaddr. */
 function endOf(multiaddr: string): { host: string; port: number } {
   const [, , host = "", , port = ""] = multiaddr.split("/");
   return { host, port: Number(port) };

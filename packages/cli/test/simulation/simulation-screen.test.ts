@@ -3,7 +3,6 @@ import { Session } from "../../src/core/session.ts";
 import { openScreen } from "../../src/simulation/simulation-screen.ts";
 import type { SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 
-/** Creates a session that captures its output. */
 function sessionOn(isTerminal: boolean): { readonly session: Session; readonly output: () => string } {
   let written = "";
   const write = (text: string) => {

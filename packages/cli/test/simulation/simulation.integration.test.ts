@@ -1,4 +1,3 @@
-/** Tests `berth sim` end to end, with separate command processes, real agents and measured guest execution. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -18,7 +17,6 @@ const env = { ...process.env, BERTH_SIMULATION_TEST: envMarker.split("=")[1] };
 /** Generous timeout for steps that take seconds on an idle machine. */
 const waitOptions = { timeout: 40_000, interval: 200 };
 
-/** The fields of `berth sim status -o json` that this test uses. */
 interface Status {
   readonly hosts: readonly {
     readonly name: string;
@@ -56,7 +54,6 @@ function statusWithOverlap(): Status {
   return JSON.parse(stdout) as Status;
 }
 
-/** Returns the pids of the running processes that this test started. */
 function survivors(): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     if (!/^\d+$/.test(pid) || Number(pid) === process.pid) return false;
@@ -99,7 +96,6 @@ const guestsOn = (now: Status, host: string, state = "running") =>
   now.guests.filter(({ states }) => states[host] === state).map(({ name }) => name);
 const hostOf = (now: Status, name: string) => now.hosts.find((host) => host.name === name);
 
-/** Picks the host with the most guests, and returns it with its guests and the other hosts. */
 function chooseHost(now: Status): {
   readonly host: string;
   readonly others: readonly string[];
@@ -121,7 +117,6 @@ async function settled(): Promise<Status> {
   }, waitOptions);
 }
 
-/** Waits until every guest runs on a host other than `host`. */
 async function movedFrom(host: string): Promise<Status> {
   return await vi.waitFor(() => {
     const now = status();

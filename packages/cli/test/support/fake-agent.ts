@@ -1,4 +1,3 @@
-/** A fake agent that serves a fixed snapshot of a fleet on a real socket. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -10,7 +9,6 @@ import { onTestFinished } from "vitest";
 import { type RecordedOperations, recordedOperations } from "../../../../test/support/recorded-operations.ts";
 import { fleetEvents, fleetSnapshot } from "./fleet-fixture.ts";
 
-/** Controls the fake agent and exposes the commands that it received. */
 export interface FakeAgent {
   readonly socketPath: string;
   readonly operated: RecordedOperations["operated"];
@@ -20,16 +18,13 @@ export interface FakeAgent {
   setRemoteOutcome(outcome: RecordedOperations["peers"]["outcome"]): void;
   /** Sets the handler for migration calls. Until then, the agent does not support live migration. */
   setMoveHandler(handler: (host: string) => object): void;
-  /** Replaces the snapshot. */
   setSnapshot(snapshot: AgentSnapshot): void;
-  /** Appends an event to the event log. */
   emitEvent(event: AgentEvent): void;
   close(): Promise<void>;
 }
 
 const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 
-/** Serves the snapshot through the real API server. */
 async function serveFleet(socketPath: string): Promise<FakeAgent> {
   let snapshot = fleetSnapshot();
   const events = [...fleetEvents];
@@ -74,13 +69,11 @@ async function serveFleet(socketPath: string): Promise<FakeAgent> {
   };
 }
 
-/** A temporary directory and the fake agent whose socket is in it. */
 export interface FakeFleet {
   readonly directory: string;
   readonly agent: FakeAgent;
 }
 
-/** Creates a directory and a fake agent that are cleaned up when the test ends. */
 export async function startFakeFleet(): Promise<FakeFleet> {
   const directory = mkdtempSync(join(tmpdir(), "berth-shown-"));
   const agent = await serveFleet(join(directory, "agent.sock"));

@@ -1,6 +1,5 @@
 import { main, type Terminal } from "../../src/index.ts";
 
-/** Exit code and output of one command line. */
 export interface Run {
   readonly exitCode: number;
   readonly stdout: string;
@@ -15,11 +14,9 @@ export interface RunInit {
   readonly signal?: AbortSignal;
   /** Answers to successive prompts; further prompts are canceled. If absent, the command runs non-interactively. */
   readonly answers?: readonly string[] | "unattended";
-  /** Called for each write to stdout or stderr. */
   readonly onOutput?: (text: string) => void;
 }
 
-/** Runs one command line in this process and captures its output. */
 export async function run(argv: readonly string[], init: RunInit = {}): Promise<Run> {
   const texts = { stdout: "", stderr: "" };
   const sink = (name: keyof typeof texts) => ({

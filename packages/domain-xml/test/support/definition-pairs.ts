@@ -33,7 +33,6 @@ export function definitionPairs(driver: DefinitionPair["driver"]): DefinitionPai
     });
 }
 
-/** Parses XML that must be well-formed, and returns its root. */
 export function root(xml: string): XmlElement {
   const parse = parseXml(xml);
   if (!parse.ok) throw new Error(`${parse.problem.line}:${parse.problem.column} ${parse.problem.message}`);

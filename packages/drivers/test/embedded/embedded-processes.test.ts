@@ -1,7 +1,3 @@
-/**
- * Tests one embedded state file shared by several processes: what each sees of the others, and that none can block a
- * kill.
- */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -8,7 +8,6 @@ import {
   releaseMethodOf,
 } from "../../src/libvirt/disk-release.ts";
 
-/** A fake QEMU monitor that responds from a table and records the commands it receives. */
 function monitor(responses: Readonly<Record<string, unknown>>): { execute: Execute; sent: string[] } {
   const sent: string[] = [];
   const execute: Execute = async (command, args) => {

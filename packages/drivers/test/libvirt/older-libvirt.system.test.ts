@@ -1,4 +1,3 @@
-/** Tests definitions as libvirt 11.3 writes them against this machine's libvirt. */
 import { diskHost } from "@berth/storage";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";

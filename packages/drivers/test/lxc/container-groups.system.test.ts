@@ -1,7 +1,4 @@
-/**
- * Tests containers on cgroup v2, where libvirt's lxc driver cannot pause them, with real processes in cgroups named as
- * systemd names them.
- */
+/** On cgroup v2 libvirt's lxc driver cannot pause containers. These tests use cgroups named as systemd names them. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from "node:fs";

@@ -1,7 +1,4 @@
-/**
- * Tests failures that a real Xen cannot produce on demand, with output in the format of Xen 4.17. `npm run xen` tests a
- * real Xen.
- */
+/** Failures that a real Xen cannot produce on demand, in Xen 4.17's output format. `npm run xen` tests a real Xen. */
 import { describe, expect, test } from "vitest";
 import type { Hypervisor } from "../../src/hypervisor.ts";
 import { openContainerFenceDriver } from "../../src/lxc/container-fence-driver.ts";

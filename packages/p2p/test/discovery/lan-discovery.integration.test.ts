@@ -1,7 +1,3 @@
-/**
- * Tests that members without a listed address discover each other on the local network, and that non-members are
- * ignored.
- */
 import { createSocket } from "node:dgram";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it } from "vitest";

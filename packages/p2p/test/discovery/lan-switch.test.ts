@@ -1,4 +1,3 @@
-/** Tests that LAN discovery runs only while members are unreachable. */
 import { describe, expect, it } from "vitest";
 import { LanSwitch, wantedMode } from "../../src/discovery/lan-discovery.ts";
 

@@ -1,7 +1,4 @@
-/**
- * Runs in its own network namespace. Starts a host while its second address is missing, and prints the listen
- * addresses.
- */
+/** Starts a host in a network namespace that lacks its second address, and prints the listen addresses. */
 import { execFileSync } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet } from "../../../../test/support/peer-fleet.ts";

@@ -1,4 +1,3 @@
-/** Tests the DNS lookup of members that are unreachable at their listed addresses. */
 import { expect, it, vi } from "vitest";
 import { NameLookup, type Resolve } from "../../src/discovery/name-lookup.ts";
 import type { Member } from "../../src/peer-network.ts";

@@ -1,4 +1,3 @@
-/** Tests that two machines with the same host key are distinguished from one machine that restarts. */
 import { describe, expect, it } from "vitest";
 import { CloneDetector } from "../../src/failure-detection/clone-detector.ts";
 

@@ -1,7 +1,3 @@
-/**
- * Tests how quickly a dead peer is detected, that a live peer is not declared dead, and how quickly peers reconnect.
- */
-
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost, startFleet } from "../../../../test/support/peer-fleet.ts";
 import type { PeerDown, PeerUp } from "../../src/peer-network.ts";
@@ -19,7 +15,6 @@ function events({ network }: FleetHost): (PeerUp | PeerDown)[] {
   return recorded;
 }
 
-/** Starts a host in this process and one in a child process, and connects them. */
 async function startPair(fleet: Fleet) {
   const host = await fleet.add();
   const child = await startPeerChild("child", fenceMs);

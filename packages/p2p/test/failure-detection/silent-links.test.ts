@@ -1,7 +1,4 @@
-/**
- * Tests the handling of an unresponsive peer's connection: it is closed if the path is broken, and kept if the peer's
- * kernel acknowledges data.
- */
+/** An unresponsive peer's connection is closed if the path is broken, and kept if its kernel acknowledges data. */
 import { createServer, connect as dial, type Socket } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";

@@ -14,9 +14,7 @@ import { push } from "../support/peer-messages.ts";
 
 /** How long to wait before concluding that gossip is lost. */
 const lossMs = 2_500;
-/**
- * Generous timeout for gossip that must arrive. The slowest guard takes three seconds to retry, disconnect and redial.
- */
+/** Timeout for gossip that must arrive. The slowest guard takes three seconds to retry, disconnect and redial. */
 const eventuallyMs = 20_000;
 
 async function becomesTrue(condition: () => boolean, withinMs: number): Promise<boolean> {
@@ -36,8 +34,7 @@ function arrives(host: FleetHost, seq: number, timeout: number): Promise<boolean
 
 describe("more than ten peers on one address", () => {
   async function gossipOfOneAmongMany(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
-    // A star topology, in which the hub sees all peers at the same IP address. Pulls are disabled, so only gossip can
-    // deliver.
+    // A star topology whose hub sees all peers at one IP address. Pulls are disabled, so only gossip can deliver.
     const knows = (index: number, other: number) => index === 0 || other === 0;
     await using fleet = await startFleet(16, { knows, guards: { pullGaps: false, cutSilent: false, ...guards } }, "up");
     const leaf = fleet.host(1);

@@ -1,5 +1,3 @@
-/** Tests direct and indirect probing of an unresponsive peer before it is reported down. */
-
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
 import type { PeerDown } from "../../src/peer-network.ts";

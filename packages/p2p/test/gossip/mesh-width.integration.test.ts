@@ -1,4 +1,3 @@
-/** Tests that gossip is relayed only while a link is broken. */
 import { expect, it } from "vitest";
 import { type FleetHost, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
 import { push } from "../support/peer-messages.ts";
@@ -18,7 +17,6 @@ function gossipOf({ network }: FleetHost): Gossip {
   return network.node.services.gossip as unknown as Gossip;
 }
 
-/** Returns the peers that a host relays gossip to. */
 function mesh(host: FleetHost): readonly string[] {
   const gossip = gossipOf(host);
   return gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic));

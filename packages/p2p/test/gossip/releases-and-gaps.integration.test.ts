@@ -1,4 +1,3 @@
-/** Tests two adjacent releases in one fleet, and the recovery of lost gossip. */
 import { TopicValidatorResult } from "@libp2p/gossipsub";
 import { describe, expect, it } from "vitest";
 import { Fleet, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";

@@ -7,17 +7,13 @@ import { patchedNoise } from "../../src/patches/noise.ts";
 
 type Maker = ReturnType<typeof noise>;
 
-/** Returns the libp2p components that noise needs. */
 async function components(log: MessageStream["log"]) {
   const { privateKey } = await createHostKey();
   const logger = { forComponent: () => log };
   return { privateKey, logger, upgrader: { getStreamMuxers: () => new Map() } } as unknown as Parameters<Maker>[0];
 }
 
-/**
- * Sends messages over an encrypted connection. Returns the number of buffers in each write, and how many RangeErrors
- * were created.
- */
+/** Returns the number of buffers in each write, and how many RangeErrors were created. */
 async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uint8Array[]) {
   const [here, there] = multiaddrConnectionPair();
   const pieces: number[] = [];

@@ -31,10 +31,7 @@ it("unpatched yamux throws an uncaught error when a connection closes while a st
   expect(await openAndEnd(yamux())).toEqual(["StreamStateError"]);
 });
 
-/**
- * Sends messages of these sizes over one stream. Returns the number of bytes that arrived and of packets sent in
- * response.
- */
+/** Returns the number of bytes that arrived and of packets sent in response. */
 async function sendOver(make: ReturnType<typeof yamux>, sizes: readonly number[]) {
   const [here, there] = multiaddrConnectionPair();
   const sender = make().createStreamMuxer(here);

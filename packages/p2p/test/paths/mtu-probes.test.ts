@@ -5,10 +5,7 @@ import { MtuProbes } from "../../src/paths/mtu-probes.ts";
 import type { PingChannel } from "../../src/paths/ping-channel.ts";
 import { peerTiming } from "../../src/peer-timing.ts";
 
-/**
- * Simulates a suspected path, and returns a function that advances time. With `stalls`, the peer also stops responding
- * on its link.
- */
+/** Returns a function that advances time. With `stalls`, the peer also stops responding on its link. */
 function suspected(path: { passes: "all" | "small" | "nothing"; stalls?: boolean }) {
   let nowMs = 0;
   const clock = new AwakeClock(100, () => nowMs);

@@ -30,7 +30,6 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
     ...{ fleet, dialler: dialer, listener, link },
     inUse: proxies.find(isInUse),
     idle: proxies.find((each) => !isInUse(each)),
-    /** The state of an address as each host reports it. */
     states: (address?: string) =>
       fleet.hosts.map(({ network }) => network.members()[0]?.paths?.find((path) => path.address === address)?.state),
     [Symbol.asyncDispose]: () => stack.disposeAsync(),

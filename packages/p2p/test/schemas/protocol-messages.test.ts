@@ -1,7 +1,4 @@
-/**
- * Tests that every message the protocol really sends survives the wire codec and its schema. Four hosts go through
- * claims, a host failure and a change of voters.
- */
+/** Every message that the protocol really sends must survive the wire codec and its schema. */
 import {
   applyRecord,
   type Configuration,

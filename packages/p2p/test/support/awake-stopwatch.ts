@@ -2,10 +2,7 @@ import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 
 const tickMs = 10;
 
-/**
- * Measures elapsed time without stalls of this process, which the peer network does not count toward its timeouts
- * either.
- */
+/** Excludes stalls of this process, which the peer network does not count toward its timeouts either. */
 export class AwakeStopwatch implements Disposable {
   readonly #clock = new AwakeClock(tickMs);
   readonly #startedMs = this.#clock.nowMs;

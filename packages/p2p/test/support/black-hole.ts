@@ -2,7 +2,6 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 /** A TCP proxy that can drop all traffic without notifying either end, like a failed switch. */
 export interface BlackHole extends AsyncDisposable {
-  /** The proxy's listen address. */
   readonly address: string;
   /** Starts dropping all traffic, including new connections. */
   cut(): void;
@@ -10,7 +9,6 @@ export interface BlackHole extends AsyncDisposable {
   heal(): void;
 }
 
-/** Starts a {@link BlackHole} in front of a local TCP port. */
 export async function startBlackHole(target: string): Promise<BlackHole> {
   const port = Number(/tcp\/(\d+)/.exec(target)?.[1]);
   const sockets = new Set<Socket>();
@@ -24,7 +22,6 @@ export async function startBlackHole(target: string): Promise<BlackHole> {
     const outer = connect({ port, host: "127.0.0.1", noDelay: true });
     sockets.add(outer.on("error", () => outer.destroy()));
     inner.pipe(outer).pipe(inner);
-    // Forward a close only while the proxy is not dropping traffic.
     inner.on("close", () => isCut || outer.destroy());
     outer.on("close", () => isCut || inner.destroy());
   });

@@ -10,10 +10,7 @@ export interface PeerChild extends AsyncDisposable {
   signal(name: NodeJS.Signals): void;
 }
 
-/**
- * Starts a host in a child process, and resolves when it listens. With more than `beatPeersMax` peers, its heartbeats
- * are staggered.
- */
+/** Resolves when the host listens. With more than `beatPeersMax` peers, its heartbeats are staggered. */
 export async function startPeerChild(self: string, fenceMs: number, beatPeersMax?: number): Promise<PeerChild> {
   const script = fileURLToPath(new URL("peer-process.ts", import.meta.url));
   const child = spawn(process.execPath, [script, JSON.stringify({ self, fenceMs, beatPeersMax })], {

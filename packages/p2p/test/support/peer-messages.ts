@@ -1,11 +1,9 @@
 import type { GossipPush, HostId, Renew } from "@berth/claims";
 
-/** Returns a minimal lease renewal. */
 export function renewal(attempt: number, fleet = "test"): Renew {
   return { kind: "renew", fleet, cfg: 1, life: 1, inc: 1, nonce: "n", attempt };
 }
 
-/** Returns a gossip push with entries from `origin`, numbered from `seq`. */
 export function push(origin: HostId, seq: number, entries = 1, padding = ""): GossipPush {
   return {
     kind: "gossip-push",

@@ -9,7 +9,6 @@ export interface ProxiedFleet extends AsyncDisposable {
   heal(): void;
 }
 
-/** Starts a {@link ProxiedFleet} and waits until its hosts are connected. */
 export async function startProxiedFleet(init: FleetInit, until: "up" | "gossip" = "gossip"): Promise<ProxiedFleet> {
   await using stack = new AsyncDisposableStack();
   const fleet = stack.use(new Fleet(init));

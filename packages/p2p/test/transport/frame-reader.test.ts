@@ -7,7 +7,6 @@ const frame = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 16_383, 16_384, 65_536).map((length) => new Uint8Array(length).fill(length % 251)),
 );
 
-/** Splits the bytes into chunks at these offsets. */
 function split(bytes: Uint8Array, offsets: readonly number[]): Uint8Array[] {
   const ends = [...offsets.map((offset) => offset % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
   return ends.map((end, index) => bytes.subarray(ends[index - 1] ?? 0, end));

@@ -6,7 +6,6 @@ import { MemberList } from "../../src/identity/member-list.ts";
 import { pendingConnectionsMax, reservedSlots } from "../../src/peer-limits.ts";
 import { HandshakeSlots } from "../../src/transport/handshake-slots.ts";
 
-/** A fake TCP connection, with only what `HandshakeSlots` uses. */
 class FakeConnection extends EventTarget {
   readonly remoteAddr: ReturnType<typeof multiaddr>;
   readonly socket: { bytesRead: number };

@@ -1,4 +1,3 @@
-/** Tests that a host backs off when it or its peers are overloaded. */
 import type { Connection } from "@libp2p/interface";
 import { describe, expect, it } from "vitest";
 import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
@@ -17,10 +16,7 @@ const member: Member = {
 };
 const tickMs = 100;
 
-/**
- * Creates a dialer with a fake clock. Its dials hang by default, meet a different key with `else`, and are refused with
- * `refusal`.
- */
+/** Dials hang by default, meet a different key with `else`, and are refused with `refusal`. */
 function dialingHost({
   answers,
   others = [],
@@ -58,7 +54,6 @@ function dialingHost({
     diagnose: async () => undefined,
   } as unknown as DialerDependencies;
   const dialer = new Dialer(deps);
-  /** Advances time by `ms`, in ticks of `everyMs`. */
   const advance = async (ms: number, everyMs = tickMs, listed = member) => {
     for (const endMs = readMs + ms; readMs < endMs; ) {
       readMs += everyMs;

@@ -2,7 +2,6 @@ import { expect, it } from "vitest";
 import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 import { SlowLane } from "../../src/transport/slow-lane.ts";
 
-/** Waits for this many event loop iterations. */
 async function turns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -9,10 +9,7 @@ const resumeHangs = directedFleet([
   { atMs: 8000, kind: "agent-stop", host: 0, forMs: 60_000 },
 ]);
 
-/**
- * Makes the listed guest state sufficient proof of a stop. Otherwise the dead-man would wait for its suspend, which
- * queues behind the hanging resume, and that would mask the mutant.
- */
+/** The dead-man would otherwise wait for its suspend, which queues behind the hanging resume and masks the mutant. */
 const listIsProof = { isDrained: () => true, letsGoOfDisks: () => false };
 
 /** Mutants that random fleets almost never expose. Each has a schedule designed for it. */
@@ -103,8 +100,7 @@ export const directedMutants: readonly Mutant[] = [
       name: "older-is-granted",
       weakens: "an incarnation older than the known one is granted a lease where it was not fenced by name",
       seeds: 0,
-      // A clone is partitioned from one voter after another, so that one voter has admitted incarnation 3 and never saw
-      // 2.
+      // A clone is partitioned from one voter after another, so that one voter admits incarnation 3 and never sees 2.
       directed: withVariedTimings(generateFleet(561, { rare: true })),
     },
     { refusesRenewal: (known, inc) => inc <= known.fenced },

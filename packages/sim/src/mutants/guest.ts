@@ -2,7 +2,6 @@ import { productionBuilds } from "../host/builds.ts";
 import { inertDeadMan } from "../host/inert-dead-man.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
-/** Mutants that weaken a host's handling of its guests: start, resume, release, new incarnations and the dead-man. */
 export const guestMutants: readonly Mutant[] = [
   mutant(
     { name: "no-dead-man", weakens: "nothing enforces the deadline when the agent is stopped", seeds: 100 },

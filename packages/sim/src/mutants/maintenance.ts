@@ -22,7 +22,6 @@ function planWithout(rule: string, scenario: string): Mutant {
 const inEachPhase = (scenario: string) =>
   ["prepare", "copy", "last-round", "answer"].map((phase) => `${scenario}-in-${phase}`);
 
-/** Mutants that weaken live migration, holds, placement and start order, each with the scenarios that it must fail. */
 export const maintenanceMutants: readonly Mutant[] = [
   scenarioMutant(
     "drain-exceeds-its-terms",

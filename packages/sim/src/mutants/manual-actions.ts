@@ -1,7 +1,6 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
-/** Mutants that only operator actions expose, such as renamed guests and manual pauses. */
 export const manualActionMutants: readonly Mutant[] = [
   mutant(
     {

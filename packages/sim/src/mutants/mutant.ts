@@ -5,19 +5,11 @@ import type { GeneratorOptions } from "../seeds/generate-fleet.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 
-/**
- * A deliberate weakening of the protocol. It shows that the removed rule is needed, and that the suite would notice its
- * absence.
- *
- * The product is never built with other rules: mutants exist only in the simulator.
- */
+/** A deliberate weakening of the protocol, to show that a rule is needed and that the suite notices its absence. */
 export interface Mutant {
   readonly name: string;
-  /** A description of the weakening. */
   readonly weakens: string;
-  /**
-   * The oracle must report a violation within seeds 1 to this number. 0 means that only the directed fleets are run.
-   */
+  /** The oracle must report a violation within seeds 1 to this number. With 0, only the directed fleets run. */
   readonly seeds: number;
   readonly generatorOptions: GeneratorOptions;
   /** Fleets with schedules designed for this mutant. They are run before the seeds. */
@@ -35,18 +27,15 @@ interface MutantInit {
   readonly directed?: readonly FleetSpec[];
 }
 
-/** Creates a mutant by replacing some of the protocol's rules. */
 export function withRules(init: MutantInit, rules: Partial<Rules>): Mutant {
   return mutant(init, { builds: buildsWith(rules) });
 }
 
-/** Creates a mutant from world options, such as a flawed driver or a substituted state machine. */
 export function mutant(init: MutantInit, world: WorldOptions): Mutant {
   const { name, weakens, seeds, generatorOptions: draw = {}, directed = [] } = init;
   return { name, weakens, seeds, generatorOptions: draw, directed, world };
 }
 
-/** Returns factories for the state machines, with some rules replaced. */
 export function buildsWith(changed: Partial<Rules>): Builds {
   const rules: Rules = { ...productionRules, ...changed };
   return {

@@ -6,10 +6,7 @@ import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
 const outage = (forMs: number): Fault => ({ atMs: 20_000, kind: "outage", forMs });
 
-/**
- * Mutants that keep the first two guarantees and let the fleet recover, so that only the oracle for the third guarantee
- * (no self-inflicted outage) catches them.
- */
+/** Only the oracle for the third guarantee (no self-inflicted outage) catches these mutants. */
 export const outageMutants: readonly Mutant[] = [
   withRules(
     {
@@ -95,7 +92,6 @@ export const outageMutants: readonly Mutant[] = [
   ),
 ];
 
-/** Allows only every `count`th resume. */
 function resumesEveryNth(count: number): typeof productionRules.mayResume {
   let calls = 0;
   return (view) => productionRules.mayResume(view) && calls++ % count === 0;

@@ -1,18 +1,14 @@
 import { anyHost, directedFleet, kernelsDisk } from "./directed-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
-/**
- * Mutants that are exposed when policy or an operator changes the desired state during a fault. Each has directed
- * schedules.
- */
+/** These mutants are exposed when policy or an operator changes the desired state during a fault. */
 export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "mode-change-unprotects",
       weakens: "a guest that was in gossip mode is on no dead-man's list until it is claimed",
       seeds: 0,
-      // The agent is stopped after it receives the change, which takes up to three seconds, and before the claim three
-      // seconds later.
+      // The agent stops after it receives the change (within 3 s) and before it claims the guest (3 s later).
       directed: [21_500, 22_000, 22_500, 23_000, 23_500, 24_000, 24_500, 25_000].map((atMs) => {
         const fleet = directedFleet([
           { atMs: 20_000, kind: "mode", guest: 0, mode: "quorum" },

@@ -1,6 +1,5 @@
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** Mutants that weaken what voters and claimants count, persist and refuse. */
 export const quorumMutants: readonly Mutant[] = [
   withRules(
     { name: "acks-counted", weakens: "answers are counted, not voters", seeds: 200 },

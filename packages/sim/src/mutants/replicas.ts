@@ -6,10 +6,7 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import { directedFleet } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant } from "./mutant.ts";
 
-/**
- * Builds a fleet whose guest starts on h1 and has its other replica on h2. Both hosts detect a link failure within 100
- * ms, unless `mirror` overrides that.
- */
+/** The guest starts on h1 and has its other replica on h2. By default both detect a link failure within 100 ms. */
 function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {
   const fleet = directedFleet([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }, ...faults]);
   const more = {
@@ -24,7 +21,6 @@ const cut = (atMs: number, forMs = forEverMs): Fault => ({ atMs, kind: "link-cut
 const lost = (atMs: number, host = 0): Fault => ({ atMs, kind: "power-loss", host, forMs: forEverMs });
 const policy = (atMs: number, wanted: "running" | "down"): Fault => ({ atMs, kind: "policy", guest: 0, wanted });
 const allowed = (atMs: number, ...hosts: number[]): Fault => ({ atMs, kind: "class", guest: 0, hosts });
-/** Drops everything that h1 sends to h2, including its state records. */
 const droppedToPeer = (atMs: number): Fault => ({ atMs, kind: "one-way", from: 0, to: 1, forMs: forEverMs });
 const moveToPeer: Fault = { atMs: 20_000, kind: "move", guest: 0, to: 1 };
 const peerIsSlow: Partial<MirrorSpec> = { noticeMs: [100, 60_000] };
@@ -40,10 +36,7 @@ function weakened(
   return mutant({ name, weakens, seeds: 0, directed }, { builds, loop });
 }
 
-/**
- * Mutants that weaken this rule: no write is acknowledged without the peer until a majority has recorded the peer's
- * replica as stale.
- */
+/** The rule under test: no write is acknowledged without the peer until a majority has marked its replica stale. */
 export const replicaMutants: readonly Mutant[] = [
   weakened(
     "handler-answers-early",

@@ -80,7 +80,6 @@ const freezeMutants: readonly Mutant[] = [
   ),
 ];
 
-/** Mutants that weaken how a host releases a guest's disk. */
 export const storageMutants: readonly Mutant[] = [
   ...freezeMutants,
   withRules(

@@ -88,10 +88,7 @@ const claimedDuringCopy: FleetSpec = {
   ...{ voters: [0], guests: [guest("web1", [1])] },
 };
 
-/**
- * The only old voter runs the guest. It is partitioned after sending its last page, and never learns that the change is
- * complete.
- */
+/** The only old voter runs the guest. It is cut off after its last page and never learns that the change is done. */
 const partitionedWhenSealed: FleetSpec = {
   ...directedFleet([
     { atMs: 10_000, kind: "class", guest: 0, hosts: [1, 2] },
@@ -120,7 +117,6 @@ const resetByLaggard: FleetSpec = {
   ...{ hosts: 7, voters: [0, 1, 2, 3, 4], guests: [guest("web1", [2, 3])], tailMs: 90_000 },
 };
 
-/** Mutants that weaken the change of voters. */
 export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {

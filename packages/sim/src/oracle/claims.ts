@@ -29,7 +29,6 @@ interface Accepted {
   chosen: boolean;
 }
 
-/** A value that a majority has accepted, and the ballot it was accepted under. */
 export interface ChosenClaim {
   readonly ballot: Ballot;
   readonly value: ClaimValue;
@@ -40,13 +39,11 @@ export interface ChosenClaim {
   readonly era: number;
 }
 
-/** Is notified when a claim is chosen and when a majority has fenced an incarnation. */
 export interface ClaimListener {
   chosen(guest: GuestId, now: ChosenClaim, before: ChosenClaim | undefined): void;
   fencedByMajority(host: HostId, inc: number): void;
 }
 
-/** Tracks every register and fence on the voters' disks. */
 export class ClaimOracle {
   #configs = new Map<number, Configuration>();
   #accepted = new Map<GuestId, Map<string, Accepted>>();
@@ -81,12 +78,10 @@ export class ClaimOracle {
     return this.#configs.get(number);
   }
 
-  /** Whether any disk shows a quorum reset. */
   get wasReset(): boolean {
     return this.#era > 0;
   }
 
-  /** Returns the highest-numbered configuration that any disk has held. */
   latestConfig(): Configuration | undefined {
     let latest: Configuration | undefined;
     for (const config of this.#configs.values())
@@ -104,7 +99,6 @@ export class ClaimOracle {
     return highest;
   }
 
-  /** Returns the number of the configuration that this voter has activated, or 0 if none. */
   activeOf(voter: VoterId): number {
     return this.#active.get(voter) ?? 0;
   }
@@ -113,41 +107,26 @@ export class ClaimOracle {
     return this.#latest.get(guest);
   }
 
-  /**
-   * Returns the highest incarnation of a host whose fence by a majority is in effect, or 0. No guest may execute under
-   * that incarnation.
-   */
+  /** The highest incarnation whose fence by a majority is in effect, or 0. No guest may execute under it. */
   fencedInc(host: HostId): number {
     return this.#effective.fencedInc(host);
   }
 
-  /**
-   * Returns the highest incarnation that is fenced on a majority of disks, or 0. Includes copied fences that are not in
-   * effect yet.
-   */
+  /** The highest incarnation fenced on a majority of disks, or 0. Includes copied fences not yet in effect. */
   fencedOnDisks(host: HostId): number {
     return this.#written.fencedInc(host);
   }
 
-  /** Returns the highest incarnation of a host that any disk has fenced, or 0. */
   fencedAnywhere(host: HostId): number {
     return this.#written.fencedAnywhere(host);
   }
 
-  /**
-   * Records that a voter's fence is in effect: immediately for its own fence, and after the quarantine for a copied
-   * one.
-   */
+  /** A voter's own fence takes effect immediately, and a copied one after the quarantine. */
   fenceTakesEffect(voter: VoterId, host: HostId, inc: number): void {
     this.#effective.note(voter, host, inc);
   }
 
-  /**
-   * Handles a record that became durable on this voter's disk.
-   *
-   * @param copied whether the record was copied for a new voter set. A copied fence takes effect only through
-   * {@link fenceTakesEffect}.
-   */
+  /** @param copied whether the record was copied for a new voter set; a fence then awaits `fenceTakesEffect` */
   written(voter: VoterId, record: DurableRecord, copied = false): void {
     switch (record.kind) {
       case "config":
@@ -174,7 +153,6 @@ export class ClaimOracle {
     }
   }
 
-  /** Returns a configuration in which these voters form a majority, if there is one. */
   majorityConfig(voters: ReadonlySet<VoterId>): Configuration | undefined {
     for (const config of this.#configs.values()) {
       let count = 0;
@@ -231,10 +209,7 @@ export class ClaimOracle {
     this.#listener.chosen(guest, now, before);
   }
 
-  /**
-   * Whether a tombstone was accepted between two ballots. Epochs restart after a tombstone, which a claimant may adopt
-   * from a single voter.
-   */
+  /** Epochs restart after a tombstone, which a claimant may adopt from a single voter. */
   #isErasedBetween(guest: GuestId, after: Ballot, until: Ballot): boolean {
     for (const { ballot, value } of this.#accepted.get(guest)?.values() ?? [])
       if (isTombstone(value) && compareBallots(after, ballot) < 0 && compareBallots(ballot, until) <= 0) return true;
@@ -246,19 +221,14 @@ export function isTombstone({ epoch }: ClaimValue): boolean {
   return epoch === 0;
 }
 
-/**
- * Orders ballots by number, host and agent run. Reimplemented here to keep the oracle independent of the code under
- * test.
- */
+/** Reimplemented here to keep the oracle independent of the code under test. */
 export function compareBallots(a: Ballot, b: Ballot): number {
   if (a.n !== b.n) return a.n - b.n;
   if (a.host !== b.host) return a.host < b.host ? -1 : 1;
   return a.life - b.life;
 }
 
-/**
- * Returns the highest incarnation that a voter's record fences, either explicitly or by knowing a newer incarnation.
- */
+/** Knowing a newer incarnation also fences the older ones. */
 export function fencedBy({ fenced, inc }: KnownHost): number {
   return Math.max(fenced, inc - 1);
 }
@@ -271,7 +241,6 @@ function sameValue(a: ClaimValue, b: ClaimValue): boolean {
   return a.owner === b.owner && a.inc === b.inc && a.epoch === b.epoch && runOf(a) === runOf(b);
 }
 
-/** Returns the run id without its list of unfenced hosts, which shrinks as those hosts are fenced. */
 function runOf({ runId }: ClaimValue): string {
   return runId.split("\t", 1)[0] ?? "";
 }

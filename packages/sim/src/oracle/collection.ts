@@ -26,7 +26,6 @@ export class CollectionOracle {
     this.#deps = deps;
   }
 
-  /** Number of registers whose value has been deleted. */
   get cleared(): number {
     return this.#cleared.size;
   }

@@ -26,7 +26,6 @@ import type { ViolationCode } from "./violation.ts";
 export interface DataFigures {
   /** For each change, the virtual time until a majority had its version. */
   readonly windowsMs: number[];
-  /** Number of starts on stale data within a window. */
   staleInWindow: number;
 }
 
@@ -46,10 +45,7 @@ export class DataOracle {
   /** The guest's last write. Undefined until the guest has written. */
   #last: { readonly image: Image; readonly firmware: number } | undefined;
   #generation = 0;
-  /**
-   * Times of the changes that no majority has a record of yet. `undefined` represents a change whose window is not
-   * measured.
-   */
+  /** Times of the changes that no majority has a record of yet; `undefined` if the window is not measured. */
   #changedMs: (number | undefined)[] = [];
   #era = 0;
   #required: StateVersion | undefined;
@@ -69,7 +65,6 @@ export class DataOracle {
     this.#records.sort(compareStateVersions);
   }
 
-  /** Called when the owner's copy, or a copy from before the fleet existed, begins to execute. */
   began(machine: Machine, process: GuestProcess, isPreexisting: boolean): void {
     const last = this.#last;
     const image = this.data.imageOf(machine.node, process);
@@ -145,9 +140,7 @@ export class DataOracle {
     this.#confirm(stateVersionOf(chosen?.value.runId));
   }
 
-  /**
-   * Closes the window if all records from this version on describe the last write, since a start may use any of them.
-   */
+  /** Closes the window if all records from this version on describe the last write, since a start may use any. */
   #confirm(version: ReturnType<typeof stateVersionOf>): void {
     if (version === undefined || !this.isInWindow) return;
     if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;

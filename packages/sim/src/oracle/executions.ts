@@ -24,7 +24,6 @@ export interface Overlap {
   readonly forMs: number;
 }
 
-/** An executing copy of a guest. */
 export interface Copy {
   readonly node: number;
   readonly process: GuestProcess;
@@ -39,7 +38,6 @@ interface Running {
   overlapSinceMs: number;
 }
 
-/** Tracks the executing copies, and reports a guest that has two. */
 export class ExecutionOracle {
   readonly overlaps: Overlap[] = [];
   #guests = new Map<string, Running>();
@@ -62,7 +60,6 @@ export class ExecutionOracle {
     this.#guests.set(guest, { copies: [], isGossip, overlapSinceMs: 0 });
   }
 
-  /** Returns the guest's currently executing copies. */
   copiesOf(guest: string): readonly Copy[] {
     return this.#guests.get(guest)?.copies ?? [];
   }
@@ -84,14 +81,12 @@ export class ExecutionOracle {
     running.copies.splice(at, 1);
   }
 
-  /** Ends a copy's exemption, so that it is attributed to the protocol from now on. */
   endExemption(copy: Copy): void {
     if (copy.exemption === undefined) return;
     copy.exemption = undefined;
     this.#check(copy.process.guest);
   }
 
-  /** Ends the run, and records each ongoing overlap with its duration so far. */
   close(): void {
     for (const [guest, running] of this.#guests) if (running.copies.length >= 2) this.#noteOverlap(guest, running);
   }

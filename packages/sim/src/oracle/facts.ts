@@ -3,15 +3,10 @@ import type { DesiredGuest } from "../world/fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { GuestFacts, OracleTimes } from "./oracle.ts";
 
-/**
- * How long a host may still act on the previous policy. It receives a change within 3 s, and a destroy takes further
- * time.
- */
+/** How long a host may still act on the previous policy: up to 3 s to receive a change, plus time for a destroy. */
 export const policyDelayMs = 10_000;
 
-/**
- * Returns the oracle's time limits in true time, for the slowest profile of the run and the worst allowed clock drift.
- */
+/** The limits are in true time, for the slowest profile of the run and the worst allowed clock drift. */
 export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleTimes {
   const later = faults.flatMap((fault) => (fault.kind === "change-profile" ? [profiles[fault.profile]] : []));
   const profile = later.reduce<Profile>((a, b) => (b.fenceMs > a.fenceMs ? b : a), first);
@@ -25,13 +20,11 @@ export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleT
   };
 }
 
-/** Gives the oracle the current time and each guest's desired state. */
 export interface DesiredStateSource {
   nowMs(): number;
   desired(index: number): DesiredGuest | undefined;
 }
 
-/** Returns the oracle's expectations for each guest. */
 export function guestFacts(guests: readonly GuestSpec[], world: DesiredStateSource): Map<string, GuestFacts> {
   const facts = new Map<string, GuestFacts>();
   for (const [index, { name, mode, twinOf }] of guests.entries()) {

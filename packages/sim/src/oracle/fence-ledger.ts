@@ -20,17 +20,14 @@ export class FenceLedger {
     this.#onMajority = onMajority;
   }
 
-  /** Returns the highest incarnation of a host that a majority has fenced, or 0. */
   fencedInc(host: HostId): number {
     return this.#byMajority.get(host) ?? 0;
   }
 
-  /** Returns the highest incarnation of a host that any disk has fenced, or 0. */
   fencedAnywhere(host: HostId): number {
     return Math.max(0, ...(this.#fences.get(host)?.values() ?? []));
   }
 
-  /** Records that this voter's disk fences all incarnations of `host` up to `inc`. */
   note(voter: VoterId, host: HostId, inc: number): void {
     if (inc === 0) return;
     const voters = entryOf(this.#fences, host, () => new Map<VoterId, number>());

@@ -1,7 +1,4 @@
-/**
- * Records the policies and operator commands delivered to one host. Each query asks whether an instruction was in force
- * at any point since a given time.
- */
+/** The policies and operator commands delivered to one host. Queries cover any point since a given time. */
 import type { HostEvent, PromisedGuest } from "@berth/claims";
 
 const never = Number.NEGATIVE_INFINITY;

@@ -16,7 +16,6 @@ interface Attempt {
   readonly acks: Set<VoterId>;
 }
 
-/** Tracks renewals and their replies on the network. */
 export class LeaseOracle {
   #attempts = new Map<HostId, Map<string, Attempt>>();
   #validUntil = new Map<HostId, number>();
@@ -36,14 +35,11 @@ export class LeaseOracle {
     this.#fenceMs = fenceMs;
   }
 
-  /**
-   * Returns the true time until which the host's last majority-acknowledged renewal is valid, or 0 if there was none.
-   */
+  /** The true time until which the host's last majority-acknowledged renewal is valid, or 0 if there was none. */
   renewedUntilMs(host: HostId): number {
     return this.#validUntil.get(host) ?? 0;
   }
 
-  /** Returns the later of {@link renewedUntilMs} and the end of the host's long lease. */
   validUntilMs(host: HostId): number {
     return Math.max(this.renewedUntilMs(host), this.#held.get(host)?.untilMs ?? 0);
   }
@@ -53,7 +49,7 @@ export class LeaseOracle {
     return profile === undefined ? this.#fenceMs : profile.fenceMs * this.#stretch;
   }
 
-  /** Records a request for a long lease. A request for a shorter lease immediately shortens the existing one. */
+  /** A request for a shorter lease immediately shortens the existing one. */
   #holdSent(from: HostId, hold: Extract<Message, { kind: "hold" }>, nowMs: number): void {
     const held = entryOf(this.#held, from, () => ({ untilMs: 0, asked: new Map() }));
     const untilMs = nowMs + hold.leaseMs * this.#stretch;
@@ -86,7 +82,7 @@ export class LeaseOracle {
     }
   }
 
-  /** Records a reply. A reply that arrives after its renewal would have expired grants no lease. */
+  /** A reply that arrives after its renewal would have expired grants no lease. */
   arrived(to: HostId, message: Message, nowMs: number): void {
     if (message.kind === "hold-reply" && message.granted) this.#holdGranted(to, message);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;

@@ -3,10 +3,7 @@ import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
 import { voterOf } from "./stored-identity.ts";
 
-/**
- * A voter change is requested every ten seconds, from a different agent each time. In a healthy fleet it must succeed
- * within this many requests.
- */
+/** The limit in a healthy fleet. A voter change is requested every ten seconds, from a different agent each time. */
 const voterChangeRequestsMax = 4;
 
 /**
@@ -30,7 +27,6 @@ export function livenessViolation(fleet: Fleet): string[] {
   return missing;
 }
 
-/** Whether an operator requested a quorum reset on a host that is responsive, and no reset has happened. */
 function resetIsMissing(fleet: Fleet): boolean {
   const asked = fleet.spec.faults.some(
     (fault) => fault.kind === "reset-quorum" && fleet.machineAt(fault.host).isResponsive,
@@ -87,10 +83,7 @@ function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: numb
   return fleet.oracle.replicas.get(name)?.livenessViolation(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
 }
 
-/**
- * Checks that a guest that stays off because its data is unavailable reports why. Its owner or an eligible host must
- * name the obstacle or the failed start.
- */
+/** If a guest stays off for lack of its data, its owner or an eligible host must name the obstacle or failed start. */
 function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
@@ -101,10 +94,7 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
 }
 
-/**
- * Checks that a guest that was removed from policy keeps running. An owner that paused it for lack of a lease must
- * resume it.
- */
+/** A guest removed from policy must keep running: an owner that paused it for lack of a lease must resume it. */
 function leftPaused(fleet: Fleet, guest: string): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner ?? "";
   const machine = fleet.machineNamed(owner);
@@ -115,18 +105,15 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   return isLeftPaused ? `${guest} is promised no more, and stays paused on ${owner}` : undefined;
 }
 
-/** Whether an operator paused the guest with virsh. Berth leaves such a guest paused. */
 export function isPausedManually(machine: Machine, guest: string): boolean {
   return machine.hypervisor.processes.get(guest)?.pausedManually === true;
 }
 
-/** Returns the other guest that has the same UUID and disk, if any. */
 export function aliasOf(guests: readonly GuestSpec[], index: number): GuestSpec | undefined {
   const other = guests[index]?.twinOf;
   return other === undefined ? guests.find((guest) => guest.twinOf === index) : guests[other];
 }
 
-/** Whether the machine owns the guest, has an unkillable process for it, and has raised the alarm. */
 function hasReportedStuck(fleet: Fleet, machine: Machine, guest: string): boolean {
   const unkillable = machine.hypervisor.processes.get(guest)?.unkillable === true;
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
@@ -143,13 +130,11 @@ function isHealthy(fleet: Fleet, machine: Machine): boolean {
   );
 }
 
-/** Whether a majority of the newest configuration's voter disks still exists and has a responsive agent. */
 export function hasQuorum(fleet: Fleet): boolean {
   const config = fleet.oracle.claims.latestConfig();
   return config !== undefined && responsiveVoters(fleet).length > config.voters.length / 2;
 }
 
-/** Returns the machines that are responsive voters of the newest configuration. */
 export function responsiveVoters(fleet: Fleet): Machine[] {
   const config = fleet.oracle.claims.latestConfig();
   if (config === undefined) return [];

@@ -1,7 +1,4 @@
-/**
- * Decides whether a host was justified in releasing a guest after losing its storage, from the hosts' actual storage
- * connectivity.
- */
+/** Decides from actual storage connectivity whether a host that lost its storage was right to release a guest. */
 import { probePeriodMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
@@ -30,10 +27,7 @@ export class LostStoreOracle {
     if (cut.length < hosts.length) for (const machine of cut) entryOf(this.#alone, machine, () => []).push(span);
   }
 
-  /**
-   * Whether the host was without storage for long enough to justify a failover. Allows one probe period of error,
-   * because probes do not see the start or end of an outage exactly.
-   */
+  /** Allows one probe period of error, because probes do not see the start or end of an outage exactly. */
   justifiesMove(machine: Machine): boolean {
     const { queue, spec } = this.#fleet;
     const afterMs = spec.settings?.storeFailoverMs;

@@ -5,7 +5,6 @@ import type { Network } from "../world/network.ts";
 import type { ClaimOracle } from "./claims.ts";
 import type { ViolationCode } from "./violation.ts";
 
-/** The part of the world that the oracles read. */
 export interface ObservedFleet {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;

@@ -1,7 +1,4 @@
-/**
- * Checks, from the messages that a host sends, that it neither claims a guest that it cannot start nor fences another
- * host for it.
- */
+/** Checks from a host's messages that it neither claims a guest it cannot start nor fences another host for it. */
 import type { Message } from "@berth/claims";
 import type { Notice } from "../data/state-record.ts";
 import type { Machine } from "../host/machine.ts";

@@ -25,20 +25,14 @@ export interface OracleTimes {
   readonly stretch?: number;
   /** T_fence on the slowest allowed clock, in true time. */
   readonly fenceMs: number;
-  /**
-   * How long a guest may still execute after its lease has expired: K, W, one poll and a kill, on the slowest clock.
-   */
+  /** How long a guest may execute after its lease has expired: K, W, one poll and a kill, on the slowest clock. */
   readonly afterFenceMs: number;
   /** How long a guest may still execute after a thaw: one poll and K1, on the slowest clock. */
   readonly wakeGraceMs: number;
-  /**
-   * Returns the quarantine, D_A on the fastest clock, during which a fence that was copied to a new voter set is not in
-   * effect.
-   */
+  /** The quarantine (D_A on the fastest clock) before a fence that was copied to a new voter set takes effect. */
   copiedFenceMs(config: Configuration | undefined): number;
 }
 
-/** The oracle's current expectations for a guest. */
 export interface GuestFacts {
   readonly gossip: boolean;
   /** Identifies the guest's disk, which two guest names may share. */
@@ -54,7 +48,6 @@ interface CopiedFence {
   readonly inc: number;
 }
 
-/** Checks the guarantees for one fleet. */
 export class Oracle {
   readonly violations: Violation[] = [];
   readonly claims: ClaimOracle;
@@ -63,9 +56,7 @@ export class Oracle {
   readonly writes: WriteOracle;
   readonly collection: CollectionOracle;
   readonly outages: OutageOracle;
-  /** The data oracle of each guest whose data is modeled. */
   readonly data = new Map<string, DataOracle>();
-  /** The replica oracle of each guest with a replicated disk. */
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
   obstacles: ObstacleOracle | undefined;
@@ -119,7 +110,6 @@ export class Oracle {
     this.obstacles = new ObstacleOracle({ ...deps, guests: [...this.#facts.keys()], graceMs });
   }
 
-  /** Whether the machine has the guest's data, and one of `peers` has its state record. */
   canStartOn(guest: string, machine: Machine, peers: readonly Machine[]): boolean {
     return (
       this.data.get(guest)?.canStartOn(machine, peers) !== false &&
@@ -131,7 +121,7 @@ export class Oracle {
     this.violations.push({ code, atMs: this.#queue.nowMs, text });
   }
 
-  /** Checks an outgoing message. A voter's grant is checked against that voter's own disk. */
+  /** A voter's grant is checked against that voter's own disk. */
   sent(from: Machine, to: string, message: Message): void {
     this.obstacles?.sent(from, message);
     this.collection.sent(message);
@@ -149,10 +139,7 @@ export class Oracle {
     this.leases.arrived(to.name, message, this.#queue.nowMs);
   }
 
-  /**
-   * @param activates whether the record was written in the batch that activated the voter, which means that it was
-   * copied from the previous voter set
-   */
+  /** @param activates whether the record is in the batch that activated the voter, and so came from the old set */
   written(machine: Machine, record: DurableRecord | undefined, activates: boolean): void {
     if (record === undefined) return;
     const voter = voterOf(machine);
@@ -208,10 +195,7 @@ export class Oracle {
     return leased && this.#owns(machine, guest) && this.claims.owner(guest)?.value.inc === incarnationOf(machine);
   }
 
-  /**
-   * Whether the machine has the guest's chosen claim. Of two machines with one identity, the claim belongs to the one
-   * with the matching incarnation.
-   */
+  /** Of two machines with one identity, the claim belongs to the one with the matching incarnation. */
   #owns(machine: Machine, guest: string): boolean {
     const claim = this.claims.owner(guest)?.value;
     if (claim?.owner !== machine.identity) return false;
@@ -220,7 +204,6 @@ export class Oracle {
     return this.#machinesOf(machine.identity).length === 1 || isForgotten || claim.inc === incarnationOf(machine);
   }
 
-  /** Returns the machines with this identity: one, unless the host was cloned. */
   #machinesOf(identity: string): readonly Machine[] {
     return this.#machines.filter((machine) => machine.identity === identity);
   }
@@ -281,10 +264,7 @@ export class Oracle {
     }
   }
 
-  /**
-   * Checks the machine's deadline now, and schedules a check for when the current lease and its grace period end. At
-   * most one check is pending per machine.
-   */
+  /** Also schedules a check for the end of the lease and its grace period. At most one is pending per machine. */
   #checkDeadline(machine: Machine): void {
     const { nowMs } = this.#queue;
     const end = this.leases.validUntilMs(machine.name) + this.#times.afterFenceMs;
@@ -312,10 +292,7 @@ export class Oracle {
     return undefined;
   }
 
-  /**
-   * Whether a copy that started in gossip mode must stop when the lease expires, because its host has renewed the lease
-   * since receiving the change to quorum mode.
-   */
+  /** A gossip copy is bound by the lease once its host has renewed after receiving the change to quorum mode. */
   #mustStop(machine: Machine, { exemption }: Copy): boolean {
     return (
       exemption === "gossip" &&

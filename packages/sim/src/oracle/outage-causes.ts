@@ -1,7 +1,4 @@
-/**
- * A pause or termination of a guest by Berth, which needs one of the causes in this file. docs/failures.md lists the
- * exceptions under the same names.
- */
+/** The causes that justify a pause or termination. docs/failures.md lists the exceptions under the same names. */
 import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
@@ -112,8 +109,7 @@ const exceptions: Causes = {
     const impairedMs = Math.max(oracle.reach.of(machine).lostMs, disruption.host.stalledMs);
     return order === "kill" && blocks && (hasNoQuorum(disruption) || impairedMs > nowMs - oracle.profile.fenceMs);
   },
-  // A watchdog reset is justified if a process is stuck in the kernel, or if the dead-man, libvirtd or the storage is
-  // impaired.
+  // A reset is justified if a process is stuck in the kernel, or the dead-man, libvirtd or the storage is impaired.
   "cannot be stopped": (disruption) => {
     const { request: order, machine, oracle } = disruption;
     if (order !== "reset") return false;
@@ -127,12 +123,10 @@ const exceptions: Causes = {
 
 const causes = Object.entries({ ...allowed, ...exceptions });
 
-/** Returns the name of the first cause that applies. */
 export function causeOf(disruption: Disruption): string | undefined {
   return causes.find(([, holds]) => holds(disruption))?.[0];
 }
 
-/** Whether policy currently requires the guest to be shut down. */
 export function isShutdownRequired(disruption: Disruption): boolean {
   return promises(disruption).some((promise) => promise.wanted === "down" || goesDown(disruption, promise));
 }

@@ -1,4 +1,3 @@
-/** The oracle's observations of one host, from which it derives the cause of a pause or termination. */
 import type { Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
@@ -17,24 +16,17 @@ export interface HostHistory {
   minorityFencedInc: number;
   /** The latest incarnation that was fenced by an operator, or by a host that may run one of this host's guests. */
   contestedInc: number;
-  /** Guests that the host has tried to claim. */
   readonly claimed: Set<string>;
   /** Guests that no other host was ready for when this host's drain was requested. */
   readonly stranded: Set<string>;
-  /**
-   * A planned stop of the agent that had the time and the quorum to take a long lease. It lasts until the next agent
-   * starts.
-   */
+  /** A planned agent stop that had the time and quorum to take a long lease. It lasts until the next agent starts. */
   restart?: { readonly fromMs: number; readonly untilMs: number; readonly config: number | undefined } | undefined;
 }
 
 export interface CopyHistory {
   readonly machine: Machine;
-  /** When the copy was first seen. */
   readonly seenMs: number;
-  /** When Berth last requested a resume of the copy. */
   resumedMs: number;
-  /** When the copy last stopped executing. */
   haltedMs: number;
   /** The latest sample at which the copy executed, or something other than Berth kept it from executing. */
   justifiedMs: number;

@@ -28,7 +28,6 @@ const resumeMs = 6_000;
 const never = Number.NEGATIVE_INFINITY;
 
 export class OutageOracle implements OutageEvidence {
-  /** How often each cause explained a pause or termination. */
   readonly causes: Record<string, number> = {};
   readonly fleet: ObservedFleet;
   readonly reach: QuorumReach;
@@ -73,12 +72,10 @@ export class OutageOracle implements OutageEvidence {
     return copy;
   }
 
-  /** Returns the history of a process, if it has been seen on any host. */
   seen(process: GuestProcess | undefined): CopyHistory | undefined {
     return process && this.#copies.get(process);
   }
 
-  /** Returns the names of all guests that share this guest's disk. */
   namesOf(guest: string): string[] {
     const { guests } = this.fleet.spec;
     const index = guests.findIndex(({ name }) => name === guest);
@@ -175,7 +172,6 @@ export class OutageOracle implements OutageEvidence {
     }
   }
 
-  /** Checks a request that Berth has made to the hypervisor or the kernel. */
   requested(machine: Machine, order: HypervisorRequest, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
     if (process === undefined) return;

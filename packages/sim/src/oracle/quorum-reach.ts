@@ -17,11 +17,9 @@ const never = Number.NEGATIVE_INFINITY;
 export interface Reach {
   /** Start of the current period with a quorum, or infinity while there is none. */
   sinceMs: number;
-  /** The latest sample without a quorum. */
   lostMs: number;
   /** A host that renews on time holds a lease at least until this time. */
   leaseDueMs: number;
-  /** The latest sample at which the host's agent was running. */
   upMs: number;
   /** The latest sample at which the host's agent was not running, or had just restarted. */
   downMs: number;
@@ -104,10 +102,7 @@ export class QuorumReach {
     this.#config = latest;
   }
 
-  /**
-   * Whether datagrams reach a majority of voters that granted the lease. Extending it then needs no main thread and no
-   * connection.
-   */
+  /** Extending a lease takes only datagrams to a majority that granted it: no main thread and no connection. */
   #isExtended(machine: Machine, config: Configuration, grantedMs: number): boolean {
     const { network, queue, spec, machines } = this.#fleet;
     if (spec.blocksDatagrams === true) return false;

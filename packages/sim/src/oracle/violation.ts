@@ -40,15 +40,11 @@ export type ViolationCode =
   | "LIVELOCK"
   /** The fleet has not recovered although the faults are over and the recovery time has passed. */
   | "NOT_RECOVERED"
-  /**
-   * A guest has not failed over D_A plus ten seconds after its host failed or was partitioned, although it could run
-   * elsewhere.
-   */
+  /** A guest that could run elsewhere has not failed over D_A plus 10 s after its host failed or was cut off. */
   | "NOT_IN_TIME"
   /** A protocol state machine threw an exception, such as a failed assertion. */
   | "CORE_THREW";
 
-/** A violated guarantee, with its time and a description. */
 export interface Violation {
   readonly code: ViolationCode;
   readonly atMs: number;

@@ -23,7 +23,6 @@ interface Log {
   readonly writers: Set<GuestProcess>;
 }
 
-/** Tracks the runs of every disk. */
 export class WriteOracle {
   readonly #disks = new Map<string, Log>();
   readonly #runs = new WeakMap<GuestProcess, Run>();
@@ -51,12 +50,10 @@ export class WriteOracle {
     this.#runs.get(process)?.disk.writers.delete(process);
   }
 
-  /** Returns how often a guest was booted from this disk. */
   boots(disk: string): number {
     return this.#log(disk).runs;
   }
 
-  /** Checks a write that has reached the disk. */
   landed(process: GuestProcess, where: string): void {
     const run = this.#runs.get(process);
     if (run === undefined || run.exempt) return;
@@ -72,9 +69,7 @@ export class WriteOracle {
     disk.where = where;
   }
 
-  /**
-   * Reports two differently named guests that write to one disk. `ExecutionOracle` checks copies with the same name.
-   */
+  /** Covers differently named guests on one disk. `ExecutionOracle` checks copies with the same name. */
   #writes(process: GuestProcess, name: string): void {
     const { writers } = this.#log(name);
     for (const { guest } of writers)

@@ -4,7 +4,6 @@ import { Prng } from "../time/prng.ts";
 import type { Fleet } from "../world/fleet.ts";
 import { Mirror } from "./mirror.ts";
 
-/** Creates a fleet's replicated disks on its machines, and registers them with its oracle. */
 export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
   return fleet.spec.guests.flatMap(({ name, replicas, runsAlreadyOn }) => {
     if (replicas === undefined) return [];

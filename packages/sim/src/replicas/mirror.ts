@@ -39,7 +39,6 @@ export interface Replica {
   /** Number of active faults that detach the disk. */
   failures: number;
   isPrimary: boolean;
-  /** The connection state as seen from this replica. */
   link: "connected" | "waiting" | "standalone";
   noticesAtMs: number | undefined;
   /** Whether the metadata records the peer as outdated, in which case no handler is called. */
@@ -83,7 +82,6 @@ export class Mirror {
     return this.replicas.find((replica) => replica.node === node);
   }
 
-  /** Whether both sides are connected and packets get through. */
   get isLinked(): boolean {
     return this.canLink && this.replicas.every(({ link }) => link === "connected");
   }
@@ -155,9 +153,7 @@ export class Mirror {
     this.#disconnect(replica, "waiting");
   }
 
-  /**
-   * @param keepsMetadata whether the failure could not be recorded on the disk, so that it returns appearing up to date
-   */
+  /** @param keepsMetadata whether the failure went unrecorded, so that the disk returns appearing up to date */
   failDisk(node: number, by: 1 | -1, keepsMetadata: boolean): void {
     const replica = this.on(node);
     if (replica === undefined) return;
@@ -167,7 +163,6 @@ export class Mirror {
     if (by > 0 && !keepsMetadata) replica.disk = "inconsistent";
   }
 
-  /** Simulates a read and a write by the guest. */
   use(replica: Replica): void {
     const peer = this.#peerOf(replica);
     const { node, link } = replica;
@@ -224,10 +219,7 @@ export class Mirror {
     replica.handler = { session: this.#session, done };
   }
 
-  /**
-   * Advances the `fence-peer` handler. Its result takes a tick to reach the kernel, which ignores it if the peer has
-   * reconnected since.
-   */
+  /** The handler's result takes a tick to reach the kernel, which ignores it if the peer has reconnected since. */
   #runHandler(replica: Replica): void {
     const { handler } = replica;
     if (handler === undefined) return;

@@ -1,7 +1,4 @@
-/**
- * Simulates one agent run's management of replicated disks. The real service is in `packages/agent/src/storage`; both
- * use `Replicas` for their decisions.
- */
+/** Simulates the replica service in `packages/agent/src/storage`. Both use `Replicas` for their decisions. */
 import { type Host, type RecordedReplicas, type ReplicaEvidence, Replicas, type StartObstacle } from "@berth/claims";
 import type { StateRecord } from "../data/state-record.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
@@ -64,7 +61,6 @@ export class ReplicaService {
     return new Replicas({ ...context, held: this.#records.held(guest) }, this.#ports.builds.replicas);
   }
 
-  /** Returns why this host's replica keeps it from starting the guest, for the readiness report. */
   obstacle(guest: string): StartObstacle | undefined {
     const { node, hypervisor } = this.#agent.machine;
     const mirror = this.#ports.mirrors.get(guest);

@@ -1,5 +1,3 @@
-/** Parses a scenario's commands, one per line: the fleet, its timed faults, and the expected outcomes. */
-
 import { grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import { recoveryMs } from "../seeds/generate-fleet.ts";
@@ -14,7 +12,6 @@ import {
 import { readGuest } from "./guest-line.ts";
 import { readFault, readProfile, ScenarioError, Tokens } from "./text.ts";
 
-/** A parsed scenario. */
 export interface Scenario {
   readonly spec: FleetSpec;
   readonly runMs: number;

@@ -3,7 +3,6 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../../scenarios/", import.meta.url));
 
-/** Returns the names of all scenario directories, sorted. */
 export function scenarioNames(): string[] {
   return readdirSync(root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())

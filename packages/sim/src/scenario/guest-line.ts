@@ -1,4 +1,3 @@
-/** Parses the `guest` line of a scenario. */
 import type { DiskKind, DiskSpec } from "../storage/guest-disk.ts";
 import type { GuestSpec, OnIsolated } from "../world/fleet-spec.ts";
 import type { Tokens } from "./text.ts";
@@ -28,11 +27,7 @@ const options: Readonly<Record<string, (tokens: Tokens, guest: GuestSpec) => Par
   prefer: (w, guest) => withAffinity(guest, { prefer: [w.word("a host")] }),
 };
 
-/**
- * Reads a guest's name and options.
- *
- * @param eligible the hosts that may run the guest, unless the option `on` is given
- */
+/** @param eligible the hosts that may run the guest, unless the option `on` is given */
 export function readGuest(tokens: Tokens, eligible: readonly number[]): GuestSpec {
   let guest: GuestSpec = {
     ...{ name: tokens.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
@@ -53,7 +48,6 @@ function readIsolated(tokens: Tokens): OnIsolated {
   return tokens.fail(`"${kind}" is not pause, down, pause-then-down or run`);
 }
 
-/** Reads `locks`, `no-locks` or `fences`, followed by `in-kernel` if the host's kernel is the storage client. */
 function readDisk(tokens: Tokens): DiskSpec {
   const kinds: Readonly<Record<string, DiskKind>> = {
     locks: "locks",

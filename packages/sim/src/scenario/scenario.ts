@@ -17,7 +17,6 @@ export interface ScenarioResult {
   readonly failures: readonly string[];
 }
 
-/** Runs the scenario in a directory. */
 export function runScenario(directory: string, options: WorldOptions = {}): ScenarioResult {
   const scenario = parseScenario(readFileSync(join(directory, "commands"), "utf8"));
   const log = new SimulationLog();
@@ -46,7 +45,6 @@ export function runScenario(directory: string, options: WorldOptions = {}): Scen
   return { log: `${log.render()}\n`, failures };
 }
 
-/** Runs a scenario and compares its log with the golden log. With `update`, writes the golden log instead. */
 export function checkScenario(directory: string, update: boolean): readonly string[] {
   const { log, failures } = runScenario(directory);
   const golden = join(directory, "log.golden");

@@ -22,7 +22,6 @@ export class ScenarioError extends Error {
   }
 }
 
-/** A cursor over the tokens of one line. */
 export class Tokens {
   readonly line: number;
   readonly #tokens: readonly string[];
@@ -59,7 +58,6 @@ export class Tokens {
     return word ?? this.fail(`${what} is missing at the end`);
   }
 
-  /** Consumes the next token if it equals `word`. */
   take(word: string): boolean {
     if (this.next !== word) return false;
     this.#at += 1;
@@ -93,7 +91,6 @@ export class Tokens {
     return this.#nodeOf(word) ?? this.fail(`there is no host "${word}"`);
   }
 
-  /** Reads host names until the next token is not a host. */
   nodes(): number[] {
     const nodes: number[] = [];
     while (this.next !== undefined && this.#nodeOf(this.next) !== undefined) nodes.push(this.node());

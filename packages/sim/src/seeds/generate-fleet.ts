@@ -41,17 +41,13 @@ const sizes: readonly Size[] = [
 
 const profileNames: readonly ProfileName[] = ["fast", "fast", "lan", "lan", "lan", "lan-watchdog", "standard", "wan"];
 
-/** Options that fix or extend what a seed generates. */
 export interface GeneratorOptions {
   readonly hosts?: number;
   readonly profile?: ProfileName;
   readonly timing?: FleetSpec["timing"];
   /** Generates only these kinds of faults. Used by mutants. */
   readonly kinds?: readonly FaultKind[];
-  /**
-   * Adds operator actions outside `berth`: class guards, renames, virsh commands, and an unreadable policy after a
-   * power cut.
-   */
+  /** Adds operator actions outside `berth`: class guards, renames, virsh, and unreadable policy after a power cut. */
   readonly people?: boolean;
   /** Adds live migrations and holds that overlap with the faults. */
   readonly maintenance?: boolean;
@@ -69,10 +65,7 @@ export interface GeneratorOptions {
   readonly rare?: boolean;
   /** Permanently loses one host of every fleet that has three or more. */
   readonly lasting?: boolean;
-  /**
-   * Lets each seed choose which of `people`, `maintenance`, `data`, `lasting`, `rare` and `former` apply, in addition
-   * to those that are given.
-   */
+  /** Lets each seed also enable any of `people`, `maintenance`, `data`, `lasting`, `rare` and `former`. */
   readonly mixed?: boolean;
   /** Faults to add to every fleet besides the generated ones. Used by mutants. */
   readonly extra?: readonly Fault[];
@@ -148,16 +141,12 @@ export function recoveryMs(leaseMs: number, fenceMs: number, hosts: number): num
   return 3 * leaseMs + 2 * fenceMs + 5000 + 5000 + 10_000 + 400 * hosts + 15_000;
 }
 
-/** Returns the virtual time at which a fleet's run ends. */
 export function endOfRun(spec: FleetSpec): number {
   const settled = settleMs(grantMs(profiles[spec.profile]));
   return Math.max(settled, endOf(spec.faults, spec.hosts + spec.witnesses)) + spec.tailMs + slowestCallMs(spec);
 }
 
-/**
- * Extra time for a start that began while libvirt was slow, and stays slow until it ends. A normal start takes under 2
- * s.
- */
+/** A start that began while libvirt was slow stays slow until it ends. A normal start takes under 2 s. */
 function slowestCallMs({ faults }: FleetSpec): number {
   return faults.reduce((longest, f) => Math.max(longest, f.kind === "slow-hypervisor" ? f.factor * 2_000 : 0), 0);
 }
@@ -202,10 +191,7 @@ function randomEligible(random: Prng, hosts: number): number[] {
   return some.length > 0 ? some : [random.below(hosts)];
 }
 
-/**
- * Chooses the hosts on which a guest already runs at the start. Most guests run nowhere, some on one host, and a few on
- * two.
- */
+/** Most guests initially run nowhere, some on one host, and a few on two. */
 function randomAlreadyOn(random: Prng, hosts: number): number[] {
   if (!random.chance(0.12)) return [];
   const first = random.below(hosts);

@@ -15,11 +15,9 @@ export interface ManySeeds extends SeedTotals {
   realMs: number;
 }
 
-/** The seeds to run, their generator options, and the number of threads. */
 export interface ManySeedsInit extends SeedWorkerData, SeedBlock {
   /** Number of threads. @default one per core, or 1 for a short run */
   readonly jobs?: number;
-  /** Called after each block of seeds. */
   readonly onProgress?: (soFar: ManySeeds, block: SeedTotals) => void;
 }
 

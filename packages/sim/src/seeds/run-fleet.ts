@@ -8,9 +8,7 @@ import type { WorldOptions } from "../world/world-options.ts";
 import { endOfRun } from "./generate-fleet.ts";
 
 export interface FleetResult {
-  /** The first violation, or undefined if there was none. */
   readonly violation: Violation | undefined;
-  /** Fingerprint of everything that happened. */
   readonly traceHash: string;
   readonly virtualMs: number;
   readonly events: number;
@@ -25,10 +23,7 @@ const sliceMs = 10_000;
 /** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
 
-/**
- * Runs the world in slices and detects livelock. A loop of claims breaks no guarantee, but would keep the run from
- * ending.
- */
+/** Runs in slices to detect livelock: a loop of claims breaks no guarantee, but would keep the run from ending. */
 function runUntil(world: World, untilMs: number): void {
   const accepts = () => world.sentByKind.get("accept") ?? 0;
   while (world.queue.nowMs < untilMs && world.oracle.violations.length === 0) {
@@ -38,7 +33,6 @@ function runUntil(world: World, untilMs: number): void {
   }
 }
 
-/** Returns the first violation during the run, or otherwise a violation for the problems that remain at its end. */
 function firstViolation(world: World, missingNow: () => string[], code: ViolationCode): Violation | undefined {
   const [seen] = world.oracle.violations;
   const missing = seen === undefined ? missingNow() : [];
@@ -55,7 +49,6 @@ function runFinalFailure(world: World, { last = [] }: FleetSpec): Violation | un
   return firstViolation(world, () => lateFailovers(world), "NOT_IN_TIME");
 }
 
-/** Runs one fleet to its end, or to the first violation. */
 export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResult {
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);

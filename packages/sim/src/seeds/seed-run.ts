@@ -7,7 +7,6 @@ import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 import { shrink } from "./shrink.ts";
 
-/** A seed whose fleet had a violation, with what is needed to debug it. */
 export interface SeedFailure {
   readonly seed: number;
   readonly violation: Violation;
@@ -15,7 +14,6 @@ export interface SeedFailure {
   readonly shortest: FleetSpec;
 }
 
-/** Runs the fleet of one seed. Returns undefined if there was no violation. */
 export function runSeed(
   seed: number,
   options: GeneratorOptions = {},
@@ -26,7 +24,6 @@ export function runSeed(
   return violation === undefined ? undefined : { seed, violation, shortest: spec };
 }
 
-/** Removes every fault that is not needed to reproduce the failure. */
 export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFailure {
   const { code } = failure.violation;
   const { log: _, ...quiet } = world;
@@ -34,7 +31,6 @@ export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFai
   return { ...failure, shortest };
 }
 
-/** Describes a failure: its seed, its shortest trace, the last lines of its log, and the command that replays it. */
 export function describeFailure(failure: SeedFailure, command: string, world: WorldOptions = {}): string {
   const { shortest, violation, seed } = failure;
   const log = new SimulationLog();
@@ -54,7 +50,6 @@ export function describeFailure(failure: SeedFailure, command: string, world: Wo
   return lines.join("\n");
 }
 
-/** Describes the fleet in one line. */
 export function fleetText(spec: FleetSpec): string {
   const witness = spec.witnesses > 0 ? ` and ${spec.witnesses} witness` : "";
   const hosts = `${spec.hosts} host${spec.hosts === 1 ? "" : "s"}${witness}`;

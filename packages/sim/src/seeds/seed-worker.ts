@@ -1,4 +1,3 @@
-/** A worker thread of a long run, which receives blocks of seeds and responds with their totals. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { DataFigures } from "../oracle/data.ts";
 import type { Violation } from "../oracle/violation.ts";
@@ -21,10 +20,8 @@ export interface SeedTotals {
   readonly causes: Record<string, number>;
 }
 
-/** Settings shared by all blocks of a run. */
 export interface SeedWorkerData {
   readonly generatorOptions: GeneratorOptions;
-  /** Whether to continue after a violation. */
   readonly keepGoing: boolean;
 }
 
@@ -41,7 +38,6 @@ export function addTotals(totals: SeedTotals, more: Readonly<SeedTotals>): void 
   for (const [cause, count] of Object.entries(more.causes)) totals.causes[cause] = (totals.causes[cause] ?? 0) + count;
 }
 
-/** Runs a block of seeds in this thread. */
 export function runBlock(
   { first, count }: SeedBlock,
   { generatorOptions: draw, keepGoing }: SeedWorkerData,

@@ -13,14 +13,10 @@ export type DiskKind = "locks" | "no locks" | "fences the old client";
 /** The storage client: QEMU itself, or the host's kernel. A kernel's requests in flight outlive the process. */
 export type DiskClient = "process" | "kernel";
 
-/** The kind of storage that holds a guest's disk. */
 export interface DiskSpec {
   readonly kind: DiskKind;
   readonly client: DiskClient;
-  /**
-   * Time without contact after which the storage revokes a lock.
-   * @default {@link lockLeaseMs}
-   */
+  /** Time without contact after which the storage revokes a lock. @default {@link lockLeaseMs} */
   readonly leaseMs?: number;
   /**
    * Whether the client refuses writes under a lost lock, as on NFSv4. Such a client forgets the lock when the process
@@ -46,14 +42,10 @@ export interface Connection {
   readonly contact: StorageContact;
   /** Whether the disk is open for writing. False for a paused copy that has released the disk. */
   open: boolean;
-  /** Whether the guest is executing, and therefore writing. */
   executes: boolean;
   /** Whether requests are in flight and waiting for the storage. */
   waits: boolean;
-  /**
-   * Whether the pending requests were destroyed with their network connection, so that only the process has them and
-   * can retry them.
-   */
+  /** Whether the pending requests were destroyed with their connection, so that only the process can retry them. */
   severed: boolean;
   /** Whether the storage rejects all further requests on this connection. */
   revoked: boolean;
@@ -66,7 +58,6 @@ export interface Connection {
 /** The lock lease of a clustered file system. That of an NFSv4 server lasts tens of seconds. */
 export const lockLeaseMs = 4_000;
 
-/** A guest's disk and its lock on shared storage. */
 export class GuestDisk {
   readonly name: string;
   readonly kind: DiskKind;

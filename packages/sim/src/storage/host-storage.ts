@@ -12,25 +12,17 @@ import type { Connection, GuestDisk, StorageContact } from "./guest-disk.ts";
  * guest begins to execute, when it stops, and when the storage becomes reachable again.
  */
 export interface StorageListener {
-  /**
-   * Called when a write of this process reaches the disk. `waking` means that its host has just woken, and sent the
-   * write before any process could intervene.
-   */
+  /** `waking` means that the host has just woken, and sent the write before any process could intervene. */
   landed(process: GuestProcess, waking: boolean): void;
 }
 
 const writeMaxMs = 50;
-/**
- * Lower bound of the random drain time, chosen so that a quarter of the guests that stop have a write in flight. A
- * write begins every 100 ms.
- */
+/** Chosen so that a quarter of the guests that stop have a write in flight. A write begins every 100 ms. */
 const inFlightMinMs = -3 * writeMaxMs;
 
-/** One host's storage client. */
 export class HostStorage implements StorageContact {
   /** True time at which this host lost contact with the storage, or undefined while there is contact. */
   lostMs: number | undefined;
-  /** Disables random variation, for measurements. */
   steady = false;
   readonly #queue: EventQueue;
   readonly #random: Prng;
@@ -110,9 +102,7 @@ export class HostStorage implements StorageContact {
     return true;
   }
 
-  /**
-   * Calls `done` when a release of the disk completes. A kernel client waits for its server even if the guest is idle.
-   */
+  /** A kernel client waits for its server even if the guest is idle. */
   whenUnlocked(process: GuestProcess, done: () => void): void {
     const connection = this.#connections.get(process);
     if (connection?.disk.client === "kernel" && this.#cuts > 0) connection.drained.push(done);
@@ -154,17 +144,13 @@ export class HostStorage implements StorageContact {
     }
   }
 
-  /**
-   * Makes the storage reject all further requests from this host to the guest's disk, including those in flight and
-   * those under another guest name.
-   */
+  /** The storage rejects this host's requests to the disk, even those in flight or under another guest name. */
   fence(guest: string): void {
     const disk = this.#diskOf(guest);
     for (const connection of [...this.#orphans, ...this.#connections.values()])
       if (connection.disk === disk) connection.revoked = true;
   }
 
-  /** Whether the guest's disk is reached through this host's kernel. */
   usesKernelClient(guest: string): boolean {
     return this.#diskOf(guest).client === "kernel";
   }

@@ -29,7 +29,6 @@ export class EventQueue {
     return this.#heap.length;
   }
 
-  /** How many entries were ever scheduled. */
   get scheduled(): number {
     return this.#order;
   }
@@ -50,10 +49,7 @@ export class EventQueue {
     if (entry !== undefined) entry.live = false;
   }
 
-  /**
-   * Runs the next live entry that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns
-   * false.
-   */
+  /** If no live entry is due by `untilMs`, advances the time to `untilMs` and returns false. */
   runNext(untilMs: number): boolean {
     for (;;) {
       const next = this.#heap[0];

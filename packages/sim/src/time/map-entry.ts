@@ -1,4 +1,3 @@
-/** Returns the value for a key, creating and inserting it if it is missing. */
 export function entryOf<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   let value = map.get(key);
   if (value === undefined) {

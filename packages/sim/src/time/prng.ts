@@ -22,7 +22,6 @@ export class Prng {
     for (let i = 0; i < 12; i++) this.bits();
   }
 
-  /** 32 random bits as an unsigned integer. */
   bits(): number {
     const sum = (this.#a + this.#b + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -51,7 +50,6 @@ export class Prng {
     return probability > 0 && this.unit() < probability;
   }
 
-  /** Returns a random element of a non-empty list. */
   pick<T>(list: readonly T[]): T {
     const found = list[this.below(list.length)];
     if (found === undefined) throw new RangeError("pick from an empty list");

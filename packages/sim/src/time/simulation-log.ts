@@ -1,7 +1,4 @@
-/**
- * One line of the human-readable simulation log. The simulator never reads the log, and a run without one takes the
- * same course, as the trace hash confirms.
- */
+/** The simulator never reads the log, so a run without one takes the same course, as the trace hash confirms. */
 export interface LogLine {
   readonly atMs: number;
   /** The host on which the event happened, or `fleet` for the network and for operators. */
@@ -9,7 +6,6 @@ export interface LogLine {
   readonly text: string;
 }
 
-/** Collects the lines of one run. */
 export class SimulationLog {
   readonly lines: LogLine[] = [];
   readonly #limit: number;
@@ -29,7 +25,6 @@ export class SimulationLog {
   }
 }
 
-/** Formats a line as time in seconds, location and text. */
 export function renderLine(line: LogLine): string {
   return `${(line.atMs / 1000).toFixed(3).padStart(9)} s  ${line.where.padEnd(5)}  ${line.text}`;
 }

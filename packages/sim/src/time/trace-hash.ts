@@ -29,7 +29,6 @@ export class TraceHash {
     this.add(hash);
   }
 
-  /** Returns the hash as sixteen hexadecimal digits. */
   digest(): string {
     return hex(this.#low) + hex(this.#high);
   }

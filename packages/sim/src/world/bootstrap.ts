@@ -3,7 +3,6 @@ import type { Disk } from "../host/disk.ts";
 import type { Machine } from "../host/machine.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
-/** Builds the voter configuration that the fleet is created with. */
 export function firstConfig(spec: FleetSpec, profile: Profile): Configuration {
   const voters = spec.voters.map((node) => {
     const host = nodeName(spec, node);
@@ -21,10 +20,7 @@ export function createVoters(config: Configuration, diskOf: (host: string) => Di
   }
 }
 
-/**
- * Starts the guests that run before any agent is installed. Each further copy of a guest is a minute younger than the
- * previous one.
- */
+/** Each further copy of a guest is a minute younger than the previous one. */
 export function startPreexistingGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
   for (const { name, runsAlreadyOn } of spec.guests) {
     for (const [index, node] of runsAlreadyOn.entries()) {

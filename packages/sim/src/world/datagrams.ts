@@ -6,10 +6,7 @@ export function isExtension(message: { readonly kind: string }): message is Exte
   return message.kind === "extend" || message.kind === "extended";
 }
 
-/**
- * Converts a lease extension to a renewal, so that the oracle applies the same rules. Negative attempt numbers keep the
- * two apart.
- */
+/** Lets the oracle apply its renewal rules to a lease extension. Negative attempt numbers keep the two apart. */
 export function asRenewal(from: Machine, { kind, cfg, life, inc, nonce, attempt }: Extension): Message {
   const head = { fleet: "sim", cfg, life, inc, attempt: -attempt };
   if (kind === "extend") return { ...head, kind: "renew", nonce };

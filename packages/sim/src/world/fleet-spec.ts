@@ -4,10 +4,7 @@ import type { Fault } from "../faults/faults.ts";
 import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
-/**
- * A fleet as data: everything that a run depends on besides the code. `generateFleet` creates a spec from a seed, a
- * scenario defines one explicitly, and shrinking removes faults from it.
- */
+/** Everything that a run depends on besides the code. */
 export interface FleetSpec {
   /** Whether firewalls admit only TCP, so that lease threads reach no peer. @default false */
   readonly blocksDatagrams?: boolean;
@@ -17,9 +14,7 @@ export interface FleetSpec {
   readonly hosts: number;
   /** Number of members without a hypervisor. They are numbered after the hosts. */
   readonly witnesses: number;
-  /**
-   * Number of machines that may join later, as new hosts or replacement voters. They are numbered after the witnesses.
-   */
+  /** Number of machines that may join later, as hosts or replacement voters. They are numbered after the witnesses. */
   readonly spares: number;
   /** Node numbers of the first voter set. */
   readonly voters: readonly number[];
@@ -37,7 +32,6 @@ export interface FleetSpec {
   readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
 }
 
-/** Names of the timing profiles of `@berth/claims`. */
 export type ProfileName = "fast" | "lan" | "lan-watchdog" | "standard" | "wan";
 
 /**
@@ -57,9 +51,7 @@ export interface GuestSpec {
   readonly eligible: readonly number[];
   readonly keep: "longest_running" | "newest_epoch";
   readonly memoryMib: number;
-  /**
-   * Node numbers on which a copy runs before any agent is installed. One copy tests adoption, and two test duplicates.
-   */
+  /** Nodes on which a copy runs before any agent is installed. One copy tests adoption, and two test duplicates. */
   readonly runsAlreadyOn: readonly number[];
   /** The storage that holds the guest's disk. @default no locks, with QEMU as the client */
   readonly disk?: DiskSpec;
@@ -69,10 +61,7 @@ export interface GuestSpec {
   readonly replicas?: MirrorSpec;
   /** Whether a new owner fences the previous owner from the disk before starting the guest. @default false */
   readonly fencesDisk?: boolean;
-  /**
-   * Whether the promise is under a class guard, so that other hosts know the guest but never want to run it.
-   * @default false
-   */
+  /** Whether the promise has a class guard, so that other hosts know the guest but never run it. @default false */
   readonly guarded?: boolean;
   /** Index of the guest whose UUID and disk this guest shares, as after a rename or a copied promise. */
   readonly twinOf?: number;
@@ -82,7 +71,6 @@ export interface GuestSpec {
   readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;
 }
 
-/** What a host does with a guest when its lease expires. */
 export type OnIsolated =
   | { readonly kind: "pause" }
   | { readonly kind: "down" }

@@ -6,10 +6,8 @@ import type { EventQueue } from "../time/event-queue.ts";
 import type { FleetSpec } from "./fleet-spec.ts";
 import type { Network } from "./network.ts";
 
-/** A guest's current desired state according to policy. */
 export interface DesiredGuest {
   wanted: "running" | "down";
-  /** Whether the guest is in policy at all. */
   promised: boolean;
   mode: "quorum" | "gossip";
   /** True time of the last change of the mode. */
@@ -18,16 +16,13 @@ export interface DesiredGuest {
   eligible: readonly number[];
 }
 
-/** The view of the world that faults, the operator and liveness checks use. */
 export interface Fleet {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
   readonly network: Network<Message | Notice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
-  /** The desired state of each guest, by index. */
   readonly desiredGuests: readonly DesiredGuest[];
-  /** The simulated operator who runs `berth` commands. */
   readonly operator: { readonly unheard: number };
   /** Node numbers of the machines that are being drained. */
   readonly draining: Set<number>;
@@ -44,6 +39,5 @@ export interface Fleet {
   policyFor(machine: Machine): PromisedGuest[];
   /** Delivers the current policy to every machine, each after its own delay. */
   spreadPolicy(): void;
-  /** Connects every pair of members that can reach each other. */
   connectAll(): void;
 }

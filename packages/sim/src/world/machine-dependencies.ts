@@ -13,26 +13,23 @@ import { uuidOf } from "./policy.ts";
 /** Clocks start at a random offset within this range. */
 const hour = 3_600_000;
 
-/** The parts of the world that a machine is built from. */
 export interface MachineEnvironment {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
   readonly watchdogMs: number;
   /** Whether every libvirt call takes exactly its measured time. */
   readonly steadyHypervisors: boolean;
-  /** Returns a guest's disk on the fleet's storage. */
   readonly diskOf: (guest: string) => GuestDisk;
 }
 
-/** Builds the components of machine number `node`. */
 export function machineDependencies(
   node: number,
   { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachineEnvironment,
   listener: DiskListener & HypervisorListener & StorageListener,
 ): MachineDependencies {
   const random = Prng.stream(spec.seed, `machine ${node}`);
-  // Unless timing is ordinary, hosts alternate between the extremes. The worst cases are a slow holder with fast
-  // voters, and the reverse.
+  // Timing other than `ordinary` alternates the extremes. The worst cases: slow holder with fast voters, and the
+  // reverse.
   const rate = 1 + spec.rho * (spec.timing === "ordinary" ? random.between(-1, 1) : node % 2 === 0 ? -1 : 1);
   const disk = new Disk(queue, random, listener);
   disk.steady = spec.timing === "steady";

@@ -31,7 +31,6 @@ const durationsMs: Readonly<Record<Phase, number>> = {
 const timeoutMs = 5_000;
 const pollMs = 50;
 
-/** A live migration in progress. */
 export class Migration {
   readonly #fleet: Fleet;
   readonly #random: Prng;

@@ -9,7 +9,6 @@ import type { Prng } from "../time/prng.ts";
  * and delay apply to the whole network. In addition, each host may have its own delay in each direction.
  */
 export interface LinkQuality {
-  /** Probability that a message is lost. */
   readonly loss: number;
   /** Probability that a message arrives a second time, later. */
   readonly duplicate: number;
@@ -25,7 +24,6 @@ export interface LinkQuality {
 /** A quiet local network: 0.2 to 2 ms, nothing lost. */
 export const healthyLink: LinkQuality = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
 
-/** A message in flight. */
 export interface Envelope<M> {
   readonly from: number;
   readonly to: number;
@@ -40,7 +38,6 @@ export interface NetworkCounts {
   doubled: number;
 }
 
-/** The links between all machines. */
 export class Network<M> {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, doubled: 0 };
   quality: LinkQuality = healthyLink;
@@ -86,7 +83,6 @@ export class Network<M> {
     }
   }
 
-  /** Whether a message from one host would reach the other now. */
   reaches(from: number, to: number): boolean {
     return !this.#isCut(from, to);
   }
@@ -98,7 +94,6 @@ export class Network<M> {
     return from === to || (late === 0 && this.#delayOut[from] === 0 && this.#delayIn[to] === 0);
   }
 
-  /** Cuts (1) or heals (-1) one direction of a link. */
   cut(from: number, to: number, by: 1 | -1): void {
     const at = from * this.#size + to;
     this.#cuts[at] = Math.max(0, (this.#cuts[at] ?? 0) + by);
@@ -120,14 +115,12 @@ export class Network<M> {
     this.#streamCuts[host] = Math.max(0, (this.#streamCuts[host] ?? 0) + by);
   }
 
-  /** Cuts or heals every link, like a switch that loses power. */
   outage(by: 1 | -1): void {
     for (let from = 0; from < this.#size; from++) {
       for (let to = 0; to < this.#size; to++) if (from !== to) this.cut(from, to, by);
     }
   }
 
-  /** Sets the extra delay of everything that a host sends and receives. */
   setDelay(host: number, outMs: number, inMs: number): void {
     this.#delayOut[host] = outMs;
     this.#delayIn[host] = inMs;

@@ -32,7 +32,6 @@ export class Operator {
     this.send(machine, { kind });
   }
 
-  /** Sends a release command to the guest's current owner. */
   release(guest: string, to: Machine): void {
     const owner = this.#fleet.oracle.claims.owner(guest)?.value.owner;
     const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
@@ -45,7 +44,6 @@ export class Operator {
     if (machine?.isResponsive === true) this.send(machine, command);
   }
 
-  /** Confirms a host as dead, but only if it really is powered off. */
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
     const target = this.#anyAgent((candidate) => candidate !== machine);
@@ -59,10 +57,7 @@ export class Operator {
     this.#requestVoterChange(out, by);
   }
 
-  /**
-   * Requests a profile change from an agent that reaches every voter. Retries while faults last, until the change has
-   * happened or another profile is requested.
-   */
+  /** Retries while faults last, until the change has happened or another profile is requested. */
   changeProfile(name: ProfileName, change = ++this.#profileChanges): void {
     const fleet = this.#fleet;
     const config = fleet.oracle.claims.latestConfig();
@@ -94,17 +89,12 @@ export class Operator {
     });
   }
 
-  /**
-   * Number of consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending.
-   */
+  /** Consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending. */
   get unheard(): number {
     return Math.max(0, ...this.#failedRequests.values());
   }
 
-  /**
-   * Chooses the host on which to reset the quorum. The real command refuses a host whose voter has lost its disk, and
-   * names the hosts that still have the claims.
-   */
+  /** The real command refuses a host whose voter has lost its disk, and names the hosts that still have the claims. */
   #resetHost(target: Machine, dead: readonly Machine[]): Machine {
     const { oracle } = this.#fleet;
     const remembers = (machine: Machine): boolean =>

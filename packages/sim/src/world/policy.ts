@@ -3,19 +3,12 @@ import { Prng } from "../time/prng.ts";
 import type { DesiredGuest } from "./fleet.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
-/** The host on which policy is evaluated. */
 export interface PolicyReader {
   readonly node: number;
   readonly isHypervisor: boolean;
 }
 
-/**
- * Returns the guests of the fleet's policy as one host evaluates it. The policy is the same everywhere, but classes
- * differ by host.
- *
- * @param unnamed which guests to omit if their class is false on this host: all (`own`), or those under a class guard
- * (`guarded`)
- */
+/** @param unnamed which guests to omit if their class is false here: all (`own`), or those under a class guard */
 export function promisedGuests(
   spec: FleetSpec,
   desiredGuests: readonly DesiredGuest[],
@@ -53,7 +46,6 @@ export function promisedGuests(
   return promised;
 }
 
-/** Returns the member list: the initial hosts and those that have joined since. */
 export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetHost[] {
   const initialMembers = spec.hosts + spec.witnesses;
   return machines
@@ -68,7 +60,6 @@ interface Listed extends PolicyReader {
   readonly member: boolean;
 }
 
-/** Derives a UUID from a name. */
 export function uuidOf(name: string): string {
   const random = Prng.stream(1, name);
   const part = (): string => random.bits().toString(16).padStart(8, "0");

@@ -2,7 +2,6 @@ import type { Message, Profile } from "@berth/claims";
 import type { Builds, LoopFlaws } from "../host/builds.ts";
 import type { SimulationLog } from "../time/simulation-log.ts";
 
-/** Options that modify the simulated world. */
 export interface WorldOptions {
   readonly builds?: Builds;
   readonly log?: SimulationLog;

@@ -119,7 +119,6 @@ export class World implements Fleet {
     this.plan(spec.faults);
   }
 
-  /** Schedules each fault at its time. */
   plan(faults: readonly Fault[]): void {
     const inject = (fault: Fault): void => {
       injectFault(this, this.operator, fault);
@@ -132,7 +131,6 @@ export class World implements Fleet {
     return this.#log !== undefined;
   }
 
-  /** Runs until a time, or until the oracle has seen a violation. */
   runUntil(untilMs: number): void {
     const { queue, oracle } = this;
     while (oracle.violations.length === 0 && queue.runNext(untilMs));

@@ -96,7 +96,6 @@ function pairName({ name, node, peers }: DrbdResource): string {
   return `${name} of ${[node, ...peers].sort().join(" and ")}`;
 }
 
-/** Returns the disk's DRBD resource, or a string that explains why there is none. */
 function resourceOf(location: DiskLocation): DrbdResource | string {
   const [config, minor = -1] = [drbdConfig(), minorOf(location)];
   if (typeof config === "string") return config;
@@ -114,7 +113,6 @@ function replicaOf(location: DiskLocation, { run }: StorageHost): DrbdReplica {
 const verdictMaxAgeMs = { safe: 300_000, unsafe: 30_000 };
 const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
 
-/** Returns the replica if Berth may manage it, or a string that explains why it is left to the operator. */
 async function managedReplica(
   location: DiskLocation,
   host: StorageHost,

@@ -1,4 +1,3 @@
-/** Identity formats that several back ends use. See `StorageBackend.identity`. */
 import type { DiskLocation, StorageProbe } from "../backend.ts";
 
 export function inodeIdentity({ file }: DiskLocation, probe: StorageProbe): string | undefined {

@@ -1,7 +1,6 @@
 import type { StorageBackend } from "../backend.ts";
 import { deviceIdentity, inodeIdentity } from "./identities.ts";
 
-/** Fallback back end, with the most conservative assumptions. */
 export const unknown: StorageBackend = {
   name: "unknown",
   title: "Unknown",

@@ -39,10 +39,7 @@ export async function runCephTool(
   }
 }
 
-/**
- * Cleans up tool output: Ceph quotes a key that it cannot decode, and warns about a missing ceph.conf even if the disk
- * needs none.
- */
+/** Ceph quotes a key that it cannot decode, and warns about a missing ceph.conf even if the disk needs none. */
 function reportable(output: string, { servers, configFile }: DiskSource): string {
   const lines = output.replaceAll(/(?<=failed to decode key) '[^']*'/g, "").split("\n");
   const needsFile = servers.length === 0 || configFile !== undefined;
@@ -50,7 +47,6 @@ function reportable(output: string, { servers, configFile }: DiskSource): string
   return lines.filter((line) => needsFile || !aboutFile.test(line)).join("\n");
 }
 
-/** Returns why this result of `host.secret` is unusable for QEMU, or undefined if it is usable. */
 export function secretProblem({ uuid, usage }: DiskAuth, value: Uint8Array | undefined): string | undefined {
   if (value === undefined) return `libvirt has no secret ${uuid ?? usage}`;
   return value.length === 0 ? `libvirt's secret ${uuid ?? usage} has no value (\`virsh secret-set-value\`)` : undefined;

@@ -17,10 +17,7 @@ import { runCephTool } from "./ceph-tool.ts";
 import { lacksProfile } from "./key-advice.ts";
 
 interface ImageLock {
-  /**
-   * The lock cookie: `auto N` for librbd's exclusive lock, and anything else for a lock taken by an operator or another
-   * program.
-   */
+  /** The lock cookie: `auto N` for librbd's exclusive lock, anything else for an operator's or another program's. */
   readonly id: string;
   readonly locker: string;
   /** The lock holder's address, as `IP:0/NONCE`. */
@@ -32,12 +29,7 @@ const { errno } = constants;
 
 const fallback = "the guest can write only once Ceph has timed that lock out";
 
-/**
- * Breaks the former owners' lock on the image. Failures only produce warnings, because the guest can start without this
- * step.
- *
- * @throws only if the claim is lost
- */
+/** Failures only produce warnings, because the guest can start without this step. @throws only if the claim is lost */
 export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acquisition): Promise<void> {
   const { formerOwners, formerAddresses = [], purpose, warn } = acquisition;
   if (purpose !== "start" || formerOwners.length === 0) return;

@@ -31,7 +31,6 @@ export function lacksProfile(disk: DiskSource): string {
   );
 }
 
-/** Returns the problems that would keep this host from breaking a former owner's lock on the image. */
 export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promise<readonly string[]> {
   try {
     const info = await runCephTool(disk, host, ["rbd", "info", "--format=json", "--", disk.place]);

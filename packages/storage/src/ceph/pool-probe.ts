@@ -11,7 +11,6 @@ const hangs: StoreState = { is: "hangs", why: "its monitors or OSDs do not respo
 /** Timeout of the `rbd` probe. An overloaded host may take this long although its store is reachable. */
 const probeTimeoutMs = 40_000;
 
-/** Returns the disk's pool, including any namespace. */
 function poolOf({ place }: DiskSource): string {
   return place.includes("/") ? place.slice(0, place.lastIndexOf("/")) : "rbd";
 }

@@ -1,4 +1,3 @@
-/** Reads DRBD's configuration through `drbdadm`. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { hostname } from "node:os";
@@ -29,8 +28,7 @@ const retryMs = 30_000;
 let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly untilMs: number } | undefined;
 
 /**
- * Returns the cached configuration, and reruns `drbdadm` when the files change. It is synchronous because disk
- * identities depend on it; `drbdadm` reads only local files.
+ * Cached until the files change. Synchronous because disk identities depend on it; `drbdadm` reads only local files.
  */
 export function drbdConfig(): DrbdConfig {
   const included = attempt(() => readdirSync("/etc/drbd.d"))?.map((name) => `/etc/drbd.d/${name}`) ?? [];

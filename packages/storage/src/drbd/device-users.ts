@@ -3,10 +3,7 @@ import { basename } from "node:path";
 import { attempt, readAttribute } from "../kernel-files.ts";
 import { readMounts } from "../mounts.ts";
 
-/**
- * Whether any user of these devices could still act on a completed write. A killed process cannot, even while it waits
- * for that write in the kernel.
- */
+/** A live user could still act on a completed write. A killed process cannot, even while it waits in the kernel. */
 export function hasLiveUser(devices: readonly string[]): boolean {
   const nodes = new Set(devices);
   if (devices.some((node) => entriesOf(`/sys/block/${basename(node)}/holders`).length > 0)) return true;

@@ -1,4 +1,3 @@
-/** This host's replica of one resource, and the role changes that Berth makes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Acquisition } from "../backend.ts";
@@ -30,11 +29,7 @@ export class DrbdReplica {
     this.#run = run;
   }
 
-  /**
-   * Reads the status without queuing behind role changes, because the handler that a promotion calls needs it.
-   *
-   * @throws if the resource is down
-   */
+  /** Not queued behind role changes, because a promotion's handler needs it. @throws if the resource is down */
   async status(): Promise<DrbdStatus> {
     const sizesKiB = new Map<number, number>();
     for (const minor of this.resource.volumes.keys())
@@ -68,10 +63,7 @@ export class DrbdReplica {
     });
   }
 
-  /**
-   * Promotes this replica while the migration source stays primary. DRBD propagates `allow-two-primaries` to a
-   * connected peer.
-   */
+  /** The migration source stays primary. DRBD propagates `allow-two-primaries` to a connected peer. */
   promoteForMigration(): Promise<void> {
     return this.#exclusively(async () => {
       const status = await this.status();
@@ -91,9 +83,7 @@ export class DrbdReplica {
     });
   }
 
-  /**
-   * Reconnects the replica. Never discards a primary's data, and never resumes I/O that a running guest is waiting for.
-   */
+  /** Never discards a primary's data, and never resumes I/O that a running guest is waiting for. */
   rejoin(isStale: boolean): Promise<void> {
     return this.#exclusively(async () => {
       let status = await this.status();
@@ -134,10 +124,7 @@ export class DrbdReplica {
     return hasLiveUser([...this.resource.volumes.keys()].map((minor) => `/dev/drbd${minor}`));
   }
 
-  /**
-   * Waits for the peer to demote. DRBD's own refusal of a second primary is not relied on, because a migration may have
-   * left `allow-two-primaries` set.
-   */
+  /** DRBD may not refuse a second primary itself, because a migration may have left `allow-two-primaries` set. */
   async #awaitPeerDemotion(): Promise<void> {
     for (
       const deadline = performance.now() + settleMs;
@@ -179,7 +166,6 @@ export class DrbdReplica {
   }
 }
 
-/** Whether a primary has lost its peer, and its handler has not yet confirmed that it may write alone. */
 function isUnfenced({ isSuspended, volumes }: DrbdStatus): boolean {
   return isSuspended || volumes.some(({ peerDisk }) => peerDisk === "DUnknown");
 }

@@ -1,4 +1,3 @@
-/** Checks DRBD settings: unsafe ones keep Berth from managing a resource, and unwise ones produce advice. */
 import type { DrbdResource } from "./config.ts";
 
 /** The options in force, each with one value per volume that sets it. */

@@ -1,4 +1,3 @@
-/** A resource's state in the kernel. */
 import type { ReplicationState } from "../backend.ts";
 
 export interface DrbdVolumeStatus {
@@ -90,18 +89,12 @@ export function parseDrbdStatus(output: string): DrbdStatus | undefined {
   };
 }
 
-/**
- * Whether all local disks have usable data. `Consistent` means that a disk was up to date before a reboot and has not
- * seen its peer since.
- */
+/** `Consistent` means that a disk was up to date before a reboot and has not seen its peer since. */
 export function hasGoodData({ volumes }: DrbdStatus): boolean {
   return volumes.every(({ disk }) => disk === "UpToDate" || disk === "Consistent");
 }
 
-/**
- * Replication states in which the peer's `UpToDate` can be trusted. In other states its disk may be about to be
- * overwritten.
- */
+/** States in which the peer's `UpToDate` can be trusted. In other states its disk may be about to be overwritten. */
 const mirroring = /^(?:Established|Verify[ST]|SyncTarget|PausedSyncT)$/;
 
 export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
@@ -110,7 +103,6 @@ export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
   return connection === "Connected" && volumes.every(isMirrored);
 }
 
-/** Formats a status such as `Connected, SyncSource, UpToDate/Inconsistent`. */
 export function summarize({ connection, isSuspended, volumes }: DrbdStatus): string {
   const activities = volumes
     .map(({ replication }) => replication)

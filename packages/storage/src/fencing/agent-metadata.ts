@@ -6,7 +6,6 @@ import { runFenceAgent } from "./fence-agent.ts";
 
 interface ParameterSpec {
   readonly name: string;
-  /** The parameter's deprecated name. */
   readonly obsoletes: string | undefined;
   readonly isRequired: boolean;
   readonly type: string | undefined;
@@ -43,10 +42,7 @@ function specOf(parameter: XmlElement): ParameterSpec {
   };
 }
 
-/**
- * Checks a host's parameters against the fence agent's metadata. Fence agents ignore unknown parameters, so a
- * misspelled outlet or port would otherwise go unnoticed.
- */
+/** Fence agents ignore unknown parameters, so a misspelled outlet or port would go unnoticed without this check. */
 export function parameterFaults(device: FenceDevice, host: HostId, { parameters }: AgentMetadata): readonly string[] {
   const normal = (name = "") => name.replaceAll("-", "_");
   const given = Object.entries(device.hosts[host] ?? {});

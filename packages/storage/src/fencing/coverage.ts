@@ -1,4 +1,3 @@
-/** Determines which fence devices cut a host off from which disks, without running any fence agent. */
 import type { HostId } from "@berth/claims";
 import type { FenceDevice, FencingConfig } from "@berth/runtime/config/fencing";
 import type { StorageProbe } from "../backend.ts";
@@ -43,7 +42,6 @@ export class FenceCoverage {
     return usesNfs4 ? this.#devicesOf(host).filter(({ cuts }) => cuts === "nfs-locks") : [];
   }
 
-  /** Returns the devices that must admit the host before it can write to the disks. */
   gates(disks: readonly FencedDisk[], host: HostId): FenceLevel {
     return this.#devicesOf(host).filter((device) => disks.some((disk) => this.#guards(device, disk)));
   }

@@ -13,10 +13,7 @@ export type FenceAction = "off" | "on" | "status" | "metadata";
 
 const statusOff = 2;
 
-/**
- * @returns the fence agent's output
- * @throws AgentError that names the device and contains none of its secrets
- */
+/** Returns the agent's output. @throws AgentError that names the device and contains none of its secrets */
 export async function runFenceAgent(
   device: FenceDevice,
   host: HostId,
@@ -42,11 +39,7 @@ export async function runFenceAgent(
   }
 }
 
-/**
- * Returns whether the host has power or, for a SAN device, access to the storage.
- *
- * @throws as {@link runFenceAgent}
- */
+/** Whether the host has power or, for a SAN device, access to the storage. @throws as {@link runFenceAgent} */
 export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: number): Promise<"on" | "off"> {
   try {
     await runFenceAgent(device, host, "status", timeoutMs);
@@ -57,11 +50,7 @@ export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: 
   }
 }
 
-/**
- * Reads a secret from its file. It is read at each use, so that a password change needs no restart.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** The file is read at each use, so that a password change needs no restart. @throws AgentError CONFIG_INVALID */
 export function readSecret(file: string): string {
   const invalid = (why: string) => new AgentError("CONFIG_INVALID", `the secret in ${file} ${why}`);
   const inspect = ({ mode, uid }: Stats) => {

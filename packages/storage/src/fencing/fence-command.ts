@@ -9,10 +9,7 @@ import { guestArgument, redactValues } from "@berth/model";
 import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import { runTool, ToolError } from "../run-tool.ts";
 
-/**
- * Timeout of the command: below the protocol's 60 s limit for an action, and enough for two attempts on a slow power
- * switch.
- */
+/** Below the protocol's 60 s limit for an action, and enough for two attempts on a slow power switch. */
 export const diskFenceMs = 50_000;
 
 /** Shorter arguments, such as a plug number, are not redacted, because that would garble the command's output. */
@@ -32,8 +29,8 @@ export async function runDiskFence(
 ): Promise<void> {
   const [file = "", ...args] = diskFenceWords(command);
   try {
-    // Escape the name: a guest named -h would make many commands print their help and exit 0, which would assert that
-    // the host is fenced.
+    // Escape the name: for a guest named -h many commands would print help and exit 0, which asserts that the host is
+    // fenced.
     await runTool([file, ...args, host, guestArgument(guest)], { timeoutMs });
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;

@@ -6,7 +6,6 @@ import { type RunTool, ToolError } from "../run-tool.ts";
 import { listedGroups, listVolumes } from "./volume-listing.ts";
 import { mapperPathOf } from "./volume-path.ts";
 
-/** Activates a volume on storage that no other host modifies. An active volume is left as it is. */
 export async function activateIfInactive({ device }: DiskLocation, { run }: StorageHost): Promise<void> {
   if (device?.volume?.isActive === false) await change(device.volume, ["--activate=y", "--ignoreactivationskip"], run);
 }
@@ -15,8 +14,8 @@ export async function activateShared({ device }: DiskLocation, { run, purpose }:
   const volume = device?.volume;
   if (volume === undefined) return;
   if (volume.isActive) {
-    // Refresh, because the kernel keeps the mapping that it loaded, and another host may have resized or moved the
-    // volume since.
+    // Refresh: the kernel keeps the mapping that it loaded, and another host may have resized or moved the volume
+    // since.
     if (volume.layout !== "pooled") await change(volume, ["--refresh"], run);
     return;
   }
@@ -35,10 +34,7 @@ export async function activateShared({ device }: DiskLocation, { run, purpose }:
   await change(volume, [`--activate=${mode}`, "--ignoreactivationskip"], run);
 }
 
-/**
- * Deactivates the volume, unless it is pooled: the operator activated a pooled volume, and Berth would not activate it
- * again.
- */
+/** A pooled volume stays active, because the operator activated it and Berth would not activate it again. */
 export async function deactivateShared(acquired: DiskLocation, { run }: StorageHost): Promise<void> {
   const device = activeDevice(acquired);
   const volume = device?.volume;
@@ -48,7 +44,6 @@ export async function deactivateShared(acquired: DiskLocation, { run }: StorageH
   if (listedGroups().get(volume.group)?.volumes.get(volume.name)?.id !== device?.id) void listVolumes();
 }
 
-/** Returns the volume's current device, or undefined if the volume is inactive. */
 export function activeDevice({ device }: DiskLocation): BlockDevice | undefined {
   return device?.volume && readBlockDevice(mapperPathOf(device.volume));
 }
@@ -61,10 +56,7 @@ interface Batch {
 const pendingBatches = new Map<string, Batch>();
 const running = new Map<string, Promise<unknown>>();
 
-/**
- * Runs `lvchange`. Concurrent identical changes within a volume group, as after a host failure, are batched into one
- * call.
- */
+/** Concurrent identical changes within a volume group, as after a host failure, are batched into one call. */
 async function change(volume: LogicalVolume, options: readonly string[], run: RunTool): Promise<void> {
   const key = [volume.group, ...options].join(" ");
   const batch = pendingBatches.get(key) ?? newBatch(key, options, run);
@@ -83,8 +75,7 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
   const volumes: LogicalVolume[] = [];
   const done = Promise.resolve(running.get(key)).then(async () => {
     pendingBatches.delete(key);
-    // Restrict LVM to the group's disks. Otherwise it reads every disk of the host, and any hanging disk would keep
-    // these guests off too.
+    // Without `--devices`, LVM reads every disk of the host, and any hanging disk would keep these guests off too.
     const listed = listedGroups().get(volumes[0]?.group ?? "")?.physical ?? [];
     const disks = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
     // Probe first, because an lvchange that is blocked on a disk cannot be killed, and each retry would add another.

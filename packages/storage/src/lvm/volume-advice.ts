@@ -1,7 +1,6 @@
 import type { DiskLocation } from "../backend.ts";
 import { listedGroups, listVolumes } from "./volume-listing.ts";
 
-/** Returns warnings about a logical volume that several hosts can reach. */
 export async function adviseOnVolume({ device }: DiskLocation): Promise<readonly string[]> {
   if (device?.volume === undefined) return [];
   const { group: groupName, name } = device.volume;

@@ -10,13 +10,11 @@ import { runProbe } from "../probe-process.ts";
 import type { VolumeName } from "./volume-path.ts";
 
 export interface VolumeGroup {
-  /** Device nodes of the group's physical volumes. */
   readonly physical: readonly string[];
   readonly layers: readonly string[] | undefined;
   readonly usesLockd: boolean;
   readonly systemId: string;
   readonly volumes: ReadonlyMap<string, ListedVolume>;
-  /** Whether two volume groups have this name. */
   readonly isAmbiguous: boolean;
 }
 

@@ -6,7 +6,6 @@ export interface VolumeName {
 /** Subdirectories of /dev that cannot be volume groups, because LVM refuses a group name that exists in /dev. */
 const otherDirectories = /^(?:block|bus|char|disk|dri|fd|hugepages|input|mapper|md|mqueue|net|pts|shm|snd|vfio)$/;
 
-/** Returns the logical volume that a path would name, without checking that it exists. */
 export function volumeNameOf(path: string): VolumeName | undefined {
   const [, mapped] = /^\/dev\/(?:mapper\/|disk\/by-id\/dm-name-)([^/]+)$/.exec(path) ?? [];
   if (mapped !== undefined) return parseMapperName(mapped);

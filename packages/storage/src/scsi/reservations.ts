@@ -35,10 +35,7 @@ export function reservationKey({ host, inc }: Incarnation): bigint {
   return (BigInt(`0x${hash("sha256", host).slice(0, 8)}`) << 32n) | BigInt.asUintN(32, BigInt(inc));
 }
 
-/**
- * Whether a key belongs to this or an earlier incarnation of the host. A path that was down may have kept an earlier
- * key.
- */
+/** Earlier incarnations count too, because a path that was down may have kept an earlier key. */
 function isKeyOf(key: bigint, owner: Incarnation): boolean {
   return key >= reservationKey({ ...owner, inc: 0 }) && key <= reservationKey(owner);
 }
@@ -52,9 +49,7 @@ export class ScsiReservations {
     this.#host = host;
   }
 
-  /**
-   * Lets this host write to the unit and preempts the former owners. Called before a start or an incoming migration.
-   */
+  /** Lets this host write to the unit and preempts the former owners, before a start or an incoming migration. */
   secure(unit: ScsiUnit, preemption: Preemption): Promise<void> {
     return this.#enqueue(unit, JSON.stringify(preemption.formerOwners), async () => {
       const key = reservationKey(this.#host.incarnation());
@@ -104,10 +99,7 @@ export class ScsiReservations {
     if (busy !== undefined) throw new AgentError("REFUSED", `${busy} still has writes in flight`);
   }
 
-  /**
-   * Serializes operations per unit. Identical operations that have not started yet, as for all guests of a failed host,
-   * are merged into one.
-   */
+  /** Identical operations that have not started yet, as for all guests of a failed host, are merged into one. */
   #enqueue(unit: ScsiUnit, what: string, work: () => Promise<void>): Promise<void> {
     const name = `${unit.id} ${what}`;
     const waiting = this.#waiting.get(name);

@@ -13,18 +13,14 @@ export interface ScsiUnit {
 
 const scsiPath = /\/(?:session\d|rport-).*\/block\/sd[a-z]+$/;
 
-/**
- * Whether all of the device's data is on iSCSI or Fibre Channel units, with no replication layer in between. Does no
- * I/O.
- */
+/** Whether all data is on iSCSI or Fibre Channel units, with no replication layer in between. Does no I/O. */
 export function isOnScsiUnits({ layers = [] }: BlockDevice): boolean {
   const bottom = layers.filter((layer) => !/\/virtual\/block\/dm-\d+$/.test(layer));
   return bottom.length > 0 && bottom.every((layer) => scsiPath.test(layer));
 }
 
 /**
- * Returns a device's units. For a logical volume these are the units of its whole group, because the volume may be
- * extended onto them while its guest runs. Reads only sysfs.
+ * For a logical volume, returns the units of its whole group, onto which it may grow while in use. Reads only sysfs.
  */
 export function scsiUnitsOf({ layers = [], volume }: BlockDevice): readonly ScsiUnit[] {
   const ofGroup = (volume && listedGroups().get(volume.group)?.layers) ?? [];

@@ -27,10 +27,7 @@ export class SgPersist {
     return /\btype: *(.*)/.exec(await this.#call("--in", "--read-reservation"))?.[1];
   }
 
-  /**
-   * Tests the registration by replacing the key with itself, which only a registered path may do. The command therefore
-   * never registers a path, however late it arrives.
-   */
+  /** Replaces the key with itself, which only a registered path may do, so even a late command never registers one. */
   isRegistered(key: bigint): Promise<boolean> {
     return unlessConflict(this.#persistently("--register", `--param-rk=${hex(key)}`, `--param-sark=${hex(key)}`));
   }
@@ -44,10 +41,7 @@ export class SgPersist {
     await unlessConflict(this.#call("--out", "--reserve", type, `--param-rk=${hex(key)}`));
   }
 
-  /**
-   * Removes every registration of `victim`, and aborts its queued commands if the target supports that. Does nothing if
-   * `victim` is not registered.
-   */
+  /** Also aborts the victim's queued commands if the target supports that. Does nothing if it is not registered. */
   async preempt(key: bigint, victim: bigint): Promise<void> {
     const args = ["--out", type, `--param-rk=${hex(key)}`, `--param-sark=${hex(victim)}`];
     await unlessConflict(this.#preferring([...args, "--preempt-abort"], [...args, "--preempt"]));

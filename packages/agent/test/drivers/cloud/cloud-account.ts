@@ -6,7 +6,6 @@ import { createHash, randomBytes } from "node:crypto";
 import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
 import { type FormNode, itemsIn, nodeIn, page, type ResponseValue, textIn } from "./query-form.ts";
 
-/** An API error, with its EC2 error code. */
 export class Refusal extends Error {
   readonly code: string;
   readonly status: number;
@@ -55,7 +54,6 @@ export interface AccountInstance {
   unlisted?: boolean;
 }
 
-/** The fake account. It dispatches calls by their action names in the API reference. */
 export class CloudAccount {
   readonly instances = new Map<string, AccountInstance>();
   readonly timing: AccountTiming;
@@ -69,7 +67,6 @@ export class CloudAccount {
     this.timing = { stepMs: 5, lateMs: 0, forceStopMs: 500, ...timing };
   }
 
-  /** Returns the instances with this Name tag that are not terminated. */
   named(name: string): readonly AccountInstance[] {
     return this.#settled().filter(({ tags, state }) => tags.get("Name") === name && state !== "terminated");
   }
@@ -251,10 +248,7 @@ function settle(instance: AccountInstance): AccountInstance {
   return instance;
 }
 
-/**
- * Returns the zone letter of a request, or an empty string if it names no zone. A subnet's ID ends in its zone's
- * letter.
- */
+/** The zone's letter, or an empty string if the request names no zone. A subnet's ID ends in its zone's letter. */
 function zoneOf(request: FormNode): string {
   const subnet = textIn(request, "SubnetId") ?? textIn(itemsIn<FormNode>(request, "NetworkInterface")[0], "SubnetId");
   return (subnet ?? textIn(nodeIn(request, "Placement"), "AvailabilityZone") ?? "").slice(-1);

@@ -1,4 +1,3 @@
-/** The fake region's catalog: instance types, images, and subnets in two zones. */
 import { type FormNode, itemsIn, page, type ResponseValue, textIn } from "./query-form.ts";
 
 export const types: Readonly<Record<string, readonly [cpus: number, mib: number, architecture: string]>> = {

@@ -25,10 +25,7 @@ beforeEach(async () => {
 });
 afterEach(() => cloud.close());
 
-/**
- * Shortens the list lag. On a slow machine the manager may change before the first launch, which would then wait five
- * minutes.
- */
+/** On a slow machine the manager may change before the first launch, which would then wait out a five-minute lag. */
 const openWithShortLag: HypervisorOpener = async (uri, config) => {
   if (uri !== cloud.endpoint) return openHypervisor(uri, config);
   const settings = config.clouds.ec2 ?? {};
@@ -38,7 +35,6 @@ const openWithShortLag: HypervisorOpener = async (uri, config) => {
   );
 };
 
-/** Starts a fleet of two hosts that can manage the guest, and a witness. */
 const startFleet = (
   clouds: (host: string) => BerthConfig["clouds"] = () => ({}),
   init: Partial<DaemonFleetInit> = {},
@@ -52,7 +48,6 @@ const startFleet = (
     start: () => ({ openHypervisor: openWithShortLag }),
     ...init,
   });
-/** Returns the action names of the successful mutating calls. */
 const changes = () =>
   cloud.calls.flatMap(({ action, done }) => (done && !action.startsWith("Describe") ? [action] : []));
 const managersIn = (fleet: DaemonFleet) =>

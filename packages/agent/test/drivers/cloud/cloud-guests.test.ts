@@ -51,7 +51,6 @@ const reasons = ({ promises }: PassReport) =>
 const changes = () => cloud.calls.filter(({ action, done }) => done && !action.startsWith("Describe")).length;
 const states = () => cloud.account.named("web1").map(({ state }) => state);
 
-/** Replaces the fake cloud with one that has these delays. */
 async function slowCloud(timing: Partial<AccountTiming>): Promise<void> {
   await cloud.close();
   cloud = await startCloud(timing);

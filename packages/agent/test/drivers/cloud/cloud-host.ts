@@ -44,7 +44,6 @@ export async function cloudHost(): Promise<MatrixHost> {
   };
 }
 
-/** The ways in which every cloud deviates from the contract. */
 export const cloudLimits = {
   refuses: {
     "set-vcpus of the next boot": /cannot do this/,
@@ -56,10 +55,7 @@ export const cloudLimits = {
   },
 } satisfies Partial<MatrixHost>;
 
-/**
- * Returns a request for a small instance. The leading space keeps the policy writer from treating it as a list. With
- * `deaf`, the guest ignores shutdown requests.
- */
+/** The leading space keeps the policy writer from seeing a list. With `deaf`, the guest ignores shutdown requests. */
 export const instanceSpec: MatrixHost["guestXml"] = (_name, { deaf } = {}) =>
   ` ${JSON.stringify({
     ImageId: "ami-01234560",

@@ -1,4 +1,3 @@
-/** Tests the driver against rules and failures that EC2 documents. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -47,7 +46,6 @@ async function openHypervisor(): Promise<CloudHypervisor> {
   );
 }
 
-/** Converges one promise on a new host object, and returns its report. */
 async function promise(state: string, resources: Record<string, string> = sized(2, 2048)) {
   const file = join(stateDir, "policy.cf");
   writeFileSync(file, fleetPolicy([{ name: "web1", type: "ec2", state, resources }]));

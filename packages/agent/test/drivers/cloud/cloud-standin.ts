@@ -57,10 +57,7 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
   };
 }
 
-/**
- * Sets every environment variable that the SDK reads, so that it reaches only `endpoint`.
- * @returns a function that restores the previous values
- */
+/** Sets every variable that the SDK reads, so that it reaches only `endpoint`. The returned function restores them. */
 export function confineSdk(endpoint: string, region = "test-1"): () => void {
   const directory = mkdtempSync(join(tmpdir(), "berth-cloud-"));
   const variables: Readonly<Record<string, string>> = {

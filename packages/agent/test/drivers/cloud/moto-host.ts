@@ -1,7 +1,4 @@
-/**
- * A contract host on moto, the AWS emulator. moto runs in a network namespace with only loopback, and is reached
- * through a unix socket.
- */
+/** moto, the AWS emulator, runs in a network namespace with only loopback and is reached through a unix socket. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";

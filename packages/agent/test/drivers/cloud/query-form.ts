@@ -1,6 +1,3 @@
-/** The wire format of EC2's Query API: dotted parameter names in requests, and XML with `item` lists in responses. */
-
-/** A request value: a string, or nested parameters. */
 export type FormValue = string | FormNode;
 /** Parameters by name. List items are named by their index. */
 export interface FormNode {
@@ -35,7 +32,6 @@ export function nodeIn(node: FormNode | undefined, name: string): FormNode | und
   return typeof value === "object" ? value : undefined;
 }
 
-/** Returns a list's items in index order. */
 export function itemsIn<Item extends FormValue = FormValue>(node: FormNode | undefined, name: string): Item[] {
   const list = Object.entries(nodeIn(node, name) ?? {}) as [string, Item][];
   return list.sort(([left], [right]) => Number(left) - Number(right)).map(([, item]) => item);
@@ -49,7 +45,6 @@ export type ResponseValue =
   | readonly ResponseValue[]
   | { readonly [name: string]: ResponseValue };
 
-/** Serializes a response as XML, without its root element. */
 export function writeResponse(response: ResponseValue): string {
   if (isList(response)) return response.map((item) => `<item>${writeResponse(item)}</item>`).join("");
   if (typeof response !== "object") return String(response).replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);

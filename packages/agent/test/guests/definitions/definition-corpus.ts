@@ -1,7 +1,4 @@
-/**
- * XML fragments, one feature each, that libvirt 9.0 accepts and partly normalizes. Each is tested in its own small
- * definition.
- */
+/** XML fragments, one feature each, that libvirt 9.0 accepts and partly normalizes. */
 
 /** Elements of `<domain>`. */
 export const topCorpus: readonly string[] = [
@@ -131,7 +128,6 @@ export const deviceCorpus: readonly string[] = [
   "<emulator>/usr/bin/qemu-system-x86_64</emulator>",
 ];
 
-/** `<os>` elements. */
 export const osCorpus: readonly string[] = [
   "<os><type>hvm</type><boot dev='cdrom'/><boot dev='fd'/></os>",
   "<os><type>hvm</type><kernel>/k</kernel><initrd>/i</initrd><cmdline>a  b</cmdline><dtb>/d</dtb><acpi><table type='slic'>/x</table></acpi></os>",

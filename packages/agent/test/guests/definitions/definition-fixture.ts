@@ -1,4 +1,3 @@
-/** A real libvirtd with Berth connected to it, and a directory for policies. */
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,7 +1,4 @@
-/**
- * Tests realistic definitions on a real libvirt: however it normalizes them, the second convergence run must change
- * nothing.
- */
+/** However libvirt normalizes a definition, the second convergence run must change nothing. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

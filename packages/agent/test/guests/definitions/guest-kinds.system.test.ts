@@ -20,7 +20,6 @@ beforeAll(async () => {
 });
 afterAll(() => fixture?.close());
 
-/** Runs one convergence run over the given guests, which map names to definitions. */
 async function pass(state: string, guests: Readonly<Record<string, string>>) {
   const lines = Object.entries(guests).map(([name, xml]) => {
     const file = join(directory, `${name}.xml`);

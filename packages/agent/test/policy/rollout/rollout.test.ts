@@ -1,5 +1,3 @@
-/** Tests pushed policy on three hosts with real state directories and an in-memory network. */
-
 import {
   chmodSync,
   cpSync,
@@ -103,7 +101,6 @@ function tickAll(): void {
   for (const [host, controller] of controllers) if (!unreachable.has(host)) controller.tick();
 }
 
-/** Ticks all hosts until they follow the given policy numbers. */
 async function follows(...numbers: readonly (number | undefined)[]): Promise<void> {
   await expect
     .poll(() => {
@@ -113,10 +110,7 @@ async function follows(...numbers: readonly (number | undefined)[]): Promise<voi
     .toEqual(numbers);
 }
 
-/**
- * Ticks all hosts until one has received the given policy. Requests are limited to one per second, and a skipped
- * request is only made up by a later tick.
- */
+/** Keeps ticking, because requests are limited to one per second and only a later tick makes up for a skipped one. */
 async function receives(host: Name, number: number): Promise<void> {
   await expect
     .poll(() => {

@@ -13,7 +13,6 @@ import { disk, record, tpm, uuid } from "./records.ts";
 
 const dayMs = 86_400_000;
 
-/** Creates host h1, with no guests in its policy or hypervisor. */
 function host() {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-former-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));

@@ -24,7 +24,6 @@ function definition(guest: string) {
   return { guest, uuid, epoch: 1, serial: 1, host: "h0", xml, disks: [], firmware: [], applied: false };
 }
 
-/** Creates a host's record exchange and store on its peer network. */
 function exchange({ network }: FleetHost) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
   const store = new StateRecordStore({ stateDir });

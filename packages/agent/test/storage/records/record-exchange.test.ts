@@ -11,10 +11,7 @@ import { deliver, hostContext, peer } from "../../core/host-context.ts";
 import { guestPromise } from "../../drivers/guest-promise.ts";
 import { disk, record, tpm, uuid } from "./records.ts";
 
-/**
- * Creates host h2, whose policy names db1 without defining it. Its peers are the owner h1, a witness, and a host on an
- * earlier release.
- */
+/** h2's policy names db1 without defining it. Its peers are the owner h1, a witness, and a host on an older release. */
 function exchange() {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-exchange-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
