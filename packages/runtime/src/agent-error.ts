@@ -1,12 +1,10 @@
 /** Stable codes of {@link AgentError}; the messages are free to change. */
 export type AgentErrorCode =
-  /** A configuration file is unreadable or invalid. */
   | "CONFIG_INVALID"
   /** No hypervisor of this type is reachable; the message includes libvirt's reason. */
   | "HYPERVISOR_UNREACHABLE"
   /** The connection to the hypervisor was lost or timed out. */
   | "HYPERVISOR_LOST"
-  /** The named domain, network or volume does not exist. */
   | "NOT_FOUND"
   /** The operation is invalid in the current state, such as resuming a domain that is off. */
   | "OPERATION_INVALID"
@@ -16,19 +14,16 @@ export type AgentErrorCode =
   | "OPERATION_FAILED"
   /** The change cannot be applied in the guest's current state. It is deferred, not failed. */
   | "CHANGE_WAITS"
-  /** The operation was canceled by its abort signal. */
   | "ABORTED"
   /** A state file is corrupt. It is left untouched. */
   | "STATE_FILE_CORRUPT"
   /** A state file cannot be read or written: permissions, a wrong path, a full disk. */
   | "STATE_FILE_UNAVAILABLE"
-  /** A state file is in use by another process. */
   | "STATE_FILE_LOCKED"
   /** The protocol's store is damaged. What remains may be an older state, so none of it is used. */
   | "STORE_CORRUPT"
   /** The store is intact, but was rolled back or restored, so it may lack votes that this host cast later. */
   | "STORE_SET_BACK"
-  /** Another process has the store open. */
   | "STORE_LOCKED"
   /** The store cannot be read or written: permissions, a full or failing disk. Its content may be intact. */
   | "STORE_UNAVAILABLE"
@@ -36,7 +31,6 @@ export type AgentErrorCode =
   | "STORE_SCHEMA"
   /** A batch may not have reached the disk; the process must exit and reopen the store. */
   | "STORE_WRITE_FAILED"
-  /** The store was closed before this call. */
   | "STORE_CLOSED"
   /** This machine's two clocks disagree in a way that suspend does not explain, or a clock went backward. */
   | "CLOCK_UNUSABLE"
@@ -49,7 +43,6 @@ export type AgentErrorCode =
   | "FLEET_INVALID"
   /** The token was used, revoked, has expired, or belongs to another fleet. */
   | "TOKEN_REFUSED"
-  /** No agent answers at the agent's socket. */
   | "AGENT_UNREACHABLE"
   /** The command is unsafe, would cause an outage, or conflicts with a hold. */
   | "REFUSED"

@@ -1,8 +1,3 @@
-/**
- * A deterministic simulator that runs a whole fleet in one process from a seed: world, oracle, seeds, scenarios and
- * mutants.
- */
-
 export type { Fault, FaultKind } from "./faults/faults.ts";
 export type { Violation, ViolationCode } from "./oracle/violation.ts";
 export { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";

@@ -107,7 +107,6 @@ function generatorOptions(): GeneratorOptions {
   };
 }
 
-/** Returns the generator options as command-line flags, for the replay command. */
 function replayFlags(): string {
   const parts = [];
   for (const name of ["hosts", "profile", "timing"] as const) {

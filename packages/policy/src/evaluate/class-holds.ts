@@ -4,10 +4,7 @@ import { type ClassExpressionError, classExpressionDiagnostic } from "../class-e
 import type { ClassScope } from "./class-table.ts";
 import type { EvaluationContext, EvaluationState } from "./evaluation-state.ts";
 
-/**
- * Evaluates a class expression in a context. A malformed expression causes a warning at `position`. As observed in
- * CFEngine, text after a valid prefix (`a-b`, `a)`) is ignored, and any other malformed expression is false.
- */
+/** As observed in CFEngine, text after a valid prefix (`a-b`, `a)`) is ignored; other malformed input is false. */
 export function classHolds(text: string, context: EvaluationContext, position: SourcePosition): boolean {
   const holds = evaluateClass(text, context.state, context.bundle.namespace, context.classes);
   if (holds !== undefined) return holds;
@@ -18,13 +15,12 @@ export function classHolds(text: string, context: EvaluationContext, position: S
   return hasValidPrefix(parsed.error, text) && classHolds(text.slice(0, parsed.error.index), context, position);
 }
 
-/** Whether CFEngine evaluates the part of a malformed expression that precedes the error. */
 function hasValidPrefix({ code, index }: ClassExpressionError, text: string): boolean {
   const before = text[index - 1] ?? " ";
   return /_(?:MISSING_OPERATOR|BAD_CHARACTER|EXTRA_PARENTHESIS)$/.test(code) && /[\w)]/.test(before);
 }
 
-/** Evaluates a class expression without a bundle context. Returns `undefined` if the expression is malformed. */
+/** Returns `undefined` if the expression is malformed. */
 export function evaluateClass(
   text: string,
   state: EvaluationState,

@@ -22,7 +22,6 @@ export class ClassTable {
     return holds;
   }
 
-  /** Whether the policy tested an undefined class that depends on querying the hypervisors. */
   get asksHypervisors(): boolean {
     return this.#asksHypervisors;
   }
@@ -40,12 +39,10 @@ export class ClassTable {
     return this.#soft.has(namespace === "default" ? name : `${namespace}:${name}`);
   }
 
-  /** @param tags the class's `meta` tags. @default none */
   define(name: string, namespace: string, tags: readonly string[] = []): void {
     this.#soft.set(keyOf(name, namespace), tags);
   }
 
-  /** Undefines a soft class. Hard classes are not affected. */
   cancel(name: string, namespace: string): void {
     this.#soft.delete(keyOf(name, namespace));
   }
@@ -56,14 +53,10 @@ export class ClassTable {
     return scope.tagsOf(name) ?? this.#soft.get(keyOf(name, namespace));
   }
 
-  /** Returns all hard and namespace-scoped classes. */
   all(): ReadonlySet<string> {
     return new Set([...this.#hard, ...this.#soft.keys()]);
   }
 
-  /**
-   * Returns the hard class that differs from `name` only in letter case, provided that `name` itself is not defined.
-   */
   caseVariantOf(name: string): string | undefined {
     if (this.#hard.has(name) || this.#soft.has(name)) return undefined;
     this.#folded ??= new Map([...this.#hard].map((hard) => [hard.toLowerCase(), hard]));
@@ -84,7 +77,6 @@ function keyOf(name: string, namespace: string): string {
   return namespace === "default" || name.includes(":") ? name.replace(/^default:/, "") : `${namespace}:${name}`;
 }
 
-/** The bundle-scoped classes of one bundle run. */
 export class ClassScope {
   readonly #own = new Map<string, readonly string[]>();
   readonly #inherited: ClassScope | undefined;

@@ -8,7 +8,6 @@ import { expandText } from "./expand-text.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 
-/** Returns the evaluation context of a control body: an empty placeholder bundle in the body's namespace. */
 export function controlContext(body: Body, state: EvaluationState): EvaluationContext {
   const bundle = {
     kind: "bundle" as const,
@@ -48,12 +47,10 @@ export function controlBodies(files: readonly PolicyFile[], type: string): reado
   );
 }
 
-/** Returns the attributes called `name` whose guards are true on this host. */
 export function activeAttributes(body: Body, name: string, context: EvaluationContext): readonly Attribute[] {
   return body.attributes.filter((each) => each.name.text === name && bodyGuardHolds(each, context));
 }
 
-/** Whether `body common control` sets the Boolean attribute `name` to true. */
 export function isControlSet(name: string, files: readonly PolicyFile[], state: EvaluationState): boolean {
   return controlBodies(files, "common").some((body) => {
     const context = controlContext(body, state);

@@ -2,10 +2,7 @@ import { promiseAttributesOf } from "../language/language-names.ts";
 import type { Attribute, PolicyPromise } from "../syntax/ast.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 
-/**
- * Adds default bodies to a promise. For example, `body action methods_action` in the namespace `bodydefault` applies to
- * every `methods` promise without an `action`.
- */
+/** For example, `body action methods_action` in `bodydefault` applies to each `methods` promise without `action`. */
 export function withDefaultBodies(promise: PolicyPromise, type: string, state: EvaluationState): PolicyPromise {
   if (state.defaultBodies.length === 0) return promise;
   const added = state.defaultBodies

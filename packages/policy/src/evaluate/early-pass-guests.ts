@@ -10,12 +10,10 @@ import type { BundleRun, RunSink } from "./bundle-run.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { isCondition } from "./run-promise.ts";
 
-/** Whether a promise's guard or condition could turn false in a later pass. */
 export function mayTurnFalse({ guard, attributes }: PolicyPromise): boolean {
   return (guard !== undefined && /[!$]/.test(guard.text)) || attributes.some(isCondition);
 }
 
-/** Records the guests that an early pass of the bundle promised and the last pass did not. */
 export function recordEarlyPassGuests({ earlyGuests, state, scope, sink }: BundleRun): void {
   const earlySink = {
     environments: sink.earlyPassGuests,
@@ -26,9 +24,6 @@ export function recordEarlyPassGuests({ earlyGuests, state, scope, sink }: Bundl
     state.findings.withoutFindings(() => runEnvironment(iteration, scope, earlySink));
 }
 
-/**
- * Warns about each early-pass guest that is not promised elsewhere in the policy, and adds it if its promise starts it.
- */
 export function addEarlyPassGuests(state: EvaluationState, sink: RunSink): void {
   for (const [key, promise] of sink.earlyPassGuests) {
     if (sink.environments.has(key)) continue;

@@ -31,10 +31,7 @@ import { collectGuestsOfGuardedCalls, runBundle } from "./run-bundle.ts";
 export interface EvaluationRequest {
   /** Path of the policy file as the user gave it. Relative paths in `inputs` are resolved against its directory. */
   readonly entryFile: string;
-  /**
-   * Absolute directory against which a relative {@link entryFile} is resolved. @default none: the policy sees its path
-   * as given
-   */
+  /** Absolute base directory for a relative {@link entryFile}. @default none: the policy sees its path as given */
   readonly workingDirectory?: string;
   readonly text: string;
   readonly facts: HostFacts;
@@ -49,7 +46,6 @@ export interface EvaluationRequest {
 export interface EvaluationOptions {
   /** Lets `execresult` and `returnszero` run commands. @default false: reading a policy must not change anything */
   readonly allowCommands?: boolean;
-  /** Bundles to run instead of the policy's `bundlesequence`, from `-b`. */
   readonly bundleSequence?: readonly string[];
   /**
    * Treats the file as part of a larger policy, as `cf-promises FILE` does: undefined names are only warnings, and no
@@ -69,7 +65,6 @@ export interface Evaluation {
    * resolved here. This host must leave them to the hosts on which they are promised.
    */
   readonly guarded: readonly GuestPromise[];
-  /** Output of `reports` promises, in order. */
   readonly reports: readonly string[];
   /** Promises of types that Berth does not implement, with one entry per type. */
   readonly notHandled: readonly NotHandledPromises[];
@@ -81,7 +76,6 @@ export interface Evaluation {
   readonly variables: ReadonlyMap<string, string>;
   /** Diagnostics from parsing, checking and evaluation. If one is an `error`, {@link promises} must not be applied. */
   readonly diagnostics: readonly Diagnostic[];
-  /** Contents of every policy file that was read, by path. */
   readonly sources: ReadonlyMap<string, string>;
 }
 
@@ -153,14 +147,10 @@ function guardedGuests(
   );
 }
 
-/**
- * Whether all files loaded without errors. Otherwise a name that seems undefined may be defined in the missing part.
- */
 function isComplete(loaded: LoadedPolicy): boolean {
   return !loaded.diagnostics.some(({ severity }) => severity === "error");
 }
 
-/** Sorts diagnostics by file, in load order, and then by position. */
 function inTextOrder(diagnostics: readonly Diagnostic[], files: readonly string[]): readonly Diagnostic[] {
   const order = new Map(files.map((file, index) => [file, index]));
   const fileOf = ({ position }: Diagnostic) => order.get(position.file) ?? files.length;

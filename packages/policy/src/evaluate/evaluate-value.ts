@@ -7,10 +7,7 @@ import { expandText, resolveName } from "./expand-text.ts";
 import { isUnresolved, itemsOf, list, type PolicyValue, scalar } from "./policy-value.ts";
 import { wholeListReference } from "./text-template.ts";
 
-/**
- * Evaluates an attribute value: expands strings, splices `@(other)` into lists and calls functions. Returns `undefined`
- * if the value is unresolved; a later pass may resolve it.
- */
+/** Returns `undefined` if the value is unresolved; a later pass may resolve it. */
 export function evaluateValue(value: Value, context: EvaluationContext, depth = 0): PolicyValue | undefined {
   switch (value.kind) {
     case "string":
@@ -28,7 +25,6 @@ export function evaluateValue(value: Value, context: EvaluationContext, depth = 
   }
 }
 
-/** Evaluates a call without converting a Boolean result to a string. */
 export function evaluateCall(call: Call, context: EvaluationContext, depth = 0): FunctionResult {
   if (!withinDepth(call, context, depth)) return undefined;
   return callFunction(call, context, (value, inner) => evaluateValue(value, inner, depth + 1));
@@ -41,7 +37,6 @@ function withinDepth(value: Value, context: EvaluationContext, depth: number): b
   return false;
 }
 
-/** Converts a Boolean result to CFEngine's string form, `any` or `!any`. */
 function booleanAsString(result: PolicyValue | boolean | undefined): PolicyValue | undefined {
   return typeof result === "boolean" ? scalar(result ? "any" : "!any") : result;
 }
@@ -63,10 +58,7 @@ function tooLong(literal: ListLiteral, context: EvaluationContext): undefined {
   return undefined;
 }
 
-/**
- * Returns the items that one list element contributes. `@(list)` and calls are spliced in; an unresolved `@(list)`
- * stays as one item.
- */
+/** `@(list)` and calls are spliced in; an unresolved `@(list)` stays as one item. */
 function elementItems(element: Value, context: EvaluationContext, depth: number): readonly string[] | undefined {
   const listName = listReference(element, context);
   if (listName !== undefined) {
@@ -79,10 +71,7 @@ function elementItems(element: Value, context: EvaluationContext, depth: number)
   return value === undefined ? undefined : stringsIn(value);
 }
 
-/**
- * Handles `@(name)` for a variable that is not a list. As observed, CFEngine warns, adds a string as one item, and
- * omits a data container or its members.
- */
+/** As observed, CFEngine warns, adds a string as one item, and omits a data container or its members. */
 function notList(name: string, found: PolicyValue, element: Value, context: EvaluationContext): readonly string[] {
   const isOfContainer = found.kind === "data" || resolveName(name.replace(/\[.*$/s, ""), context)?.kind === "data";
   const items = found.kind === "scalar" && !isOfContainer ? [found.text] : [];

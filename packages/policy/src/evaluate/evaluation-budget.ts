@@ -1,23 +1,13 @@
 import type { SourcePosition } from "@berth/model";
 
-/**
- * Resource limits for one evaluation. Nested lists multiply, bundles recurse and strings can double in size, so every
- * loop is charged to a budget. Exhausting the budget produces a diagnostic instead of a hang.
- */
+/** Lists multiply, bundles recurse and strings double, so every loop has a budget. Exceeding it is a diagnostic. */
 export const evaluationLimits = {
-  /**
-   * Promise evaluations, counting every iteration and pass. 10,000 guests take 10,000 steps by iteration, or 100,000
-   * with one bundle call each.
-   */
+  /** Promise evaluations. 10,000 guests take 10,000 steps by iteration, or 100,000 with one bundle call each. */
   steps: 3_000_000,
   /** Iterations of one promise: ten times the number of guests in the largest supported fleet. */
   iterationsPerPromise: 100_000,
-  /**
-   * Steps for speculative evaluation of promises that apply only to other hosts. Guests beyond this limit stay unknown
-   * to this host.
-   */
+  /** Steps for promises that apply only to other hosts. Guests beyond this limit stay unknown to this host. */
   speculativeSteps: 300_000,
-  /** Depth of bundle calls during speculative evaluation. */
   speculativeDepth: 8,
   /** Characters that expansion and functions may produce. 10,000 guests with 4 KiB of XML each take 40 million. */
   expandedCharacters: 192 * 1024 * 1024,
@@ -25,11 +15,8 @@ export const evaluationLimits = {
   textLength: 8 * 1024 * 1024,
   /** Depth of variable references within the values of other variables. */
   referenceDepth: 50,
-  /** Depth of bundle calls. */
   bundleDepth: 64,
-  /** Length of an `inherit_from` chain. */
   inheritDepth: 16,
-  /** Depth of nested function calls in one value. */
   callDepth: 32,
   files: 1000,
 } as const;
@@ -37,15 +24,12 @@ export const evaluationLimits = {
 /** Steps between progress callbacks, which amounts to a few milliseconds of work. */
 const progressIntervalSteps = 500;
 
-/** Remaining steps and characters of an evaluation. An exhausted budget stays exhausted. */
 export class EvaluationBudget {
   #steps: number;
   #characters: number = evaluationLimits.expandedCharacters;
 
-  /** Position of the promise at which the budget ran out. */
   stoppedAt: SourcePosition | undefined;
 
-  /** Called every few hundred steps. */
   onProgress: (() => void) | undefined;
   #stepsSinceProgress = 0;
 

@@ -24,13 +24,11 @@ export interface EvaluationInit {
   readonly mayBePart: boolean;
 }
 
-/** Mutable state of one evaluation. */
 export class EvaluationState {
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   allowCommands: boolean;
   readonly places: PolicyDirectories;
-  /** Whether the policy may be part of a larger one. Undefined names are then only warnings. */
   readonly mayBePart: boolean;
   /** Value of `ignore_missing_bundles`, set after all files are loaded. */
   ignoresMissingBundles = false;
@@ -42,7 +40,6 @@ export class EvaluationState {
   readonly bundles = new Map<string, Bundle>();
   /** Bodies, keyed by `type namespace:name`. */
   readonly bodies = new Map<string, Body>();
-  /** Bodies in the namespace `bodydefault`. */
   readonly defaultBodies: Body[] = [];
   readonly uncertainties = new Uncertainties();
   /** Matchers for `abortclasses` and `abortbundleclasses`. Undefined until the bundle sequence starts. */
@@ -50,7 +47,6 @@ export class EvaluationState {
   /** Whether cf-agent would have aborted the run by this point. */
   isAborted = false;
   readonly calls: CallCache;
-  /** Bundles that need no further pre-evaluation. */
   readonly preEvaluated = new Set<Bundle>();
   readonly references = new ReferenceCache();
   readonly #literalBodies = new Map<Body, boolean>();
@@ -69,10 +65,7 @@ export class EvaluationState {
     this.calls = new CallCache(allowCommands);
   }
 
-  /**
-   * Speculatively evaluates policy that applies only to other hosts. Diagnostics are discarded, commands are disabled,
-   * and a separate budget applies.
-   */
+  /** Evaluates policy that applies only to other hosts, without diagnostics or commands and on a separate budget. */
   speculate(run: () => void): void {
     const { findings, budget, allowCommands } = this;
     Object.assign(this, { findings: new FindingList(), budget: this.#speculativeBudget, allowCommands: false });
@@ -142,9 +135,7 @@ export class EvaluationState {
   }
 }
 
-/**
- * Maximum entries per parse cache. This covers every literal of a large policy; further strings are parsed on each use.
- */
+/** Entries per parse cache, enough for every literal of a large policy. Further strings are parsed on each use. */
 const cachedMax = 20_000;
 
 /** Qualifies `name` with `namespace` unless it is already qualified. CFEngine never falls back to another namespace. */
@@ -152,7 +143,6 @@ export function qualifiedName(name: string, namespace: string): string {
   return name.includes(":") ? name : `${namespace}:${name}`;
 }
 
-/** Context in which a value is evaluated. It determines how unqualified names resolve. */
 export interface EvaluationContext {
   readonly state: EvaluationState;
   readonly bundle: Bundle;
@@ -171,7 +161,5 @@ export interface EvaluationContext {
   readonly unconditional?: boolean;
 }
 
-/**
- * Number of passes over each bundle, as in CFEngine. A promise sees the definitions of later promises in the next pass.
- */
+/** As in CFEngine. A promise sees the definitions of later promises in the next pass over its bundle. */
 export const passes = 3;

@@ -14,9 +14,7 @@ import { qualifiedScope } from "./variable-table.ts";
  * name are expanded.
  */
 
-/**
- * Expands the variables in a string. Never throws; once a limit is exceeded, the remaining references stay as written.
- */
+/** Never throws. Once a limit is exceeded, the remaining references stay as written. */
 export function expandText(text: string, context: EvaluationContext): string {
   if (!text.includes("$")) return text;
   return expandTemplate(context.state.template(text), context, 0);
@@ -65,7 +63,6 @@ function reportTooLong(template: Template, context: EvaluationContext): string {
   return template.text;
 }
 
-/** Looks up the name inside a variable reference. Returns `undefined` if the variable is not defined. */
 export function resolveName(text: string, context: EvaluationContext): PolicyValue | undefined {
   const parameter = context.parameters?.get(text);
   if (parameter?.kind === "scalar") return parameter;
@@ -92,9 +89,6 @@ function memberOf(json: JsonValue, indices: readonly string[]): PolicyValue | un
   return member === undefined ? undefined : fromJson(member);
 }
 
-/**
- * Returns `this.promise_linenumber` or the default `this.handle`. Both are rarely used, so they are computed on demand.
- */
 function positionVariable(name: string, promise: PolicyPromise | undefined): string | undefined {
   if (promise === undefined) return undefined;
   const { file, line } = promise.position;

@@ -7,20 +7,16 @@ export interface FindingExtras {
   readonly related?: readonly RelatedPosition[];
 }
 
-/**
- * Maximum number of diagnostics kept, since one faulty promise can produce thousands by iteration. The rest are only
- * counted.
- */
+/** One faulty promise can produce thousands of diagnostics by iteration. Those beyond this limit are only counted. */
 const findingsMax = 500;
 
-/** Collects the diagnostics of an evaluation. Duplicates at the same position, as from repeated passes, are dropped. */
+/** Duplicates at the same position, as from repeated passes, are dropped. */
 export class FindingList {
   readonly #seen = new Set<string>();
   readonly #findings: Diagnostic[] = [];
   #dropped = 0;
   #droppedErrors = false;
   #muted = false;
-  /** Number of diagnostics suppressed by {@link withoutFindings}. */
   mutedCount = 0;
 
   get isMuted(): boolean {

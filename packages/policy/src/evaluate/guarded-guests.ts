@@ -20,11 +20,7 @@ import { hasReference } from "./text-template.ts";
 
 const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "environment_interface", "action"]);
 
-/**
- * Collects the guests and bundle calls of a bundle, ignoring their guards and conditions.
- *
- * @param which `behind conditions` if the bundle has already run, so that its other promises are already known
- */
+/** @param which `behind conditions` if the bundle has already run, so that its other promises are already known */
 export function collectGuardedGuests(
   run: BundleRun,
   context: EvaluationContext,
@@ -47,7 +43,6 @@ export function collectGuardedGuests(
   }
 }
 
-/** Whether the normal run executed the promise: it has no condition, and its guard is absent or true. */
 function wasExecuted({ guard, attributes }: PolicyPromise, context: EvaluationContext): boolean {
   if (attributes.some(isCondition)) return false;
   return guard === undefined || (!hasReference(guard.text) && classHolds(guard.text, context, guard.position));

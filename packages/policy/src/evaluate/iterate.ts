@@ -13,17 +13,13 @@ import type { ReferenceName } from "./reference-cache.ts";
  * A nested reference such as `$(size[$(host)])` is resolved after its inner reference is expanded.
  */
 export interface IterationPlan {
-  /**
-   * Lists referenced by a constant name, with their items. `dynamic` has the nested references, which are resolved per
-   * iteration.
-   */
+  /** `lists` are referenced by a constant name. `dynamic` has the nested references, resolved per iteration. */
   readonly lists: readonly { readonly name: string; readonly items: readonly string[] }[];
   readonly dynamic: readonly { readonly name: string; readonly isAwaited: boolean }[];
 }
 
 const once: IterationPlan = { lists: [], dynamic: [] };
 
-/** Collects the distinct variable references of a promise and finds the lists among them. */
 export class ReferenceCollector {
   /** Allocated lazily, because most promises have no references. */
   #names: Map<string, ReferenceName & { readonly context: EvaluationContext }> | undefined;
@@ -67,10 +63,7 @@ export class ReferenceCollector {
 
 export type IterationCallback = (context: EvaluationContext) => void;
 
-/**
- * Calls `onIteration` once for each combination of items. As in CFEngine, an empty list yields no iterations. A promise
- * that exceeds the iteration limit is reported as an error and skipped entirely.
- */
+/** As in CFEngine, an empty list yields no iterations. A promise over the limit is an error and is skipped entirely. */
 export function iterate(
   plan: IterationPlan,
   context: EvaluationContext,
@@ -107,9 +100,7 @@ function nest(walk: Walk, at: number, context: EvaluationContext, bindings: Bind
   }
 }
 
-/**
- * Iterates over nested references. With `k` bound to `x`, `$(a[$(k)])` refers to `a[x]`, which may itself be a list.
- */
+/** With `k` bound to `x`, `$(a[$(k)])` refers to `a[x]`, which may itself be a list. */
 function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   const dynamic = walk.plan.dynamic[at];
   if (dynamic === undefined) {

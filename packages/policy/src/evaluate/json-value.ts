@@ -23,7 +23,6 @@ export type WordReader = (name: string) => JsonValue | undefined;
 /** Maximum nesting depth of JSON. Real data is far shallower, and traversal is recursive. */
 export const jsonDepthMax = 200;
 
-/** Parses JSON, allowing trailing commas. Never throws. */
 export function parseJson(text: string, readName: WordReader = () => undefined): JsonParse {
   const reader: JsonReader = { text, at: 0, depth: 0, readName };
   try {
@@ -77,13 +76,9 @@ export function isJsonObject(value: JsonValue): value is JsonObject {
   return value instanceof Map;
 }
 
-/**
- * Decimals of a real converted to a string. As observed in CFEngine, container references and some functions use two,
- * other functions four.
- */
+/** Decimals of a real as a string. CFEngine uses two in container references and some functions, four in others. */
 export type FractionDigits = 2 | 4;
 
-/** Converts a string, number or Boolean to a string. Returns `undefined` for `null`, arrays and objects. */
 export function jsonScalarText(value: JsonValue, digits: FractionDigits = 2): string | undefined {
   if (value === null || isJsonArray(value) || isJsonObject(value)) return undefined;
   return typeof value === "object" ? numberText(value, digits) : String(value);
@@ -98,7 +93,6 @@ function sortedMembers(object: JsonObject): [string, JsonValue][] {
   return [...object].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
-/** Follows keys and indices into a container; `undefined` where one is missing. */
 export function jsonAt(value: JsonValue, path: readonly string[]): JsonValue | undefined {
   let current: JsonValue | undefined = value;
   for (const key of path) {

@@ -27,7 +27,6 @@ export interface LoadedPolicy {
  */
 export const generatedHeading = "# Written by berth ";
 
-/** Loads the entry file and all its inputs. `preEvaluateBundles` defines the variables of the bundles loaded so far. */
 export function loadPolicy(
   state: EvaluationState,
   entry: { readonly file: string; readonly text: string },
@@ -92,7 +91,6 @@ class PolicyLoader implements LoadedPolicy {
     }
   }
 
-  /** Returns the bundles that the unresolved inputs depend on. */
   neededBundles(): readonly Bundle[] {
     const unresolved = inputBodies(this.files).filter(
       (body) => !this.#settled.has(body) && [...inputsOf(body, this.#state)].some(({ unknown }) => unknown),
@@ -111,10 +109,7 @@ class PolicyLoader implements LoadedPolicy {
     return grew;
   }
 
-  /**
-   * Reports unresolved and unreadable inputs. Runs last, because a later file may define the variable or set
-   * `ignore_missing_inputs`.
-   */
+  /** Must run last, because a later file may define the variable or set `ignore_missing_inputs`. */
   reportUnloadedInputs(): void {
     for (const { path, position } of inputBodies(this.files)
       .filter((body) => !this.#settled.has(body))

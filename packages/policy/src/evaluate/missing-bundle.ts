@@ -1,7 +1,4 @@
-/**
- * Message suffix for a bundle that is called but cannot run. The bundle may contain guests, so skipping it is always
- * reported.
- */
+/** A bundle that is called but cannot run may contain guests, so skipping it is always reported. */
 import type { SourcePosition } from "@berth/model";
 import type { Bundle } from "../syntax/ast.ts";
 import { closestWord } from "../syntax/closest-word.ts";

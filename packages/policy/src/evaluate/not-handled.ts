@@ -3,7 +3,6 @@ import type { PolicyFile } from "../syntax/ast.ts";
 import type { FindingList } from "./finding-list.ts";
 
 export interface NotHandledPromises {
-  /** The promise type, such as `files` or `packages`. */
   readonly type: string;
   readonly count: number;
   readonly position: SourcePosition;
@@ -30,7 +29,6 @@ const unhandledReportAttributes: ReadonlySet<string> = new Set([
   "lastseen",
 ]);
 
-/** Counts the promises that Berth does not implement, and adds one diagnostic per promise type. */
 export function notHandledPromises(files: readonly PolicyFile[], findings: FindingList): readonly NotHandledPromises[] {
   const rows = new Map<string, { count: number; position: SourcePosition }>();
   for (const bundle of files.flatMap((file) => file.blocks)) {
@@ -58,7 +56,6 @@ export function notHandledPromises(files: readonly PolicyFile[], findings: Findi
   return [...rows].map(([type, { count, position }]) => ({ type, count, position }));
 }
 
-/** Adds one diagnostic for each unimplemented `reports` attribute that the policy uses. */
 function reportUnhandledAttributes(files: readonly PolicyFile[], findings: FindingList): void {
   const reported = new Set<string>();
   for (const bundle of files.flatMap((file) => file.blocks)) {

@@ -9,7 +9,6 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { isJsonArray, isJsonObject, type JsonObject, jsonScalarText, parseJson } from "./json-value.ts";
 import { joined } from "./policy-path.ts";
 
-/** Contents of the augments files, for rendering diagnostics, and the problems found in them. */
 export interface LoadedAugments {
   readonly sources: ReadonlyMap<string, string>;
   readonly diagnostics: readonly Diagnostic[];
@@ -18,7 +17,6 @@ export interface LoadedAugments {
 /** Limit on augments files, which can include each other. */
 const filesMax = 100;
 
-/** Loads the augments and defines their variables and classes. Host-specific data takes precedence. */
 export function loadAugments(state: EvaluationState): LoadedAugments {
   const loader = new AugmentsLoader(state);
   const { entryDirectory } = state.places;
@@ -39,9 +37,7 @@ class AugmentsLoader implements LoadedAugments {
     this.#state = state;
   }
 
-  /**
-   * Severity of a broken augments file. CFEngine ignores such a file, but guests that depend on it would go missing.
-   */
+  /** CFEngine ignores a broken augments file, but guests that depend on it would go missing. */
   get #severity(): "error" | "warning" {
     return this.#state.mayBePart ? "warning" : "error";
   }

@@ -13,10 +13,7 @@ export interface PolicyInput {
   readonly position: SourcePosition;
 }
 
-/**
- * Yields the `inputs` of one control body. Each entry is expanded lazily, because the preceding file may define its
- * variables.
- */
+/** Each entry is expanded lazily, because the preceding file may define its variables. */
 export function* inputsOf(body: Body, state: EvaluationState): Iterable<PolicyInput> {
   const context = controlContext(body, state);
   for (const { value } of activeAttributes(body, "inputs", context)) {
@@ -34,7 +31,6 @@ function writtenText(value: Value): string {
   return value.kind === "variable" ? value.raw : value.kind === "call" ? `${value.name.text}(...)` : "...";
 }
 
-/** Returns the control bodies that can have `inputs`: `body common control` and `body file control`. */
 export function inputBodies(files: readonly PolicyFile[]): readonly Body[] {
   return files.flatMap((file) =>
     file.blocks.filter(

@@ -3,13 +3,11 @@ export function directoryOf(path: string): string {
   return slash < 0 ? "." : path.slice(0, Math.max(1, slash));
 }
 
-/** Resolves `path` against `directory`. An absolute path is returned unchanged. */
 export function joined(directory: string, path: string): string {
   if (path.startsWith("/") || directory === ".") return path;
   return `${directory === "/" ? "" : directory}/${path}`;
 }
 
-/** Removes `.` and `..` segments, so that `a/./b/../c` becomes `a/c`. */
 export function normalized(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {

@@ -1,7 +1,6 @@
 import { type JsonValue, jsonEntries, jsonScalarText, printJson } from "./json-value.ts";
 import { hasReference, wholeListReference } from "./text-template.ts";
 
-/** Value of a policy variable: a scalar, a list or a data container. */
 export type PolicyValue = ScalarValue | ListValue | DataValue;
 
 /** A scalar with its declared type. Numbers are also stored as strings. */
@@ -17,13 +16,11 @@ export interface ListValue {
   readonly items: readonly string[];
 }
 
-/** A data container, or a scalar member of one. */
 export interface DataValue {
   readonly kind: "data";
   readonly json: JsonValue;
 }
 
-/** The types of `vars` promises. */
 export type PolicyType = ScalarValue["type"] | ListValue["type"] | "data";
 
 export function scalar(text: string, type: ScalarValue["type"] = "string"): ScalarValue {
@@ -42,19 +39,12 @@ export function typeOf(value: PolicyValue): PolicyType {
   return value.kind === "data" ? "data" : value.type;
 }
 
-/**
- * Converts a member of a data container to a value. Arrays, objects and `null` stay data; everything else becomes a
- * scalar.
- */
 export function fromJson(json: JsonValue): PolicyValue {
   const text = jsonScalarText(json);
   return text === undefined ? data(json) : scalar(text);
 }
 
-/**
- * Returns the items that `$(x)` iterates over: the items of a list, or the top-level scalar members of a data
- * container. Returns `undefined` for a scalar.
- */
+/** Returns what `$(x)` iterates over: list items, or a container's top-level scalars. `undefined` for a scalar. */
 export function itemsOf(value: PolicyValue): readonly string[] | undefined {
   if (value.kind === "scalar") return undefined;
   if (value.kind === "list") return value.items;
@@ -71,7 +61,6 @@ function isUnresolvedText(text: string): boolean {
   return hasReference(text) || wholeListReference(text) !== undefined;
 }
 
-/** Formats a value on one line: a scalar as is, a list as `{"a","b"}`, a data container as JSON. */
 export function printValue(value: PolicyValue): string {
   if (value.kind === "scalar") return value.text;
   return value.kind === "list"

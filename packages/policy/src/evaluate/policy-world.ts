@@ -6,20 +6,14 @@ export interface FileStatus {
   readonly executable: boolean;
 }
 
-/**
- * The contents of a file, or the reason why it cannot be read. `encoding` is set unless the file is plain UTF-8, for
- * example to `UTF-16LE`.
- */
+/** `encoding` is set unless the file is plain UTF-8, for example to `UTF-16LE`. */
 export type FileRead =
   | { readonly ok: true; readonly text: string; readonly encoding?: string }
   | { readonly ok: false; readonly error: string };
 
-/**
- * File metadata as `lstat` returns it, without following symbolic links. Times are whole seconds since the Unix epoch.
- */
+/** As `lstat` returns them, without following symbolic links. Times are whole seconds since the Unix epoch. */
 export interface FileDetails {
   readonly sizeBytes: number;
-  /** File type and permissions, as in `st_mode`. */
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
@@ -36,7 +30,6 @@ export interface FileDetails {
 
 export type CommandStream = "both" | "stdout" | "stderr";
 
-/** Result of a command. `output` is what it wrote to the requested streams. */
 export interface CommandResult {
   readonly ok: boolean;
   readonly output: string;
@@ -44,7 +37,6 @@ export interface CommandResult {
   readonly exitCode?: number;
 }
 
-/** A request to send to each of several hosts over TCP. */
 export interface ServerQuestion {
   readonly hosts: readonly string[];
   readonly port: string;
@@ -67,7 +59,6 @@ export interface PolicyWorld {
   fileStatus(path: string): FileStatus | undefined;
   /** Resolves a host name to its first address. @default absent: `host2ip` stays unresolved */
   resolveHost?(name: string): string | undefined;
-  /** Resolves an address to a host name. @default absent: `ip2host` stays unresolved */
   hostOfAddress?(address: string): string | undefined;
   /** @default absent: `getenv` finds no variable */
   environmentVariable?(name: string): string | undefined;
@@ -91,10 +82,7 @@ export interface PolicyWorld {
   secondsAheadOfGmt?(epochSeconds: number): number;
 }
 
-/**
- * Reads a policy file. UTF-16 and byte order marks are rejected as in CFEngine, so that both tools can share the
- * policy.
- */
+/** UTF-16 and byte order marks are rejected as in CFEngine, so that both tools can share the policy. */
 export function readPolicyFile(world: PolicyWorld, path: string): FileRead {
   const file = world.readFile(path);
   if (!file.ok || file.encoding === undefined) return file;

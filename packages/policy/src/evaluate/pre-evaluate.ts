@@ -14,7 +14,6 @@ export function preEvaluate(state: EvaluationState, sink: RunSink, bundles: read
   for (const bundle of bundles) if (!isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars"]);
 }
 
-/** Pre-evaluates the complete policy twice. */
 export function preEvaluateAll(state: EvaluationState, sink: RunSink): void {
   const bundles = [...state.bundles.values()];
   for (const bundle of bundles) preEvaluateBundle(state, sink, bundle, ["meta", "vars"]);

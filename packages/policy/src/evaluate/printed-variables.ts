@@ -1,8 +1,6 @@
 import { type PolicyValue, printValue } from "./policy-value.ts";
 
-/**
- * A map that formats variable values lazily, because few callers need them and a large policy has megabytes of them.
- */
+/** Formats lazily, because few callers need the values and a large policy has megabytes of them. */
 export class PrintedVariables implements ReadonlyMap<string, string> {
   readonly #values: ReadonlyMap<string, PolicyValue>;
 

@@ -23,7 +23,6 @@ const lists = {
 
 const cancelLists = { kept: "cancel_kept", repaired: "cancel_repaired", failed: "cancel_notkept" } as const;
 
-/** Defines and cancels the classes that a promise's `classes` body names for an outcome. */
 export function defineOutcome(iteration: PromiseIteration, run: BundleRun, outcome: PromiseOutcome): void {
   const attribute = iteration.attributes.get("classes");
   const body = attribute === undefined ? undefined : resolveBody("classes", attribute.value, iteration.context);
@@ -73,7 +72,6 @@ export function textIn(body: ResolvedBody, name: string): string | undefined {
   return value?.kind === "scalar" ? value.text : undefined;
 }
 
-/** Whether the promise's `action_policy` is `warn` or `nop`. */
 export function changesNothing(iteration: PromiseIteration): boolean {
   const attribute = iteration.attributes.get("action");
   const body = attribute === undefined ? undefined : resolveBody("action", attribute.value, iteration.context);

@@ -1,7 +1,4 @@
-/**
- * Propagates uncertainty through the policy. A guest that depends on a value that Berth cannot compute could silently
- * be missing or different, so its promise gets a diagnostic.
- */
+/** A guest that depends on a value Berth cannot compute could be missing or different, so it gets a diagnostic. */
 
 import type { Diagnostic } from "@berth/model";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -46,10 +43,7 @@ function warnOfUncertainty(
 
 const notCalled = /^POLICY_(?:FUNCTION_NOT_AVAILABLE|COMMANDS_NOT_ALLOWED|NETWORK_NOT_ALLOWED)$/;
 
-/**
- * Downgrades diagnostics about skipped calls to `info` in input files without guests, such as CFEngine's inventory.
- * Those calls concern only cf-agent.
- */
+/** Skipped calls in inputs without guests, such as CFEngine's inventory, concern only cf-agent and become `info`. */
 export function withQuietInputs(
   diagnostics: readonly Diagnostic[],
   files: readonly PolicyFile[],
@@ -63,10 +57,7 @@ export function withQuietInputs(
   );
 }
 
-/**
- * Warns if `inputs` or `bundlesequence` depends on an uncertain value, since they decide which guests are evaluated at
- * all.
- */
+/** `inputs` and `bundlesequence` decide which guests are evaluated at all. */
 export function warnOfUncertainControls(files: readonly PolicyFile[], state: EvaluationState): void {
   for (const body of inputBodies(files)) {
     const context = controlContext(body, state);
@@ -78,7 +69,6 @@ export function warnOfUncertainControls(files: readonly PolicyFile[], state: Eva
   }
 }
 
-/** Returns the expanded promisers of a promise, ignoring its guard and conditions. */
 function promisersOf({ promiser, position }: PolicyPromise, context: EvaluationContext): readonly string[] {
   if (!/^[^[]*\$/.test(promiser.text)) return [promiser.text];
   const names: string[] = [];

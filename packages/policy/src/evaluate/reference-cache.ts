@@ -14,7 +14,6 @@ export interface ReferenceName {
   readonly isAwaited: boolean;
 }
 
-/** Lists the variable references of strings and values, inner references before outer ones, with caching. */
 export class ReferenceCache {
   readonly #byText = new Map<string, readonly ReferenceName[]>();
   readonly #byValue = new WeakMap<Value, readonly ReferenceName[]>();
@@ -29,7 +28,6 @@ export class ReferenceCache {
     return names;
   }
 
-  /** Returns the references in an attribute value, including those in list elements and call arguments. */
   ofValue(value: Value, template: (text: string) => Template): readonly ReferenceName[] {
     if (value.kind === "string") return this.ofText(value.text, template);
     let names = this.#byValue.get(value);
@@ -59,10 +57,7 @@ export class ReferenceCache {
   }
 }
 
-/**
- * Whether the function expands this argument itself. As observed with `maplist`, such an argument does not make the
- * promise iterate.
- */
+/** A lazy argument is expanded by the function itself. As observed with `maplist`, it causes no iteration. */
 function isLazy(call: Call, index: number): boolean {
   return functionTable.get(call.name.text)?.parameters[index]?.type === "lazy";
 }

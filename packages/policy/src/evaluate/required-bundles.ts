@@ -6,7 +6,6 @@
  */
 import type { Attribute, Body, Bundle, Guard, Value } from "../syntax/ast.ts";
 
-/** @returns the bundles that `bodies` depend on, in the order of `bundles` */
 export function requiredBundles(bodies: readonly Body[], bundles: readonly Bundle[]): readonly Bundle[] {
   const byWord = new Map<string, Bundle[]>();
   const needed = new Set<Bundle>();

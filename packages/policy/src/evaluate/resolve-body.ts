@@ -23,11 +23,7 @@ export interface ResolvedAttribute {
 
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
-/**
- * @param type the attribute's name, which is also the body's type
- * @param value the attribute's value: a name or a call
- * @returns undefined if the body does not exist, which the static checks report
- */
+/** `type` is the name of both the attribute and the body type. The static checks report a body that is missing. */
 export function resolveBody(
   type: string,
   value: Value,
@@ -52,7 +48,6 @@ export function findBody(type: string, value: Value, context: EvaluationContext)
   return context.state.bodies.get(`${type} ${qualifiedName(name, context.bundle.namespace)}`);
 }
 
-/** Evaluates a body name that is given as a string, which may contain variables. */
 function textOf(value: Value, context: EvaluationContext): string {
   const evaluated = evaluateValue(value, context);
   return evaluated?.kind === "scalar" ? evaluated.text : "";
@@ -93,10 +88,7 @@ function inherited(
   return resolveBody(type, parent.value, context, depth + 1)?.attributes ?? new Map();
 }
 
-/**
- * As observed in CFEngine, a guard in a body sees the classes of the body's namespace, but not those of the calling
- * bundle.
- */
+/** As observed in CFEngine, a guard in a body sees the classes of the body's namespace, not the calling bundle's. */
 function holdsInBody(attribute: Attribute, { namespace, bodyType }: Body, context: EvaluationContext): boolean {
   const { guard } = attribute;
   if (guard === undefined) return true;

@@ -29,7 +29,6 @@ import { runVariable } from "./run-vars.ts";
  * Guests and networks are collected only in the last pass, when as much as possible is resolved.
  */
 
-/** Order of the promise types within a pass. */
 const normalOrder = [
   "meta",
   "vars",
@@ -63,10 +62,7 @@ const bodyAttributes: ReadonlySet<string> = new Set([
   "service_method",
 ]);
 
-/**
- * Runs a bundle with its arguments. Scalars, lists and data containers persist between calls of a bundle; array
- * elements and arguments do not.
- */
+/** Scalars, lists and data containers persist between calls of a bundle; array elements and arguments do not. */
 export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCall): BundleResult {
   const { bundle, depth } = call;
   const run = newRun(state, sink, call);
@@ -117,7 +113,6 @@ export function collectGuestsOfGuardedCalls(state: EvaluationState, sink: RunSin
   });
 }
 
-/** Returns the bundle's qualified name, `namespace:name`, with `__main__` mapped to `main`. */
 export function scopeOf(bundle: Bundle): string {
   return `${bundle.namespace}:${bundle.name.text === "__main__" ? "main" : bundle.name.text}`;
 }
@@ -239,10 +234,7 @@ function keepHandle(attribute: Attribute | undefined, iteration: PromiseIteratio
   if (handle?.kind === "scalar") sink.handles.add(handle.text);
 }
 
-/**
- * Whether the promises listed in `depends_on` have been kept. For guests, the agent checks dependencies instead,
- * because their outcome is known only when they are applied.
- */
+/** For guests, the agent checks `depends_on` instead, because their outcome is known only when they are applied. */
 function dependenciesKept(iteration: PromiseIteration, sink: RunSink): boolean {
   const attribute = iteration.attributes.get("depends_on");
   if (attribute === undefined) return true;

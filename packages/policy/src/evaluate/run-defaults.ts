@@ -5,10 +5,7 @@ import { runVariable } from "./run-vars.ts";
 import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
 
-/**
- * Runs a `defaults` promise, which sets a variable if it has no value, or if its value or an item fully matches
- * `if_match_regex`.
- */
+/** Sets a variable if it has no value, or if its value or an item fully matches `if_match_regex`. */
 export function runDefault(iteration: PromiseIteration, scope: string): void {
   const { context, promiser, attributes } = iteration;
   if (hasReference(promiser)) return;

@@ -25,7 +25,6 @@ export interface CalledBundle {
   readonly isImplicit?: boolean;
 }
 
-/** Runs the bundle that a promise names, and defines the promise's outcome classes. */
 export function runCall(
   { called, context, isImplicit = false }: CalledBundle,
   iteration: PromiseIteration,
@@ -72,10 +71,7 @@ function bundleName(called: Value, context: EvaluationContext, iteration: Promis
   return value?.kind === "scalar" ? value.text : undefined;
 }
 
-/**
- * Evaluates a bundle argument. `@(list)` passes the whole list, even if quoted. An argument that is unresolved in the
- * last pass stays as written.
- */
+/** `@(list)` passes the whole list, even if quoted. An argument unresolved in the last pass stays as written. */
 function argumentValue(argument: Value, context: EvaluationContext): PolicyValue | undefined {
   const listName =
     argument.kind === "string" && argument.text.startsWith("@")
@@ -95,7 +91,6 @@ function lookUp(name: string, { state, bundle }: EvaluationContext): Bundle | un
   return state.bundles.get(qualifiedName(name, bundle.namespace));
 }
 
-/** Looks up the called bundle, and adds a diagnostic if it cannot be run. */
 function bundleToRun(name: string | undefined, called: Value, context: EvaluationContext): Bundle | undefined {
   const { state } = context;
   if (name === undefined) {

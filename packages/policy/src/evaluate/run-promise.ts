@@ -9,9 +9,7 @@ import { iterate, ReferenceCollector } from "./iterate.ts";
 import { findBody, resolveBody } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * One iteration of a promise: its guard and conditions are true, and each list that it references is bound to one item.
- */
+/** An iteration whose guard and conditions are true, with each referenced list bound to one item. */
 export interface PromiseIteration {
   readonly promise: PolicyPromise;
   readonly promiser: string;
@@ -19,16 +17,11 @@ export interface PromiseIteration {
   readonly context: EvaluationContext;
 }
 
-/** Names of the attributes whose value refers to a body of the same type. */
 export type BodyAttributes = ReadonlySet<string>;
 
 /**
- * Evaluates a promise's guard, iterates over its lists, and calls `execute` for each iteration whose conditions are
- * true.
- *
  * @param bodies the attributes that refer to bodies, whose lists also make the promise iterate
- * @param mayWait whether to skip the promise while a nested reference such as `$(a[$(b)])` is unresolved, as CFEngine
- * does. @default true
+ * @param mayWait whether an unresolved nested reference defers the promise, as in CFEngine. @default true
  */
 export function runPromise(
   promise: PolicyPromise,
@@ -117,8 +110,7 @@ function scalarText(value: Value, context: EvaluationContext): string | undefine
 }
 
 /**
- * Evaluates `if` (or its alias `ifvarclass`) and `unless`. As observed in CFEngine, an unresolved variable makes `if`
- * skip the promise, whereas `unless` defers it and runs it in the last pass.
+ * As observed in CFEngine, an unresolved `if` skips the promise, but an unresolved `unless` runs it in the last pass.
  */
 function conditionsHold(
   promise: PolicyPromise,
@@ -145,7 +137,6 @@ export function evaluateCondition(value: Value, context: EvaluationContext): boo
   return classHolds(result.text, context, value.position);
 }
 
-/** Returns the tags for the variable or class that a promise defines: `source=promise` and its `meta` tags. */
 export function tagsOf({ attributes, context }: PromiseIteration): readonly string[] {
   const meta = attributes.get("meta");
   const value = meta === undefined ? undefined : evaluateValue(meta.value, context);

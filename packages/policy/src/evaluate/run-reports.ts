@@ -8,10 +8,7 @@ import { resolveBody } from "./resolve-body.ts";
 import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * A `reports` promise prints its promiser once. As observed in CFEngine, a report with an unresolved variable is
- * deferred to the last pass and then printed as is.
- */
+/** As observed in CFEngine, a report with an unresolved variable waits for the last pass and is then printed as is. */
 
 /** @returns whether the report was made, in this call or an earlier one */
 export function runReport(iteration: PromiseIteration, run: BundleRun): boolean {
@@ -39,7 +36,6 @@ function isUnknownIn(text: string): boolean {
   return hasReference(text) || /@[({][\w.:]+[)}]/.test(text);
 }
 
-/** Implements `printfile`: returns the first lines of the file, or the last lines if the count is negative. */
 function printedLines({ attributes, context }: PromiseIteration): readonly string[] {
   const named = attributes.get("printfile");
   const body = named && resolveBody("printfile", named.value, context);

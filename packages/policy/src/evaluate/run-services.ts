@@ -1,6 +1,4 @@
-/**
- * A `services` promise runs the bundle of its `service_method`, or else `standard_services`, like a `methods` promise.
- */
+/** A `services` promise runs the bundle of its `service_method`, or else `standard_services`. */
 import type { Value } from "../syntax/ast.ts";
 import { withBinding } from "./bindings.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";

@@ -4,10 +4,7 @@ import { defineOutcome, type PromiseOutcome } from "./promise-outcome.ts";
 import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * Defines the outcome classes that can be inferred without executing the promise. @returns whether the promise is known
- * to be kept
- */
+/** Defines the outcome classes that can be inferred without executing. Returns whether the promise is known as kept. */
 export function runUnhandled(type: string, iteration: PromiseIteration, run: BundleRun): boolean {
   const outcome = type === "files" ? fileOutcome(iteration) : "unknown";
   if (outcome !== "kept") run.outcome.isKept = false;

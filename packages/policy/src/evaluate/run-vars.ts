@@ -19,10 +19,6 @@ export function valueAttribute(attributes: ReadonlyMap<string, Attribute>): [Pol
   return undefined;
 }
 
-/**
- * Defines the variable of a `vars` promise, or reports why that fails. @param scope the qualified bundle that owns the
- * variable
- */
 export function runVariable(iteration: PromiseIteration, scope: string): void {
   const { context, promiser, promise } = iteration;
   const typed = valueAttribute(iteration.attributes);
@@ -53,10 +49,7 @@ export function runVariable(iteration: PromiseIteration, scope: string): void {
   context.state.variables.set(name, scope, kept, tagsOf(iteration));
 }
 
-/**
- * Returns the `policy` attribute: `free` (the default) overwrites, `constant` keeps the first value, and `ifdefined`
- * omits undefined lists.
- */
+/** `free` (the default) overwrites, `constant` keeps the first value, and `ifdefined` omits undefined lists. */
 function redefinitionPolicy(iteration: PromiseIteration): string {
   const policy = iteration.attributes.get("policy");
   const value = policy === undefined ? undefined : evaluateValue(policy.value, iteration.context);
@@ -91,7 +84,7 @@ function mismatch(type: PolicyType, attribute: Attribute, iteration: PromiseIter
   return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, iteration);
 }
 
-/** Warns about an invalid value. As in CFEngine, the variable stays undefined and evaluation continues. */
+/** As in CFEngine, an invalid value leaves the variable undefined and evaluation continues. */
 function withoutValue(code: string, message: string, { value }: Attribute, { context }: PromiseIteration): undefined {
   context.state.findings.add(code, value.position, `${message}: it stays undefined`, { severity: "warning" });
   return undefined;

@@ -1,12 +1,8 @@
-/**
- * Parses policy strings into literal text and variable references, `$(name)` or `${name}`. References can nest, as in
- * `$(size[$(host)])`. Parsing each string once keeps iteration cheap.
- */
+/** Parsing each string once keeps iteration cheap. References can nest, as in `$(size[$(host)])`. */
 
 export interface TemplateReference {
   /** The reference as written, which stays in the string if the variable is undefined. */
   readonly raw: string;
-  /** The name between the brackets. */
   readonly name: Template;
   readonly bracket: "(" | "{";
 }
@@ -14,7 +10,6 @@ export interface TemplateReference {
 export interface Template {
   readonly text: string;
   readonly parts: readonly (string | TemplateReference)[];
-  /** Whether the string contains no references. */
   readonly plain: boolean;
 }
 
@@ -72,7 +67,6 @@ function closingBracket(text: string, open: number, bracket: "(" | "{"): number 
   return undefined;
 }
 
-/** Returns the name if the whole string is `@(name)` or `@{name}`. */
 export function wholeListReference(text: string): string | undefined {
   const match = /^@(?:\(([^\s(){}]+)\)|\{([^\s(){}]+)\})$/.exec(text);
   return match?.[1] ?? match?.[2];
@@ -80,7 +74,6 @@ export function wholeListReference(text: string): string | undefined {
 
 const simpleReference = /\$\([\w.:]{1,256}\)/;
 
-/** Whether a string contains a `$` variable reference. */
 export function hasReference(text: string): boolean {
   return text.includes("$") && (simpleReference.test(text) || !parseTemplate(text).plain);
 }

@@ -9,10 +9,7 @@ export interface Uncertainty {
   readonly fault?: Pick<Diagnostic, "code" | "severity">;
 }
 
-/**
- * Tracks uncertain classes, variables and handles. A promise that uses one becomes uncertain too, as does whatever it
- * defines.
- */
+/** A promise that uses an uncertain class, variable or handle becomes uncertain too, as does what it defines. */
 export class Uncertainties {
   readonly classes = new Map<string, Uncertainty>();
   /** Keyed by qualified name, without indices. */
@@ -27,10 +24,7 @@ export class Uncertainties {
     if (this.#recorded === undefined || uncertainty?.fault?.severity === "error") this.#recorded = uncertainty;
   }
 
-  /**
-   * Calls `evaluate` and returns the first uncertainty recorded, or else an error that overrides it. Promises in called
-   * bundles are tracked separately.
-   */
+  /** Returns the first uncertainty, unless an error overrides it. Called bundles are tracked separately. */
   recordedDuring(evaluate: () => void): Uncertainty | undefined {
     const outer = this.#recorded;
     this.#recorded = undefined;

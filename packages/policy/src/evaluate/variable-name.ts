@@ -1,7 +1,4 @@
-/**
- * A parsed variable name, `namespace:bundle.name[index][index]`, where only `name` is required. A name without a bundle
- * belongs to the bundle that uses it. `sys`, `const`, `this` and a few others are global special scopes.
- */
+/** `namespace:bundle.name[index][index]`. A name without a bundle belongs to the bundle that uses it. */
 export interface VariableName {
   readonly namespace?: string | undefined;
   readonly scope?: string | undefined;
@@ -9,7 +6,6 @@ export interface VariableName {
   readonly indices: readonly string[];
 }
 
-/** Scopes that are visible from every namespace without a prefix. */
 export const specialScopes: ReadonlySet<string> = new Set(["sys", "const", "this", "def", "match", "mon", "edit"]);
 
 /** Parses a variable name. Never fails: a malformed name is simply not found on lookup. */
@@ -44,7 +40,6 @@ function indicesOf(text: string): string[] {
   return indices;
 }
 
-/** Whether a `vars` promiser is a valid variable name. CFEngine rejects `a-b` and the empty name. */
 export function isLegalVariableName(text: string): boolean {
   return /^(?:[a-zA-Z0-9_]+:)?(?:[a-zA-Z0-9_]+\.)?[a-zA-Z0-9_]+(?:\[[\s\S]*\])*$/.test(text);
 }

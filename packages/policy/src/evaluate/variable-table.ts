@@ -2,10 +2,7 @@ import { jsonAt } from "./json-value.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { specialScopes, type VariableName } from "./variable-name.ts";
 
-/**
- * The variables of one evaluation, by bundle and name. A classic array has one value per index path. An element may be
- * a data container, which further indices then select from.
- */
+/** A classic array has one value per index path. Further indices select from an element that is a data container. */
 export class VariableTable {
   readonly #scopes = new Map<string, Map<string, Variable>>();
 
@@ -35,7 +32,6 @@ export class VariableTable {
     } else variable.elements.set(pathKey(name.indices), { indices: name.indices, value, tags });
   }
 
-  /** Returns the `meta` tags of a variable or array element, or `undefined` if it is not defined. */
   tagsOf(name: VariableName, scope: string): readonly string[] | undefined {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (name.indices.length > 0) return variable?.elements.get(pathKey(name.indices))?.tags;
@@ -51,7 +47,6 @@ export class VariableTable {
     this.#scopes.get(scope)?.delete(name);
   }
 
-  /** Returns the array elements below `name` with their remaining indices, in definition order. */
   elements(name: VariableName, scope: string): ArrayElement[] {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (variable === undefined) return [];
@@ -70,10 +65,7 @@ export class VariableTable {
     }
   }
 
-  /**
-   * Returns only the names from {@link all}. This is a hot path: CFEngine's standard library defines thousands of
-   * variables and lists them repeatedly.
-   */
+  /** A hot path: CFEngine's standard library defines thousands of variables and lists them repeatedly. */
   names(): string[] {
     const names: string[] = [];
     for (const variables of this.#scopes.values()) {
@@ -99,7 +91,6 @@ interface Variable {
   readonly elements: Map<string, ArrayElement & { readonly tags: readonly string[] }>;
 }
 
-/** Returns the qualified bundle that `name` refers to when it is used in the bundle `scope`. */
 export function qualifiedScope(name: VariableName, scope: string): string {
   if (name.scope === undefined) return scope;
   if (name.namespace !== undefined) return `${name.namespace}:${name.scope}`;
@@ -107,7 +98,6 @@ export function qualifiedScope(name: VariableName, scope: string): string {
   return `${scope.slice(0, scope.indexOf(":"))}:${name.scope}`;
 }
 
-/** Looks up an index path: either an array element, or a member of a data container at a prefix of the path. */
 function elementOf(variable: Variable, indices: readonly string[]): PolicyValue | undefined {
   const exact = variable.elements.get(pathKey(indices));
   if (exact !== undefined) return exact.value;

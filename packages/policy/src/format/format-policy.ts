@@ -12,18 +12,13 @@ export type FormatResult =
   /** Formatting would have changed the meaning or the comments. */
   | { readonly kind: "unsafe" };
 
-/**
- * Formats a policy. As a safeguard, the output is parsed again and compared with the input.
- *
- * @param file the file name to use in positions
- */
+/** Formats a policy, and as a safeguard compares the parsed output with the input. `file` is used in positions. */
 export function formatPolicy(text: string, file: string): FormatResult {
   const before = parsePolicy(text, file);
   const errors = before.diagnostics.filter(({ severity }) => severity === "error");
   if (errors.length > 0) return { kind: "broken", diagnostics: errors };
   const tokens = tokenize(text);
   const plain = printTokens(tokens);
-  // Preserve CRLF line endings.
   const printed = text.includes("\r\n") ? plain.replace(/\r?\n/g, "\r\n") : plain;
   const after = parsePolicy(printed, file);
   const isSame =
@@ -31,7 +26,6 @@ export function formatPolicy(text: string, file: string): FormatResult {
   return isSame ? { kind: "formatted", text: printed } : { kind: "unsafe" };
 }
 
-/** Serializes the syntax tree without positions, for comparison. */
 function serializeAst(ast: PolicyFile): string {
   return JSON.stringify(ast, (key, value) => (key === "position" ? undefined : value));
 }

@@ -1,7 +1,4 @@
-/**
- * Tokenizer for the formatter. Unlike the lexer, it keeps comments and both branches of an `@if`. The input must parse
- * without errors.
- */
+/** Unlike the lexer, this keeps comments and both branches of an `@if`. The input must parse without errors. */
 import { isGuardCode, isWordCode } from "../syntax/character-class.ts";
 
 /** Role of a token in the layout. `start` is the first token of a promise or of a body's attribute. */
@@ -100,7 +97,6 @@ function after({ role, text }: Found, state: TokenizerState): TokenizerState {
   }
 }
 
-/** 1 for an opening bracket, -1 for a closing one. */
 export function bracketOf(text: string): number {
   if (text === "{" || text === "(") return 1;
   return text === "}" || text === ")" ? -1 : 0;

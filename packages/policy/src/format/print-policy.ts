@@ -1,7 +1,4 @@
-/**
- * Lays out the tokens of a policy. Blocks, promise types, guards and promises each start a line, indented by two spaces
- * per level. Line breaks within a promise are preserved, and a block that was written on one line stays on one line.
- */
+/** Line breaks within a promise are preserved, and a block that was written on one line stays on one line. */
 import { bracketOf, type FormatToken } from "./format-tokens.ts";
 import { joinLines, type PrintedLine } from "./printed-lines.ts";
 
@@ -18,7 +15,6 @@ export function printTokens(tokens: readonly FormatToken[]): string {
   return joinLines(printer.finish());
 }
 
-/** Returns the number of tokens in the block at `from` if it is on a single line, and otherwise 0. */
 function oneLineBlock(tokens: readonly FormatToken[], from: number): number {
   if (tokens[from]?.role !== "block") return 0;
   for (let index = from + 1; index < tokens.length; index += 1) {
@@ -37,7 +33,6 @@ class Printer {
   #indent = 0;
   #comment: string | undefined;
   #isGuarded = false;
-  /** Indentation of the promise or attribute that is being printed. */
   #statement = 0;
   #open: number[] = [];
   #previous: FormatToken | undefined;
@@ -131,7 +126,6 @@ class Printer {
     this.#comment = undefined;
   }
 
-  /** Writes the pending comments, and a blank line where the source had one or a block begins. */
   #flushComments(indent: number, next?: FormatToken): void {
     const isBlock = next?.role === "block" && this.#lines.length > 0;
     const [first] = this.#pendingComments;
@@ -155,7 +149,6 @@ class Printer {
   }
 }
 
-/** Joins tokens, with spaces where the style requires them. */
 function joined(words: readonly string[]): string {
   let text = "";
   let before = "";
@@ -172,7 +165,6 @@ function isTight(before: string, word: string): boolean {
   return before === "{" && word === "}";
 }
 
-/** Returns the widths of the columns to align: one for `name => ...`, and two for `"promiser" name => ...`. */
 function columnsOf(words: readonly string[]): readonly number[] {
   const arrow = words.indexOf("=>");
   const before = words.slice(0, arrow);

@@ -4,7 +4,6 @@ export interface PrintedLine {
   readonly text: string;
   /** Widths of the tokens to align: an attribute name, or a promiser and an attribute name. */
   readonly columns: readonly number[];
-  /** Trailing comment, including its `#`. */
   readonly comment?: string;
 }
 

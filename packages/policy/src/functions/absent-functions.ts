@@ -1,7 +1,4 @@
-/**
- * CFEngine functions that Berth does not implement. Their calls are checked like any other, but the result stays
- * unresolved and causes a warning.
- */
+/** CFEngine functions that Berth does not implement. Calls are checked, but stay unresolved and cause a warning. */
 import { type FunctionFamily, type Parameter, type PolicyFunction, parameter } from "./function-types.ts";
 
 const booleanOptions = ["true", "false", "yes", "no", "on", "off"];

@@ -1,4 +1,3 @@
-/** Functions for users and groups, based on `/etc/passwd` and `/etc/group`. */
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import { type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
@@ -53,7 +52,6 @@ function entriesOf(file: "passwd" | "group", { world }: FunctionContext): string
   return lines.filter((line) => line !== "" && !line.startsWith("#")).map((line) => line.split(":"));
 }
 
-/** Finds an entry by name, or else by numeric ID. */
 function find(file: "passwd" | "group", args: readonly { readonly text: string }[], context: FunctionContext) {
   const wanted = args[0]?.text ?? "";
   const entries = entriesOf(file, context);

@@ -2,7 +2,6 @@ import type { PolicyValue } from "../evaluate/policy-value.ts";
 import type { Parameter } from "./function-types.ts";
 import { parseLenientInteger } from "./number-text.ts";
 
-/** Describes why a value does not match its parameter, or returns `undefined` if it does. */
 export function argumentProblem(parameter: Parameter, value: PolicyValue): string | undefined {
   if (value.kind !== "scalar") {
     return takesCollections(parameter) ? undefined : `${parameter.name} must be a string, not a list`;

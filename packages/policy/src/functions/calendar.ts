@@ -1,7 +1,4 @@
-/**
- * Converts between Unix time and calendar dates. The calculation starts each year on March 1, so that the leap day
- * comes last.
- */
+/** The calculations start each year on March 1, so that the leap day comes last. */
 import type { BrokenDownTime } from "../hard-classes/host-facts.ts";
 
 export const daySeconds = 86_400;
@@ -13,7 +10,6 @@ export function secondsOf(date: Omit<BrokenDownTime, "weekday">): number {
   return days * daySeconds + date.hour * 3600 + date.minute * 60 + date.second;
 }
 
-/** Days from the start of 1970 to the first of a month. */
 function daysBefore(year: number, month: number): number {
   const marchYear = month > 2 ? year : year - 1;
   const era = Math.floor(marchYear / 400);

@@ -83,10 +83,6 @@ export const classFunctions = {
   },
 } satisfies FunctionFamily;
 
-/**
- * Implements `ifelse(class, value, class, value, ..., value)`: returns the first value whose class is true, or else the
- * last value.
- */
 function chooseBranch(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
   if (args.length % 2 === 0) {
     context.fail(

@@ -5,10 +5,7 @@ import type { ArrayElement } from "../evaluate/variable-table.ts";
 import type { Argument, FunctionContext } from "./function-types.ts";
 import { treeOf } from "./json-tree.ts";
 
-/**
- * Normalizes collection arguments. Functions accept `@(list)`, the bare or quoted name of a list or array, a data
- * container, or inline JSON.
- */
+/** A collection is `@(list)`, the bare or quoted name of a list or array, a data container, or inline JSON. */
 
 export function collectionOf(argument: Argument | undefined, context: FunctionContext): PolicyValue | undefined {
   if (argument === undefined) return undefined;
@@ -32,7 +29,6 @@ export function collectionOf(argument: Argument | undefined, context: FunctionCo
   return value !== undefined && value.kind !== "scalar" ? value : (arrayOf(context.arrayElements(text)) ?? value);
 }
 
-/** Converts a classic array to a data container of nested objects, in definition order. */
 function arrayOf(elements: readonly ArrayElement[]): PolicyValue | undefined {
   if (elements.length === 0) return undefined;
   return { kind: "data", json: treeOf(elements.map(({ indices, value }) => [indices, jsonOf(value)])) };
@@ -43,22 +39,17 @@ export function jsonOf(value: PolicyValue): JsonValue {
   return value.kind === "list" ? [...value.items] : value.text;
 }
 
-/**
- * Returns the strings in a value: the items of a list, the scalar members of a data container, or the scalar itself.
- */
 export function stringsOf(value: PolicyValue, digits: FractionDigits = 2): readonly string[] {
   if (value.kind === "scalar") return [value.text];
   if (value.kind === "list") return value.items;
   return members(value.json).flatMap(([, item]) => jsonScalarText(item, digits) ?? []);
 }
 
-/** Members of a container with their keys or indices. */
 export function members(json: JsonValue): [string, JsonValue][] {
   if (isJsonArray(json)) return json.map((item, index) => [String(index), item]);
   return json instanceof Map ? [...json] : [];
 }
 
-/** Returns the items of a list argument, or `undefined` if the list does not exist. */
 export function itemsOfArgument(
   argument: Argument | undefined,
   context: FunctionContext,

@@ -1,7 +1,4 @@
-/**
- * Functions that run commands. The configuration must allow them, because evaluating a policy should have no side
- * effects.
- */
+/** The configuration must allow these functions, because evaluating a policy should have no side effects. */
 import { data, scalar } from "../evaluate/policy-value.ts";
 import type { CommandResult, CommandStream } from "../evaluate/policy-world.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter } from "./function-types.ts";
@@ -44,7 +41,6 @@ export const commandFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Runs the command in the arguments. If commands are not allowed, warns and returns undefined. */
 export function runCommand(
   name: string,
   args: readonly Pick<Argument, "text">[],

@@ -1,7 +1,4 @@
-/**
- * Parses CSV according to RFC 4180: quoted fields may contain commas, line breaks and doubled quotes. cf-agent requires
- * CRLF line endings; Berth accepts any, so that the result does not depend on the program that saved the file.
- */
+/** RFC 4180, but with any line ending (cf-agent requires CRLF), so that it does not matter what saved the file. */
 export function parseCsv(text: string): string[][] {
   const { separator, start } = separatorOf(text);
   const rows = rowsOf(text, start, separator);
@@ -23,7 +20,6 @@ function isBlank(row: readonly string[]): boolean {
   return row.every((field) => field.trim() === "");
 }
 
-/** The field separator, and the offset of the first row. */
 export interface CsvSeparator {
   readonly separator: string;
   readonly start: number;
@@ -66,9 +62,6 @@ function rowsOf(text: string, start: number, separator: string): string[][] {
   return rows;
 }
 
-/**
- * Reads one field, and returns the offset of the separator or line break after it. An unclosed quote is literal text.
- */
 function fieldAt(text: string, at: number, separator: string): { readonly value: string; readonly end: number } {
   const close = text[at] === '"' ? closingQuote(text, at) : -1;
   const isEnd = (index: number) => text[index] === separator || text[index] === "\n" || text[index] === "\r";

@@ -86,10 +86,7 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
   return fileContainerOf(read(whole, context), textAt(args, 0), context, position);
 }
 
-/**
- * Converts a parsed file to a data container. A damaged file is an error for dependent guests, which would otherwise
- * vanish from the policy.
- */
+/** A damaged file is an error for dependent guests, which would otherwise vanish from the policy. */
 function fileContainerOf(parsed: JsonParse, path: string, context: FunctionContext, position: Argument["position"]) {
   if (!parsed.ok) {
     const what = `${path}, which cannot be read (${parsed.error}); correct that file`;
@@ -145,7 +142,6 @@ function readJson(text: string): JsonParse {
   return onlyContainer(parseJson(text));
 }
 
-/** Rejects a top-level scalar, which is not a data container. */
 function onlyContainer(parsed: JsonParse): JsonParse {
   if (!parsed.ok || isJsonArray(parsed.value) || isJsonObject(parsed.value)) return parsed;
   return { ok: false, error: "it is a single value, not a container", index: 0 };
@@ -155,7 +151,6 @@ function readYaml(text: string, { world }: FunctionContext): JsonParse {
   return onlyContainer(world.parseYaml?.(text) ?? { ok: false, error: "YAML is not supported here", index: 0 });
 }
 
-/** Parses `NAME=value` lines with optional quotes, as in os-release. Comments and lines without `=` are ignored. */
 function environmentOf(text: string): JsonValue {
   const lines = text.split(/\r\n|\n|\r/).flatMap((line): [string, string][] => {
     const [, name, value = ""] = /^\s*([^#=\s][^=]*?)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
@@ -175,10 +170,7 @@ function validity(parameters: FunctionFamily[string]["parameters"]): FunctionFam
   return { parameters, optional: 1, returns: "class", apply: (args) => parseJson(textAt(args, 0)).ok };
 }
 
-/**
- * Implements `classfiltercsv`: returns the rows whose class is true, without the class column. Keys come from the
- * header row, or else are column numbers.
- */
+/** Implements `classfiltercsv`. Keys come from the header row, or else are column numbers. */
 function rowsOfClasses(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
   const text = readText(args, 0, context, position);
   if (text === undefined) return undefined;

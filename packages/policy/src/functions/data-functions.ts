@@ -59,10 +59,6 @@ function leavesOf(json: JsonValue): string[] {
   );
 }
 
-/**
- * Merges objects by key, with later values winning, and concatenates arrays. An array that is merged with an object
- * uses its indices as keys.
- */
 function merged(parts: readonly JsonValue[]): PolicyValue {
   const [first = null, ...rest] = parts;
   return data(rest.reduce(mergedPair, first));

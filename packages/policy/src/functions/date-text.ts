@@ -5,7 +5,6 @@ import { dateOf, dayOfYear } from "./calendar.ts";
 const weekdays = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const months = "January February March April May June July August September October November December".split(" ");
 
-/** The time that a conversion specifier formats. */
 interface ZonedTime extends BrokenDownTime {
   readonly epochSeconds: number;
   readonly aheadSeconds: number;

@@ -1,7 +1,4 @@
-/**
- * Result of `expandrange("host[1-3]", 1)`: one name per step of the range, which may be descending. As in CFEngine,
- * only the first range in the string is expanded.
- */
+/** The range in `host[1-3]` may be descending. As in CFEngine, only the first range in a string is expanded. */
 export type RangeExpansion =
   | { readonly ok: true; readonly items: readonly string[] }
   | { readonly ok: false; readonly error: string };

@@ -1,4 +1,3 @@
-/** The fields of `filestat`, formatted as in CFEngine. */
 import type { FileDetails } from "../evaluate/policy-world.ts";
 import { baseNameOf, directoryOf } from "./path-functions.ts";
 

@@ -40,7 +40,6 @@ export const fileFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Reads the file that an argument names, and warns if that fails. */
 export function readText(
   args: readonly Argument[],
   at: number,

@@ -52,10 +52,7 @@ function exists(path: string, { context: { world } }: Search): boolean {
   return world.fileStatus(path) !== undefined || world.fileDetails?.(path) !== undefined;
 }
 
-/**
- * Uses the step-limited regular expression engine, because `*a*a*a*b` would take JavaScript's engine minutes on a long
- * name.
- */
+/** Uses the step-limited engine, because `*a*a*a*b` would take JavaScript's engine minutes on a long name. */
 function nameMatcher(part: string, context: FunctionContext): (name: string) => boolean {
   const source = part.replace(/\\(.)|\*+|\?|\[([!^]?)(\]?[^\]]*)\]|[^\w]/gs, (token, escaped, negated, set) => {
     if (escaped !== undefined) return literal(escaped);

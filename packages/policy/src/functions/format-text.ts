@@ -21,7 +21,6 @@ interface Conversion {
   readonly letter: string;
 }
 
-/** An argument of `format`: its string form, and the full value for `%S`. */
 export interface FormatArgument {
   readonly text: string;
   readonly value: PolicyValue;
@@ -93,10 +92,7 @@ function pad(text: string, { flags, width, letter }: Conversion): string {
   return sign + text.slice(sign.length).padStart(width - sign.length, "0");
 }
 
-/**
- * Formats a value for `%S`. As observed in CFEngine, a list prints as `{ "a", "b" }` with only quotes escaped, and a
- * data container as JSON.
- */
+/** As observed in CFEngine, `%S` prints a list as `{ "a", "b" }` with only quotes escaped, and a container as JSON. */
 function printCollection(value: PolicyValue): string {
   if (value.kind === "data") return printJson(value.json);
   if (value.kind === "list")

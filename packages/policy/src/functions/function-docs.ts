@@ -1,6 +1,5 @@
 import type { FunctionName } from "./function-table.ts";
 
-/** One-sentence description of each function, for the manual and for editors. */
 export const functionDocs: Readonly<Record<FunctionName, string>> = {
   canonify: "The string with `_` for each character that class names forbid.",
   concat: "The strings concatenated.",

@@ -48,7 +48,6 @@ type Groups = typeof groups;
 /** Union of all function names, so that the compiler can check per-function tables for completeness. */
 export type FunctionName = { [Group in keyof Groups]: keyof Groups[Group] }[keyof Groups];
 
-/** Every function of CFEngine 3.21, by name. */
 export const functionTable: ReadonlyMap<string, PolicyFunction> = new Map(
   Object.values(functionGroups).flatMap((family) => Object.entries(family)),
 );

@@ -17,7 +17,6 @@ export type ParameterType = "string" | "int" | "real" | "list" | "name" | "class
 export interface Parameter {
   readonly name: string;
   readonly type: ParameterType;
-  /** The allowed values, if the parameter is a menu option. */
   readonly options?: readonly string[];
   /** For `int`: the inclusive bounds. @default any non-negative integer */
   readonly range?: readonly [min: number, max: number];
@@ -39,35 +38,23 @@ export interface FunctionContext {
   readonly allowCommands: boolean;
   /** Evaluates a class expression. A malformed expression is reported. */
   holds(expression: string, position: SourcePosition): boolean;
-  /** Returns all classes that are visible in the calling bundle. */
   classNames(): readonly string[];
   /** Looks up a variable in the scope of the calling bundle. */
   variable(name: string): PolicyValue | undefined;
   arrayElements(name: string): readonly ArrayElement[];
   /** Returns the qualified names of all variables. */
   variableNames(): readonly string[];
-  /**
-   * Returns the tags of a variable, class or bundle, including implicit ones such as `source=promise`, or `undefined`
-   * if it does not exist.
-   */
+  /** Includes implicit tags such as `source=promise`. Returns `undefined` if the name does not exist. */
   tagsOf(kind: "variable" | "class" | "bundle", name: string): readonly string[] | undefined;
-  /** Sets elements of an array in the calling bundle, as `readstringarray` and `regextract` do. */
   setArray(name: string, elements: readonly ArrayElement[]): void;
   /** Defines a class in the calling bundle's namespace, which is the scope of classes from modules. */
   defineClass(name: string): void;
   /** Returns the qualified names of all bundles. */
   bundleNames(): readonly string[];
-  /**
-   * Expands a `lazy` argument with additional bindings, such as `this`. Returns `undefined` if the result is not a
-   * scalar.
-   */
+  /** `names` are additional bindings, such as `this`. Returns `undefined` if the result is not a scalar. */
   expandLazily(source: Value, names: Readonly<Record<string, string>>): string | undefined;
-  /** Charges regular expression steps to the evaluation budget. */
   spend(patternSteps: number): void;
-  /**
-   * Records that cf-agent may compute a different result, or that the data has a `fault`. @param what completes the
-   * message "this depends on ..."
-   */
+  /** cf-agent may compute another result, or the data has a `fault`. `what` completes "this depends on ...". */
   recordUncertainty(what: string, position: SourcePosition, fault?: Pick<Diagnostic, "code" | "severity">): void;
   /** Adds a diagnostic for the call. The severity defaults to `error`. */
   fail(code: string, message: string, position: SourcePosition, severity?: "error" | "warning"): void;
@@ -80,16 +67,12 @@ export interface PolicyFunction {
   readonly parameters: readonly Parameter[];
   /** Number of trailing parameters that are optional. @default 0 */
   readonly optional?: number;
-  /** The last parameter may be repeated. @default false */
   readonly variadic?: boolean;
   /** `class` is a Boolean that can be used as a class expression. `any` depends on the arguments. */
   readonly returns: PolicyType | "class" | "any" | "range";
   /** Reason why Berth does not implement the function. Calls are still checked, but stay unresolved. */
   readonly absent?: string;
-  /**
-   * Whether the function is called even with unresolved variables in its arguments. @default false: the call is
-   * deferred, as in CFEngine
-   */
+  /** @default false: as in CFEngine, a call with unresolved variables in its arguments is deferred */
   readonly takesUnresolved?: boolean;
   apply(args: readonly Argument[], context: FunctionContext, position: SourcePosition): FunctionResult;
 }
@@ -104,7 +87,6 @@ export function signedParameter(name: string): Parameter {
   return { name, type: "int", range: [-99_999_999_999, 99_999_999_999] };
 }
 
-/** Returns the string value of an argument, or an empty string if it was omitted. */
 export function textAt(args: readonly Argument[], index: number): string {
   return args[index]?.text ?? "";
 }

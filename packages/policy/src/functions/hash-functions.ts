@@ -1,4 +1,3 @@
-/** Hash functions, and the pseudorandom functions built on them. */
 import { list, scalar } from "../evaluate/policy-value.ts";
 import { type DigestName, digestNames } from "../evaluate/policy-world.ts";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -53,8 +52,7 @@ export const hashFunctions = {
   randomint: {
     parameters: [signedParameter("from"), signedParameter("below")],
     returns: "int",
-    // Repeated passes must get the same result, so the seed is the evaluation's start time and the position of the
-    // call.
+    // Repeated passes must get the same result, so the seed is the evaluation's start time and the call's position.
     apply: (args, context, { file, line, column }) =>
       numberIn(`${context.facts.epochSeconds} ${file}:${line}:${column}`, args, context),
   },
@@ -69,9 +67,7 @@ function digestOf(source: "text" | "file") {
   };
 }
 
-/**
- * Maps a string into the range. As observed in CFEngine, this uses the first eight bytes of its SHA-256, little-endian.
- */
+/** As observed in CFEngine, this uses the first eight bytes of the string's SHA-256, little-endian. */
 function numberIn(text: string, args: readonly Argument[], { world }: FunctionContext) {
   const [from = 0, below = 0] = [numberAt(args, 0), numberAt(args, 1)].sort((left, right) => left - right);
   const bytes = world.digest?.("sha256", { text })?.slice(0, 16).match(/../g)?.reverse().join("");

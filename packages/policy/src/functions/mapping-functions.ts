@@ -54,17 +54,13 @@ export const mappingFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Expands the pattern for each item. There is no result if any expansion fails. */
 function mappedList(pattern: Argument | undefined, collection: PolicyValue | undefined, context: FunctionContext) {
   if (pattern === undefined || collection === undefined) return undefined;
   const texts = stringsOf(collection, 4).map((item) => context.expandLazily(pattern.source, { this: item }));
   return texts.every((text) => text !== undefined) ? list(texts) : undefined;
 }
 
-/**
- * Expands the pattern for each key and value. As observed in CFEngine, a nested array or object is expanded once per
- * scalar member, omitting duplicate results.
- */
+/** As observed in CFEngine, a nested array or object is expanded once per scalar member, without duplicate results. */
 function mappedMembers(
   pattern: Argument | undefined,
   json: JsonValue | undefined,

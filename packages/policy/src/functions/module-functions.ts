@@ -33,10 +33,6 @@ export const moduleFunctions = {
   },
 } satisfies FunctionFamily;
 
-/**
- * Defines the classes and variables in a module's output. @param name the module's path or name, which gives the
- * default bundle name
- */
 function applyModuleOutput(text: string, name: string, context: FunctionContext): void {
   let bundle = canonify(name.slice(name.lastIndexOf("/") + 1));
   for (const line of text.split(/\r?\n/)) {

@@ -1,12 +1,7 @@
-/**
- * Parser for Mustache templates. A line with only a section tag or a comment produces no output. `{{=<% %>=}}` changes
- * the delimiters.
- */
+/** A line with only a section tag or a comment produces no output. `{{=<% %>=}}` changes the delimiters. */
 
-/** How a tag's value is rendered. */
 export type TagStyle = "escaped" | "plain" | "json" | "indented";
 
-/** Literal text, a variable tag, or a normal or inverted section. */
 export type MustachePart =
   | string
   | { readonly kind: "tag"; readonly name: string; readonly style: TagStyle }
@@ -14,7 +9,6 @@ export type MustachePart =
       readonly kind: "section";
       readonly name: string;
       readonly inverted: boolean;
-      /** Whether the section contains `{{@}}`. */
       readonly usesKey: boolean;
       readonly parts: readonly MustachePart[];
     };
@@ -64,7 +58,6 @@ interface Tag {
 
 const signs = "#^/!=&$%>{";
 
-/** Returns the next tag and the text before it, or undefined after the last tag. */
 function nextTag(reader: Reader): Tag | Extract<MustacheParse, { ok: false }> | undefined {
   const { text, open, close } = reader;
   const start = text.indexOf(open, reader.at);
@@ -93,7 +86,6 @@ function ownLine(text: string, start: number, after: number): { indent: number; 
   return { indent: indent.length, end: after + match[0].length };
 }
 
-/** Applies a tag to the stack of open sections. @returns an error message, or undefined on success */
 function applyTag({ sign, name }: Tag, stack: OpenSection[], reader: Reader): string | undefined {
   const top = stack.at(-1);
   if (top === undefined || sign === "!" || sign === ">") return undefined;

@@ -19,7 +19,6 @@ export type MustacheResult =
   | { readonly ok: true; readonly text: string }
   | { readonly ok: false; readonly error: string };
 
-/** A level of the context stack. Names are looked up from the innermost frame outward. */
 interface Frame {
   readonly value: JsonValue;
   readonly key?: string;
@@ -101,7 +100,6 @@ function keyOf(frame: Frame | undefined): string | undefined {
   return frame === undefined ? undefined : (frame.key ?? keyOf(frame.outer));
 }
 
-/** Resolves a dotted name such as `a.b`, starting from the innermost frame that has `a`. */
 function lookUp(name: string, frame: Frame): JsonValue | undefined {
   if (name === ".") return frame.value;
   if (name === "-top-") return frame.outer === undefined ? frame.value : lookUp(name, frame.outer);

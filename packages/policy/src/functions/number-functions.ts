@@ -72,10 +72,7 @@ function aggregate(combine: (numbers: readonly number[]) => number, minCount = 0
 
 const beginsAsNumber = /^\s*[-+]?\.?\d/;
 
-/**
- * Parses an operand of a comparison. As observed in CFEngine, a percentage is negative, one trailing letter is ignored,
- * and `1.5.2` is unordered.
- */
+/** As observed in CFEngine, a percentage is negative, one trailing letter is ignored, and `1.5.2` is unordered. */
 function comparedNumber(text: string): number | undefined {
   if (/\d(?:\.\d+\.| +\S)/.test(text)) return undefined;
   return text.endsWith("%") ? -Number.parseFloat(text) : (parseReal(text) ?? parseReal(text.slice(0, -1)));

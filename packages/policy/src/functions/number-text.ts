@@ -13,15 +13,12 @@ const multipliers: Readonly<Record<string, number>> = {
   G: 1024 ** 3,
 };
 
-/** A parsed integer, with the suffix already applied to `value`. */
 export interface PolicyInteger {
   /** `Infinity` for `inf`. */
   readonly value: number;
-  /** The suffix as written, or empty. */
   readonly suffix: string;
 }
 
-/** Parses an integer such as `12`, `-3`, `2k`, `512M` or `inf`. Returns `undefined` if it is invalid. */
 export function parseInteger(text: string): PolicyInteger | undefined {
   const trimmed = text.trim();
   if (trimmed === "inf") return { value: Number.POSITIVE_INFINITY, suffix: "" };
@@ -31,10 +28,7 @@ export function parseInteger(text: string): PolicyInteger | undefined {
   return { value: Number(match[1]) * (multipliers[suffix] ?? 1), suffix };
 }
 
-/**
- * Parses an integer as leniently as cf-agent does, for use outside guest promises: one unknown trailing character is
- * ignored, and `%` negates the value. Returns `undefined` if cf-agent rejects the string too.
- */
+/** For use outside guest promises. As in cf-agent, one unknown trailing character is ignored, and `%` negates. */
 export function parseLenientInteger(text: string): number | undefined {
   const strict = parseInteger(text)?.value;
   const match = strict === undefined ? /^\s*([-+]?\d{1,18})(.)$/su.exec(text) : null;
@@ -42,7 +36,6 @@ export function parseLenientInteger(text: string): number | undefined {
   return match[2] === "%" ? -Number(match[1]) : Number(match[1]);
 }
 
-/** Parses a real such as `1.5`, `-2`, `1e3` or `2k`. Returns `undefined` if it is invalid. */
 export function parseReal(text: string): number | undefined {
   const match = /^\s*([-+]?(?:\d{1,300}(?:\.\d{0,300})?|\.\d{1,300})(?:[eE][-+]?\d{1,18})?)([kmgKMG]?)\s*$/.exec(text);
   const value = match === null ? Number.NaN : Number(match[1]) * (multipliers[match[2] ?? ""] ?? 1);
@@ -65,10 +58,7 @@ export function fixedText(value: number, digits: number): string {
   return /[02468]$/.test(lower) ? lower : text;
 }
 
-/**
- * Formats an integer without an exponent. Values above 2^53 are inexact; CFEngine's own limit is of a similar
- * magnitude.
- */
+/** Prints no exponent. Values above 2^53 are inexact; CFEngine's own limit is of a similar magnitude. */
 export function printInteger(value: number): string {
   return Number.isSafeInteger(value) ? String(value) : BigInt(Math.trunc(value)).toString();
 }

@@ -36,13 +36,11 @@ export const pathFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Returns the last component of a path, such as `b` for `/a/b/`. */
 export function baseNameOf(path: string): string {
   const bare = path.replace(/\/+$/, "");
   return bare === "" ? path.slice(0, 1) : bare.slice(bare.lastIndexOf("/") + 1);
 }
 
-/** Returns the parent directory of a path, such as `/a` for `/a/b/`. */
 export function directoryOf(path: string): string {
   const bare = path.replace(/\/+$/, "");
   if (bare === "") return path.slice(0, 1);

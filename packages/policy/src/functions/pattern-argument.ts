@@ -2,10 +2,6 @@ import { type Argument, type FunctionContext, textAt } from "./function-types.ts
 import { compilePattern, type Pattern } from "./pattern.ts";
 import { controlLetters } from "./pattern-characters.ts";
 
-/**
- * Compiles the regular expression in an argument, and warns if it is invalid. @param flags any of `i`, `x` and `U`.
- * @default none
- */
 export function patternAt(
   args: readonly Argument[],
   index: number,
@@ -28,10 +24,6 @@ export function patternAt(
   return undefined;
 }
 
-/**
- * Whether the pattern in an argument matches all of `text`. Returns `undefined` if the pattern is invalid or exceeds
- * its step limit.
- */
 export function matches(
   args: readonly Argument[],
   index: number,
@@ -44,7 +36,6 @@ export function matches(
   return matched === "too-costly" ? tooCostly(args[index], context) : matched;
 }
 
-/** Returns the strings that the pattern in an argument matches in full. */
 export function selectMatching(
   args: readonly Argument[],
   index: number,
@@ -69,10 +60,7 @@ function tooCostly(argument: Argument | undefined, context: FunctionContext): un
   return undefined;
 }
 
-/**
- * Splits a string into at most `maximum` parts, with the remainder in the last. Returns `undefined` if matching exceeds
- * its step limit.
- */
+/** The last part holds the remainder. Returns `undefined` if matching exceeds its step limit. */
 export function splitByPattern(text: string, pattern: Pattern, maximum: number): string[] | undefined {
   const parts: string[] = [];
   let from = 0;

@@ -5,7 +5,6 @@ function isWhitespace(character: string): boolean {
   return character === " " || (character >= "\t" && character <= "\r");
 }
 
-/** Shorthand classes such as `\d` and `\W`. */
 export const classLetters: Readonly<Record<string, CharacterTest>> = {
   d: (character) => /\d/.test(character),
   D: (character) => /\D/.test(character),
@@ -15,7 +14,6 @@ export const classLetters: Readonly<Record<string, CharacterTest>> = {
   S: (character) => !isWhitespace(character),
 };
 
-/** Control character escapes such as `\n`. */
 export const controlLetters: Readonly<Record<string, string>> = {
   n: "\n",
   t: "\t",
@@ -25,7 +23,6 @@ export const controlLetters: Readonly<Record<string, string>> = {
   a: "\x07",
 };
 
-/** POSIX classes such as `[:alpha:]`. */
 export const posixClasses: Readonly<Record<string, CharacterTest>> = {
   alpha: (character) => /[a-zA-Z]/.test(character),
   digit: (character) => /[0-9]/.test(character),

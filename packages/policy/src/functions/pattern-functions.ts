@@ -24,9 +24,6 @@ export const patternFunctions = {
   },
 } satisfies FunctionFamily;
 
-/**
- * Returns the match under the key `0`, and each group under its name or number. Returns undefined if nothing matches.
- */
 function groupsIn(args: readonly Argument[], context: FunctionContext): ReadonlyMap<string, string> | undefined {
   const pattern = patternAt(args, 0, context);
   const match = pattern?.find(textAt(args, 1));

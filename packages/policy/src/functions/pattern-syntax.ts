@@ -30,7 +30,6 @@ export type PatternNode =
 interface CharacterNode {
   readonly kind: "character";
   readonly accepts: (character: string, ignoreCase: boolean) => boolean;
-  /** The accepted character, if the node is a literal. */
   readonly only?: string;
 }
 

@@ -22,14 +22,9 @@ export type PatternMatch =
   | { readonly kind: "too-costly" };
 
 export interface Pattern {
-  /** Names of the named groups, indexed by group number. */
   readonly groupNames: readonly (string | undefined)[];
-  /** The leftmost match at or after an index. */
   find(text: string, from?: number): PatternMatch;
-  /**
-   * Whether the leftmost match covers the whole string, which is how CFEngine anchors patterns. `a|ab` therefore does
-   * not match `ab`, because the first alternative succeeds.
-   */
+  /** Tests only the leftmost match, as CFEngine does. `a|ab` therefore does not match `ab`. */
   matchesWhole(text: string): boolean | "too-costly";
 }
 
@@ -42,11 +37,7 @@ const stepsMax = 300_000;
 /** Limit on nested continuations, to prevent a stack overflow. */
 const depthMax = 1_000;
 
-/**
- * Compiles a regular expression. Never throws.
- *
- * @param spend receives the number of steps after each match, so that the caller can limit their total
- */
+/** Never throws. `spend` receives the number of steps after each match, so that the caller can limit their total. */
 export function compilePattern(source: string, spend: (steps: number) => void = () => {}): PatternResult {
   const { parsed, quick } = readPattern(source);
   if (!parsed.ok) return parsed;
@@ -157,7 +148,6 @@ function groupTexts(machine: Machine, groups: number, start: number, end: number
 
 type Continue = (at: number) => boolean;
 
-/** Matches `node` at `at` and continues with `next`, backtracking on failure. */
 function run(machine: Machine, node: PatternNode, at: number, next: Continue): boolean {
   machine.steps -= 1;
   if (machine.steps < 0 || machine.depth > depthMax) throw new OutOfSteps();
@@ -236,10 +226,6 @@ function runRepeat(machine: Machine, node: Repeat, count: number, at: number, ne
   return node.lazy ? next(at) || more() : more() || next(at);
 }
 
-/**
- * Matches a repeated single character without recursion: finds the longest run, then tries each length in greedy or
- * lazy order.
- */
 function runCharacters(
   machine: Machine,
   node: Repeat,

@@ -1,7 +1,4 @@
-/**
- * CFEngine's peer functions, which partition a file of host names into groups with one leader each, without any
- * communication.
- */
+/** These functions partition a file of host names into groups with one leader each, without any communication. */
 import { list, scalar } from "../evaluate/policy-value.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { readText } from "./file-functions.ts";

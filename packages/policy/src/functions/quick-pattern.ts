@@ -37,14 +37,12 @@ export function quickPattern(source: string, node: PatternNode, ignoreCase: bool
   }
   if (!units.every((unit, index) => unit.max === 1 || isUnambiguous(units, index))) return undefined;
   const [first] = units;
-  // A match that starts inside a run of its first element would also have started earlier, so such positions are
-  // skipped.
+  // A match that starts inside a run of its first element would also start earlier, so such positions are skipped.
   const edge = first === undefined || first.max === 1 ? "" : `(?<!${setOf(first)})`;
   const sequence = units.map((unit) => setOf(unit) + countOf(unit)).join("");
   return { anchored: new RegExp(sequence, "y"), unanchored: new RegExp(edge + sequence, "g") };
 }
 
-/** Matches a non-ASCII character, whether literal or as a hexadecimal escape. */
 const beyondAscii = /[^\0-\x7f]|\\x[89a-fA-F]/;
 
 const unitsMax = 32;
@@ -65,10 +63,6 @@ function unitOf(node: PatternNode, ignoreCase: boolean): Unit | undefined {
   return { accepted: ascii.map(accepts), acceptsOthers, min, max };
 }
 
-/**
- * Whether the repeated element at `index` is disjoint from its neighbors, up to the nearest required element on each
- * side.
- */
 function isUnambiguous(units: readonly Unit[], index: number): boolean {
   // If the rest of the pattern is optional, it cannot fail and cause backtracking.
   if (units.slice(index + 1).every(({ min }) => min === 0)) return true;

@@ -1,7 +1,4 @@
-/**
- * Functions that build ranges for bodies, such as file ages. No guest depends on a range, so it is just a string with
- * both bounds.
- */
+/** No guest depends on a range, such as one of file ages, so it is just a string with both bounds. */
 import { scalar } from "../evaluate/policy-value.ts";
 import { type FunctionFamily, type ParameterType, parameter, textAt } from "./function-types.ts";
 import { parseReal } from "./number-text.ts";

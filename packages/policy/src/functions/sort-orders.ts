@@ -1,14 +1,7 @@
-/**
- * Sort orders of `sort`, `max` and `min`. As observed in CFEngine, items that are invalid for the order come first,
- * sorted lexically, and equal items are reversed.
- */
+/** As observed in CFEngine, items invalid for the order come first, sorted lexically, and equal items are reversed. */
 
 export const sortings = ["lex", "int", "real", "IP", "ip", "MAC", "mac"] as const;
 
-/**
- * Computes a sort key, or `undefined` if the item is invalid for the order. String keys are padded to compare
- * lexically.
- */
 type Rank = (text: string) => number | string | undefined;
 
 const ranks: Readonly<Record<string, Rank>> = {
@@ -21,7 +14,6 @@ const ranks: Readonly<Record<string, Rank>> = {
   mac: macRank,
 };
 
-/** Sorts strings in one of the {@link sortings}. Any other order sorts lexically. */
 export function sorted(items: readonly string[], order: string): readonly string[] {
   const rank = ranks[order];
   if (rank === undefined) return [...items].sort(compare);

@@ -1,7 +1,4 @@
-/**
- * Bob Jenkins' one-at-a-time hash, reduced to 0 to 8191. `splayclass` uses it to assign hosts the same time slots as
- * cf-agent does.
- */
+/** Bob Jenkins' one-at-a-time hash, 0 to 8191, so that `splayclass` assigns the same time slots as in cf-agent. */
 export function splayHash(text: string): number {
   let hash = 0;
   for (const byte of utf8Bytes(text)) {

@@ -64,7 +64,6 @@ function matchingNames(kind: Kind, namesOf: (context: FunctionContext) => readon
   };
 }
 
-/** Returns the names that match the pattern and, if tags are given, have at least one of them. */
 function selectTagged(kind: Kind, args: readonly Argument[], names: readonly string[], context: FunctionContext) {
   const selected = selectMatching(args, 0, names, context);
   const wanted = args.slice(1).map(({ text }) => text);
@@ -102,10 +101,7 @@ export function stateAsData(context: FunctionContext): JsonValue {
   ]);
 }
 
-/**
- * Groups the variables by qualified bundle. As observed in CFEngine, each array element is a separate key, such as
- * `a[x]`.
- */
+/** As observed in CFEngine, each array element is a separate key, such as `a[x]`. */
 function variablesByBundle(context: FunctionContext): JsonObject {
   return treeOf(
     context.variableNames().flatMap((name): [string[], JsonValue][] => {

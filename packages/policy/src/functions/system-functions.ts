@@ -1,11 +1,9 @@
-/** Functions that read kernel parameters and processes from `/proc`. */
 import type { JsonValue } from "../evaluate/json-value.ts";
 import { data, scalar } from "../evaluate/policy-value.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt } from "./pattern-argument.ts";
 
 const settings = "/proc/sys";
-/** Maximum number of kernel parameters or processes to read. */
 const namesMax = 20_000;
 
 export const systemFunctions = {

@@ -51,9 +51,6 @@ interface ArrayOptions {
   readonly isField?: IsField;
 }
 
-/**
- * Builds a function that fills an array and returns the number of rows. Fields are indexed from 0, including the key.
- */
 function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayOptions = {}): FunctionFamily[string] {
   return {
     parameters: [array, source === "file" ? file : parameter("string"), ...rowParameters],
@@ -120,15 +117,10 @@ function intoList(type: "slist" | "ilist" | "rlist", isField: IsField): Function
   };
 }
 
-/** Converts CRLF and CR to LF, unless the separator explicitly matches CR. */
 function normalizeLineEnds(text: string, separator: string): string {
   return /\r|\\r/.test(separator) ? text : text.replace(/\r\n?/g, "\n");
 }
 
-/**
- * Implements `getfields`: stores the fields of the first matching line, indexed from 1, and returns the number of
- * matching lines.
- */
 function fieldsOfLine(args: readonly Argument[], context: FunctionContext, at: Argument["position"]): FunctionResult {
   const lines = readText(args, 1, context, at)?.split(/\r\n|\n|\r/);
   const matching = lines === undefined ? undefined : selectMatching(args, 0, lines, context);

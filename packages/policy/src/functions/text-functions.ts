@@ -128,10 +128,6 @@ function textOf(value: Argument["value"]): string {
   return value.kind === "scalar" ? value.text : "";
 }
 
-/**
- * Resolves an argument for `%S`, which accepts lists and data containers by value or by name. `%s` prints a name
- * literally.
- */
 function collectionValue(argument: Argument, context: FunctionContext): Argument["value"] {
   const named = argument.value.kind === "scalar" ? context.variable(argument.text) : undefined;
   return named === undefined || named.kind === "scalar" ? argument.value : named;

@@ -1,7 +1,3 @@
-/**
- * Parses rows of fields for `readstringarray` and related functions. Comments and empty lines are dropped, and a
- * regular expression separates the fields.
- */
 import { type Argument, type FunctionContext, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
 import { patternAt, splitByPattern } from "./pattern-argument.ts";
@@ -36,7 +32,6 @@ export function rowsOf(
   return rows;
 }
 
-/** @param at index of the comment pattern among the arguments */
 export function withoutComments(
   text: string,
   args: readonly Argument[],

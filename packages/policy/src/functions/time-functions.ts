@@ -13,7 +13,6 @@ import {
 import { numberAt } from "./number-functions.ts";
 import { splayHash } from "./splay-hash.ts";
 
-/** Declares the parameters from years to seconds, with CFEngine's ranges. */
 function timeParts(years: readonly [number, number], secondsMax: number): readonly Parameter[] {
   return ["years", "months", "days", "hours", "minutes", "seconds"].map((name) => {
     const range = name === "years" ? years : ([0, name === "seconds" ? secondsMax : 1000] as const);
@@ -72,7 +71,6 @@ export const timeFunctions = {
 
 /** A splay class is true for one five-minute slot of its hour or day. */
 const slotsPerHour = 12;
-/** Exclusive upper bound of {@link splayHash}. */
 const splayHashMax = 8192;
 
 /** As observed in CFEngine, a year counts as 365 days and a month as 30. */
@@ -81,10 +79,7 @@ function spanSeconds(args: readonly Argument[]): number {
   return days * daySeconds + numberAt(args, 3) * 3600 + numberAt(args, 4) * 60 + numberAt(args, 5);
 }
 
-/**
- * Converts the arguments to Unix time. As observed in CFEngine, months and days count from 0, so `on(2020, 0, 0, 0, 0,
- * 0)` is January 1.
- */
+/** As observed in CFEngine, months and days count from 0, so `on(2020, 0, 0, 0, 0, 0)` is January 1. */
 function timestampOf(args: readonly Argument[], { world }: FunctionContext): number {
   const seconds = secondsOf({
     year: numberAt(args, 0),

@@ -1,4 +1,3 @@
-/** Functions that test CFEngine's version. Berth reports the version whose language it implements. */
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
 /** Must match `$(sys.cf_version)`. */
@@ -21,10 +20,7 @@ function versionPredicate(holds: (order: number) => boolean): FunctionFamily[str
   return { parameters: [parameter("version")], returns: "class", apply: (args) => holds(orderOf(textAt(args, 0))) };
 }
 
-/**
- * Returns a positive number if the emulated version is later than `version`. Only the given components are compared, so
- * 3.21.0 equals 3.21.
- */
+/** Positive if the emulated version is later. Only the given components are compared, so 3.21.0 equals 3.21. */
 function orderOf(version: string): number {
   for (const [index, part] of version.split(".").entries()) {
     const difference = (emulatedVersion[index] ?? 0) - Number.parseInt(part, 10);

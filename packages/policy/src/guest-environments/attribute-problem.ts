@@ -101,10 +101,7 @@ function classProblems(attribute: GuestAttribute, text: string): readonly Attrib
   return [error("GUEST_INVALID_HOST_CLASS", `${attribute.name}: ${parsed.error.message}`, parsed.error.hint)];
 }
 
-/**
- * Builds the warning for a host name that is used as a class. It is shared by the static check and by evaluation, when
- * the host's domain is known.
- */
+/** Shared by the static check and by evaluation, when the host's domain is known. */
 export function hostByName({ name }: GuestAttribute, text: string, named: string): AttributeProblem {
   const message = `${name} takes a class; ${text} is taken as the class ${named} of the host with that name or address`;
   return { code: "GUEST_HOST_BY_NAME", severity: "warning", message, hint: named };

@@ -8,7 +8,6 @@ export function isUserName(text: string): boolean {
   return /^[a-z_][a-z0-9_-]{0,31}$/.test(text);
 }
 
-/** Whether the string is one line of a `.pub` file: type, key and an optional comment. */
 export function isPublicKey(text: string): boolean {
   return /^(?:ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z0-9+/]{32,}={0,2}(?: \P{Cc}*)?$/u.test(text);
 }
@@ -19,10 +18,7 @@ interface Guest {
   readonly resources: EnvironmentResources;
 }
 
-/**
- * Reads the login from the `meta` tags. An invalid tag is an error, because cloud-init creates the login only at first
- * boot.
- */
+/** An invalid tag is an error, because cloud-init creates the login only at first boot. */
 export function readLogin(
   iteration: PromiseIteration,
   reader: AttributeReader,

@@ -1,19 +1,10 @@
-/**
- * Detects conflicting promises for the same guest or network. Identical promises count as one. Differing promises would
- * undo each other in every convergence run, so they are an error, whether they are in one bundle or in two policies
- * that are used together.
- */
+/** Differing promises for one guest or network would undo each other in every convergence run, so they are an error. */
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
 
-/** Returns a key that is equal exactly for promises about the same guest or network. */
 export function environmentKey({ kind, type, name }: EnvironmentPromise): string {
   return `${kind} ${hypervisorOf(type)} ${name}`;
 }
 
-/**
- * Compares two promises with the same {@link environmentKey}. Returns an error if they differ, and otherwise
- * `undefined`.
- */
 export function contradictionOf(earlier: EnvironmentPromise, later: EnvironmentPromise): Diagnostic | undefined {
   const difference = firstDifference(earlier, later);
   if (difference === undefined) return undefined;

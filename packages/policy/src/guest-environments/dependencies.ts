@@ -4,9 +4,7 @@ import type { Diagnostic, EnvironmentPromise } from "@berth/model";
 export interface Dependency {
   readonly promise: EnvironmentPromise;
   readonly handle: string;
-  /** The promises that have the handle. */
   readonly on: readonly EnvironmentPromise[];
-  /** Whether the dependency is part of a cycle. */
   readonly isCircle: boolean;
 }
 
@@ -30,12 +28,7 @@ export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonl
   );
 }
 
-/**
- * Reports dependencies that cannot be met on this host, once per promise in the source.
- *
- * @param guarded the promises that apply only to other hosts
- * @param unhandled the handles of promises that are left to cf-agent
- */
+/** `guarded` promises apply only to other hosts. `unhandled` has the handles of promises left to cf-agent. */
 export function dependencyFindings(
   promises: readonly EnvironmentPromise[],
   guarded: readonly EnvironmentPromise[],

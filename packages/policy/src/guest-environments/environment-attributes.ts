@@ -8,10 +8,7 @@ import { hasReference } from "../evaluate/text-template.ts";
 import type { Attribute } from "../syntax/ast.ts";
 import { attributeProblems } from "./attribute-problem.ts";
 
-/**
- * Reads and validates the attributes of one promise and its bodies, and tracks whether any was invalid. A promise with
- * an invalid attribute is reported and dropped.
- */
+/** A promise with an invalid attribute is reported and dropped. */
 export class AttributeReader {
   readonly #iteration: PromiseIteration;
   readonly #bodies = new Map<string, ResolvedBody | undefined>();
@@ -30,10 +27,7 @@ export class AttributeReader {
     this.#iteration.context.state.findings.add(code, position, message, extras);
   }
 
-  /**
-   * Returns the value and position of a scalar attribute. Returns undefined if it is absent, or unresolved and
-   * reported.
-   */
+  /** Returns `undefined` if the attribute is absent, or unresolved and reported. */
   text(place: GuestAttribute["place"], name: string): PositionedText | undefined {
     const found = this.#find(place, name);
     if (found === undefined) return undefined;
@@ -59,7 +53,6 @@ export class AttributeReader {
     return { text: value.text, position };
   }
 
-  /** Returns an unevaluated attribute, with the context in which to evaluate it. */
   raw(place: GuestAttribute["place"], name: string): { attribute: Attribute; context: EvaluationContext } | undefined {
     return this.#find(place, name);
   }
@@ -71,7 +64,6 @@ export class AttributeReader {
     return value.kind === "scalar" ? [value.text] : value.kind === "list" ? value.items : [];
   }
 
-  /** Resolves the body that an attribute names, or returns undefined if the promise has no such attribute. */
   body(name: string): ResolvedBody | undefined {
     const attribute = this.#iteration.attributes.get(name);
     if (attribute === undefined) return undefined;

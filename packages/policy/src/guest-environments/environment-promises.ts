@@ -27,7 +27,6 @@ import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
 import { warnOfUnsupportedAttributes } from "./unsupported-attributes.ts";
 
-/** Converts each iteration of a `guest_environments` promise to a validated guest or network for the agent. */
 
 export interface EnvironmentSink {
   readonly environments: Map<string, EnvironmentPromise>;
@@ -89,10 +88,7 @@ function readPromise(
   return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };
 }
 
-/**
- * Validates a guest's name. libvirt rejects slashes, and control characters or surrounding whitespace are never
- * intended. "." and ".." are invalid because libvirt uses the name as a file name.
- */
+/** libvirt rejects slashes and uses the name as a file name. Control characters and outer spaces are never intended. */
 function checkName(iteration: PromiseIteration, reader: AttributeReader): void {
   const { promiser, promise } = iteration;
   if (hasReference(promiser)) {
@@ -137,7 +133,6 @@ function readHost(iteration: PromiseIteration, reader: AttributeReader) {
   return { hostClass, hostHolds };
 }
 
-/** Reports a host name that is recognizable only by this host's domain. The static check reports the others. */
 function warnOfHostName(reader: AttributeReader, { text, position }: PositionedText, named: string): void {
   const row = guestAttribute("promise", "environment_host");
   const problem = row === undefined ? undefined : hostByName(row, text, named);
@@ -158,11 +153,9 @@ function readAction(reader: AttributeReader, iteration: PromiseIteration): Promi
   };
 }
 
-/** Reads a duration from the promise's `action` body, then from `body agent control`, and falls back to `otherwise`. */
 function minutes(reader: AttributeReader, iteration: PromiseIteration, name: string, otherwise: number): number {
   const text = reader.text("action", name)?.text ?? agentControlText(name, iteration.context.state);
   const number = text === undefined ? undefined : parseInteger(text)?.value;
-  // `inf` is clamped to the maximum.
   return number === undefined ? otherwise : Math.min(number, minutesMax);
 }
 
@@ -194,7 +187,6 @@ function readInterface(reader: AttributeReader): EnvironmentInterface | undefine
   });
 }
 
-/** Rejects `suspended` for a network, and warns about resource attributes that apply only to guests. */
 function checkNetwork(
   iteration: PromiseIteration,
   type: string,
@@ -214,7 +206,6 @@ function checkNetwork(
   }
 }
 
-/** Adds a promise, keeping one per guest. An identical duplicate is dropped, and a differing one is an error. */
 function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: EnvironmentSink): void {
   const key = environmentKey(promise);
   const earlier = sink.environments.get(key);
@@ -230,10 +221,7 @@ function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: 
 /** Promises with non-ASCII names, keyed by their NFKC form. */
 const byNormalizedName = new WeakMap<EnvironmentSink["environments"], Map<string, EnvironmentPromise>>();
 
-/**
- * Warns about names that differ only in Unicode normalization, such as `ä` as one or two code points. They look the
- * same, but libvirt treats them as two guests.
- */
+/** Names with `ä` as one or as two code points look the same, but libvirt treats them as two guests. */
 function warnOfLookalike(
   promise: EnvironmentPromise,
   reader: AttributeReader,

@@ -1,5 +1,3 @@
-/** Converts the guest attribute table to the row format of the language tables. */
-
 import { type GuestAttribute, guestAttributes } from "@berth/model";
 import {
   type AttributeRow,
@@ -10,10 +8,7 @@ import {
   texts,
 } from "../language/attribute-type.ts";
 
-/**
- * Returns the rows for one promise or body type. They have no validation rule, because `attributeProblems` checks their
- * values.
- */
+/** The rows have no validation rule, because `attributeProblems` checks their values. */
 export function guestRows(place: GuestAttribute["place"]): AttributeRows {
   const rows = guestAttributes.filter((attribute) => attribute.place === place);
   return Object.fromEntries(rows.map((row): [string, AttributeRow] => [row.name, [typeOf(row), docOf(row)]]));

@@ -4,10 +4,6 @@ import type { EvaluationState } from "../evaluate/evaluation-state.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 
-/**
- * Warns about classes that are probably mistakes: names in the wrong letter case, and addresses that every libvirt host
- * has.
- */
 
 /** libvirt's default network gives every host the bridge virbr0 with this address. */
 const defaultNetworkClasses: ReadonlySet<string> = new Set([
@@ -27,10 +23,6 @@ export function checkHostClass(expression: ClassExpression, position: SourcePosi
   }
 }
 
-/**
- * Warns about a name such as `h1.plant` on the host h1 whose domain is not `plant`. Syntactically it is a conjunction
- * of two classes.
- */
 function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePosition, state: EvaluationState): void {
   const [first, ...rest] = operands.map((operand) => (operand.kind === "class" ? operand.name : "any"));
   if (first === undefined || !state.classes.isHard(first) || first !== canonify(hostNames(state.facts).uqhost)) return;
@@ -40,9 +32,6 @@ function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePos
   state.findings.add("GUEST_HOST_BY_NAME", position, message, { severity: "warning", hint: first });
 }
 
-/**
- * Warns if a class is undefined but a hard class differs from it only in letter case. Host name classes are lowercase.
- */
 export function warnOfCase(name: string, position: SourcePosition, state: EvaluationState): void {
   const other = state.classes.caseVariantOf(name);
   if (other === undefined) return;

@@ -15,7 +15,6 @@ import type { AttributeReader } from "./environment-attributes.ts";
 import { definitionAndSize, sizeAttributes } from "./guest-combinations.ts";
 import { statedFields } from "./stated-fields.ts";
 
-/** Reads `body environment_resources`, which may have sizes or a definition, but not both. */
 export function readResources(reader: AttributeReader, world: PolicyWorld, type: string): EnvironmentResources {
   const resources = statedFields<EnvironmentResources>({
     cpus: integer(reader, "env_cpus"),
@@ -33,9 +32,6 @@ function integer(reader: AttributeReader, name: GuestAttributeAt<"environment_re
   return read === undefined ? undefined : parseInteger(read.text)?.value;
 }
 
-/**
- * Reads `env_baseline`, whose form must match the guest type: a cloud image ID, a datastore disk or an absolute path.
- */
 function readBaseline(reader: AttributeReader, type: string): string | undefined {
   const read = reader.text("environment_resources", "env_baseline");
   const form = isCloudType(type) ? imageId : type === "esx" ? datastoreDisk : /^\//;
@@ -90,10 +86,7 @@ function warnOfUnknown(reader: AttributeReader, name: string, text: string, posi
   reader.fail("POLICY_UNRESOLVED_VARIABLE", position, message, { severity: "warning" });
 }
 
-/**
- * Reads a definition file. A missing file fails only this promise, because it may exist only on the hosts that run the
- * guest.
- */
+/** A missing file fails only this promise, because it may exist only on the hosts that run the guest. */
 function readSpecFile(
   path: string,
   position: SourcePosition,
@@ -118,10 +111,7 @@ function readSpecFile(
   return { xml: "", path, problem, position };
 }
 
-/**
- * Returns the first line, from 1, with a non-ASCII character whose encoding had to be guessed. libvirt assumes UTF-8 if
- * the XML declares no encoding.
- */
+/** The first line, from 1, whose encoding had to be guessed. libvirt assumes UTF-8 if the XML declares none. */
 function guessedLine({ text, encoding }: { readonly text: string; readonly encoding?: string }): number | undefined {
   if (encoding !== "Windows-1252" || /^\s*<\?xml\s[^>]*\bencoding\b/.test(text)) return undefined;
   return text.slice(0, text.search(/[^\0-\x7f]/)).split("\n").length;

@@ -3,10 +3,7 @@ const eachOutside = /[^a-zA-Z0-9_]/g;
 const outsideOfAscii = /[^ -~]/;
 const utf8LeadBytes = [0x80, 0x800, 0x10000] as const;
 
-/**
- * Converts a string to a class name by replacing each UTF-8 byte outside `[a-zA-Z0-9_]` with `_`. As observed in
- * CFEngine, `é` becomes two underscores: `canonify("a-b.c dé")` is `a_b_c_d__`.
- */
+/** Replaces each UTF-8 byte outside `[a-zA-Z0-9_]` with `_`, so that, as in CFEngine, `é` becomes two underscores. */
 export function canonify(text: string): string {
   if (!outsideOfClassNames.test(text)) return text;
   if (!outsideOfAscii.test(text)) return text.replace(eachOutside, "_");

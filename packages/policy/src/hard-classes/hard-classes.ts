@@ -3,10 +3,7 @@ import { canonify } from "./canonify.ts";
 import type { HostFacts, InterfaceFacts } from "./host-facts.ts";
 import { timeClasses } from "./time-classes.ts";
 
-/**
- * Derives hard classes from the facts of the host: its names, addresses, operating system and time. Host names are
- * lowercased, as in CFEngine. An address defines a class for each prefix, so `ipv4_10_1` is true on all of 10.1/16.
- */
+/** As in CFEngine, host names are lowercased. An address defines a class for each prefix, such as `ipv4_10_1`. */
 
 /** Returns all hard classes of a host. An invalid or empty fact yields no class rather than an error. */
 export function hardClasses(facts: HostFacts): ReadonlySet<string> {
@@ -34,7 +31,6 @@ function agentClasses(): string[] {
   ];
 }
 
-/** Returns all prefixes of a name: `a`, `a_b` and `a_b_c` for `a_b_c`. */
 function prefixes(name: string): string[] {
   const parts = name.split("_");
   return parts.map((_, index) => parts.slice(0, index + 1).join("_"));
@@ -114,10 +110,7 @@ function distributionClasses(facts: HostFacts): string[] {
   return [id, ...versions];
 }
 
-/**
- * Classes that Berth adds: `libvirt_9_0_0` and its prefixes, and `<type>_host` and `hypervisor_<type>` for each
- * reachable hypervisor.
- */
+/** Berth's own classes: `libvirt_9_0_0` and its prefixes, and `<type>_host` and `hypervisor_<type>` if reachable. */
 function hypervisorClasses(facts: HostFacts): string[] {
   const reachable = facts.hypervisors.flatMap((type) => [`hypervisor_${type}`, `${type}_host`]);
   const parts = facts.libvirtVersion === undefined ? [] : facts.libvirtVersion.split(".");

@@ -2,7 +2,6 @@ import type { GuestType } from "@berth/model";
 
 /** A calendar date and time. The caller supplies it, because this package never reads a clock. */
 export interface BrokenDownTime {
-  /** Full year, such as 2026. */
   readonly year: number;
   /** Month, 1 to 12. */
   readonly month: number;
@@ -28,7 +27,6 @@ export interface InterfaceFacts {
   readonly mac?: string;
 }
 
-/** A user account, as in `/etc/passwd`. */
 export interface UserFacts {
   readonly name: string;
   readonly uid: number;

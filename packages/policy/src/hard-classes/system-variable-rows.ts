@@ -1,7 +1,4 @@
-/**
- * The table of `$(sys.*)` variables, from which evaluation, completion, hover text and the manual derive. CFEngine
- * variables that Berth does not define are listed with the reason.
- */
+/** Evaluation, completion, hover text and the manual all derive from this table of `$(sys.*)` variables. */
 import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 import { canonify } from "./canonify.ts";
 import { hostNames } from "./hard-classes.ts";
@@ -25,14 +22,12 @@ export interface ValueRow {
   readonly elements?: Elements;
 }
 
-/** An array with an element for each interface or address. */
 export interface ArrayRow {
   readonly doc: string;
   readonly type: "array";
   readonly elements: Elements;
 }
 
-/** A CFEngine variable that Berth leaves undefined, with the reason. */
 export interface AbsentRow {
   readonly doc: string;
   readonly absent: string;
@@ -87,7 +82,6 @@ const dateText = ({ facts: { localTime: time } }: SystemVariableInput) => {
   return `${day} ${String(time.day).padStart(2, " ")} ${clock} ${time.year}`;
 };
 
-/** Returns the first `parts` octets of each interface's first IPv4 address. */
 const addressPrefixes =
   (parts: number): Elements =>
   ({ facts }) =>

@@ -16,7 +16,6 @@ export interface SystemVariable {
   readonly value: PolicyValue;
 }
 
-/** Returns all special variables of a host. `entryFile` is the absolute path of the policy's entry file. */
 export function systemVariables(facts: SystemVariableInput["facts"], entryFile: string): readonly SystemVariable[] {
   const slash = entryFile.lastIndexOf("/");
   const host = { facts, entryFile, entryDirectory: slash < 0 ? "." : entryFile.slice(0, Math.max(1, slash)) };

@@ -1,8 +1,5 @@
 import type { BrokenDownTime } from "./host-facts.ts";
 
-/**
- * Time classes, such as `Hr16_Q3` or `Sunday`. They are defined for local time and, with the prefix `GMT_`, for GMT.
- */
 
 const weekdays = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"] as const;
 const months = [
@@ -29,11 +26,7 @@ export function weekdayName(weekday: number): string {
   return weekdays[weekday] ?? "Sunday";
 }
 
-/**
- * Returns the time classes without a prefix: `Sunday`, `Day22`, `November`, `Yr2026`, `Hr16`, `Min40`, `Min40_45`,
- * `Q3`, `Hr16_Q3`, `Afternoon`, `Lcycle_1`. As in CFEngine, the last range of an hour is `Min55_00`, and `Lcycle_n` is
- * the year modulo 3.
- */
+/** As in CFEngine, the last range of an hour is `Min55_00`, and `Lcycle_n` is the year modulo 3. */
 export function timeClasses(time: BrokenDownTime): string[] {
   const hour = `Hr${pad(time.hour)}`;
   const quarter = `Q${Math.floor(time.minute / 15) + 1}`;

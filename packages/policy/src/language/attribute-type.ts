@@ -1,7 +1,4 @@
-/**
- * Types of attribute values. The tables in this directory give each attribute a type and a description, from which
- * validation, completion, hover text and spelling suggestions derive.
- */
+/** Validation, completion, hover text and spelling suggestions all derive from the tables in this directory. */
 
 export type AttributeShape = "scalar" | "list" | "container" | "body" | "bundle" | "any";
 
@@ -14,13 +11,11 @@ export type TextRule =
   /** A class expression, or a function that returns a Boolean. */
   | { readonly kind: "class" };
 
-/** Type of an attribute. Without a rule, any string is accepted. */
 export interface AttributeType {
   readonly shape: AttributeShape;
   readonly rule?: TextRule;
 }
 
-/** An attribute's table entry: its type and its required description. */
 export type AttributeRow = readonly [type: AttributeType, doc: string];
 
 export type AttributeRows = Readonly<Record<string, AttributeRow>>;
@@ -39,12 +34,10 @@ export const bundle: AttributeType = { shape: "bundle" };
 export const container: AttributeType = { shape: "container" };
 export const anything: AttributeType = { shape: "any" };
 
-/** A menu option: one of the given values. */
 export function oneOf(...words: readonly string[]): AttributeType {
   return { shape: "scalar", rule: { kind: "words", words } };
 }
 
-/** A list whose items are among the given values. */
 export function someOf(...words: readonly string[]): AttributeType {
   return { shape: "list", rule: { kind: "words", words } };
 }
@@ -55,7 +48,6 @@ export const yesNo = oneOf("true", "false", "yes", "no", "on", "off");
 /** CFEngine's upper limit for integers. */
 const numberMax = 99_999_999_999;
 
-/** An integer within inclusive bounds. */
 export function int(min = 0, max = numberMax): AttributeType {
   return { shape: "scalar", rule: { kind: "int", min, max } };
 }
@@ -76,7 +68,6 @@ export function like(pattern: RegExp, wanted: string): AttributeType {
   return { shape: "scalar", rule: { kind: "pattern", pattern, wanted } };
 }
 
-/** A list whose items follow the rule of a scalar type. */
 export function listOf({ rule }: AttributeType): AttributeType {
   return rule === undefined ? texts : { shape: "list", rule };
 }

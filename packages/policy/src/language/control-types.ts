@@ -1,7 +1,4 @@
-/**
- * Attributes of `body TYPE control`, which configure CFEngine's components. Berth honors some of those in `common`,
- * `agent` and `file`.
- */
+/** Control bodies configure CFEngine's components. Berth honors some attributes of `common`, `agent` and `file`. */
 import {
   condition,
   facility,

@@ -28,7 +28,6 @@ const linkKind = oneOf("symlink", "hardlink", "relative", "absolute");
 const fileParts =
   "leaf_name|path_name|file_types|mode|size|owner|group|atime|ctime|mtime|issymlinkto|exec_regex|exec_program|bsdflags";
 
-/** Builds the six line-matching attributes of `delete_select` or `insert_select`. */
 function selections(verb: "delete" | "insert", line: string) {
   return {
     [`${verb}_if_contains_from_list`]: [texts, `${line} if it contains one of these strings.`],

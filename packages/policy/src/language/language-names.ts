@@ -1,7 +1,4 @@
-/**
- * Lookups in the language tables of CFEngine 3.21: bundle types, promise types, body types and their attributes. Berth
- * accepts every name that cf-promises accepts.
- */
+/** The tables are those of CFEngine 3.21. Berth accepts every name that cf-promises accepts. */
 import type { AttributeRows, AttributeType, TypeRow } from "./attribute-type.ts";
 import { bodyCommonAttributes, bodyTypeRows } from "./body-types.ts";
 import { controlTypeRows } from "./control-types.ts";
@@ -12,7 +9,6 @@ export interface KnownAttribute extends AttributeType {
   readonly doc: string;
   /** Whether CFEngine has removed the attribute, so that it has no effect. */
   readonly removed: boolean;
-  /** Whether the attribute is common to all promise types or all body types. */
   readonly common: boolean;
 }
 
@@ -22,7 +18,6 @@ export type PromiseType = keyof typeof promiseRows;
 
 const promiseRows = { ...promiseTypeRows, ...editPromiseRows };
 
-/** Promise types that are allowed in every bundle. */
 const everywhere = ["classes", "defaults", "meta", "reports", "vars"] as const;
 
 const bundlePromiseTypes = {
@@ -53,7 +48,6 @@ const promiseTypesByBundleType = new Map(
   Object.entries(bundlePromiseTypes).map(([type, promises]) => [type, new Set<string>(promises)]),
 );
 
-/** Returns the built-in promise types that a bundle type allows, or none for an unknown bundle type. */
 export function promiseTypesOf(bundleType: string): ReadonlySet<string> {
   return promiseTypesByBundleType.get(bundleType) ?? new Set();
 }

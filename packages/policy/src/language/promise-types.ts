@@ -1,4 +1,3 @@
-/** Promise types of `bundle agent`, `monitor` and `server` and those common to all bundles, with their attributes. */
 import { guestRows } from "../guest-environments/guest-rows.ts";
 import {
   type AttributeRows,

@@ -10,7 +10,6 @@ export interface TextProblem {
   readonly hint?: string;
 }
 
-/** @returns undefined if the string is valid */
 export function textProblem(rule: TextRule, text: string): TextProblem | undefined {
   const shown = JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}...` : text);
   switch (rule.kind) {

@@ -21,13 +21,9 @@ export interface Bundle {
   readonly kind: "bundle";
   /** Position of the keyword `bundle`. */
   readonly position: SourcePosition;
-  /** The bundle type, such as `agent`, `common` or `edit_line`. */
   readonly bundleType: Identifier;
   readonly name: Identifier;
-  /**
-   * Namespace set by the closest preceding `body file control { namespace => "..."; }` in the file. @default "default",
-   * as in CFEngine
-   */
+  /** Set by the closest preceding `body file control` in the file. @default "default", as in CFEngine */
   readonly namespace: string;
   readonly parameters: readonly Identifier[];
   readonly sections: readonly Section[];
@@ -54,14 +50,10 @@ export interface PolicyPromise {
   readonly attributes: readonly Attribute[];
 }
 
-/**
- * `body type name(parameter, ...) { attribute => value; ... }`, `body agent control` and `body file control` included.
- */
 export interface Body {
   readonly kind: "body";
   /** Position of the keyword `body`. */
   readonly position: SourcePosition;
-  /** The body type, such as `common`, `file`, `environment_resources` or `action`. */
   readonly bodyType: Identifier;
   /** The body's name, which is `control` for control bodies. */
   readonly name: Identifier;
@@ -77,7 +69,6 @@ export interface PromiseBlock {
   readonly kind: "promise-block";
   readonly position: SourcePosition;
   readonly blockType: Identifier;
-  /** The name of the declared promise type. */
   readonly name: Identifier;
   readonly attributes: readonly Attribute[];
 }
@@ -88,17 +79,11 @@ export interface Attribute {
   readonly position: SourcePosition;
   readonly name: Identifier;
   readonly value: Value;
-  /**
-   * In a body, the closest preceding class guard; absent means `any`. In a promise, the guard is on the promise
-   * instead.
-   */
+  /** In a body, the closest preceding class guard; absent means `any`. In a promise, the promise has the guard. */
   readonly guard?: Guard;
 }
 
-/**
- * A class guard, such as `linux.!ubuntu::` or `"$(list)"::`. A quoted guard may contain variables, which must be
- * expanded before it is parsed as a class expression.
- */
+/** `linux.!ubuntu::` or `"$(list)"::`. Variables in a quoted guard must be expanded before it is parsed. */
 export interface Guard {
   readonly kind: "guard";
   readonly position: SourcePosition;
@@ -107,7 +92,6 @@ export interface Guard {
   readonly quoted: boolean;
 }
 
-/** An attribute value, list element or argument. */
 export type Value = StringLiteral | ListLiteral | Call | Name | VariableReference;
 
 /** A string in double quotes, single quotes or backticks. */
@@ -130,7 +114,6 @@ export interface ListLiteral {
 export interface Call {
   readonly kind: "call";
   readonly position: SourcePosition;
-  /** The name being called, optionally qualified as `namespace:name`. */
   readonly name: Identifier;
   readonly args: readonly Value[];
 }

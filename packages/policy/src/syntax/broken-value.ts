@@ -1,16 +1,10 @@
-/**
- * Error recovery for values with missing quotes. Each is reported once and treated as the intended string, so that the
- * rest of the promise is still parsed.
- */
+/** A value with missing quotes is reported once and treated as the intended string, so that parsing continues. */
 import type { StringLiteral } from "./ast.ts";
 import type { ParseContext } from "./parse-context.ts";
 import { stringNode } from "./parse-string.ts";
 import { closingAngle } from "./text-search.ts";
 
-/**
- * Recovers a string without an opening quote, such as `kvm",`, from `start` to the current quote. Returns undefined if
- * that quote does not end a value.
- */
+/** Recovers `kvm",`, from `start` to the current quote. Returns `undefined` if that quote does not end a value. */
 export function takeMissingOpeningQuote(context: ParseContext, start: number): StringLiteral | undefined {
   const { lexer, sink, source } = context;
   const quote = lexer.start;
@@ -26,17 +20,13 @@ export function takeMissingOpeningQuote(context: ParseContext, start: number): S
   return stringNode(context, start, quote + 1, text);
 }
 
-/** Whether only whitespace separates `at` from a value terminator or the end of the line. */
 function isValueEnd(text: string, at: number, lineEnd: number): boolean {
   let next = at;
   while (next < lineEnd && " \t\r".includes(text[next] ?? "")) next++;
   return next >= lineEnd || ",;)}".includes(text[next] ?? "");
 }
 
-/**
- * Recovers an unquoted value such as `4.5`, `-1`, `/srv/x.xml`, `kvm-01` or `$(x y)`.
- * @param start offset of the value; the current token is its first or second
- */
+/** Recovers a value such as `4.5`, `/srv/x.xml` or `$(x y)` at `start`. The current token is its first or second. */
 export function takeUnquoted(context: ParseContext, start: number): StringLiteral {
   const { lexer, sink } = context;
   const { text } = lexer;
@@ -61,7 +51,6 @@ export function takeUnquoted(context: ParseContext, start: number): StringLitera
   return stringNode(context, start, start + written.length, written);
 }
 
-/** Recovers unquoted XML, up to the `>` that ends the statement. */
 export function takeUnquotedXml(context: ParseContext): StringLiteral {
   const { lexer, sink, source } = context;
   const { start } = lexer;
@@ -75,7 +64,6 @@ export function takeUnquotedXml(context: ParseContext): StringLiteral {
 
 const typographicQuotes = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u00ab\u00bb";
 
-/** Recovers a string in typographic quotes. Returns undefined if the current word does not start one. */
 export function takeTypographicString(context: ParseContext): StringLiteral | undefined {
   const { lexer, sink, source } = context;
   const { start, text } = lexer;
@@ -92,13 +80,10 @@ export function takeTypographicString(context: ParseContext): StringLiteral | un
   return stringNode(context, start, close + 1, inner);
 }
 
-/** Matches an unquoted promiser that is followed by an attribute, an arrow or a semicolon. */
 const promiserPattern = /^[^\s"'`;,{}=#]+(?=\s*(?:;|->|[a-z_]+\s*=>))/;
 
-/** Maximum length to scan for an unquoted promiser. */
 const promiserLengthMax = 256;
 
-/** Recovers the current word as an unquoted promiser. Returns undefined if it does not look like one. */
 export function takeUnquotedPromiser(context: ParseContext): StringLiteral | undefined {
   const { lexer, sink } = context;
   const { start } = lexer;

@@ -23,10 +23,7 @@ function buildClasses(): Uint8Array {
   return table;
 }
 
-/**
- * 1 for each UTF-16 code unit that is allowed in a word, otherwise 0. The NaN from reading past the end of a string
- * yields undefined.
- */
+/** 1 for each UTF-16 code unit allowed in a word. The NaN from reading past the end of a string yields `undefined`. */
 export const wordTable = buildWordTable();
 
 function buildWordTable(): Uint8Array {
@@ -45,7 +42,6 @@ export function isGuardCode(code: number): boolean {
   return code < 128 ? ((classes[code] ?? 0) & guardBit) !== 0 : code >= 128;
 }
 
-/** Whether the character is a space, tab, carriage return or line feed. */
 export function isBlankCode(code: number): boolean {
   return code < 128 && ((classes[code] ?? 0) & blankBit) !== 0;
 }

@@ -1,4 +1,3 @@
-/** Checks attribute names, and that each value has the right shape: scalar, list, body or bundle. */
 import type { Diagnostic } from "@berth/model";
 import type { AttributeShape } from "../language/attribute-type.ts";
 import type { AttributeTable } from "../language/language-names.ts";
@@ -50,10 +49,6 @@ function unknownAttribute(attribute: Attribute, table: AttributeTable, where: st
   };
 }
 
-/**
- * Suggests a name: the only one with this suffix, such as `environment_state` for `state`, or else the closest
- * spelling.
- */
 function suggestName(text: string, known: readonly string[]): string | undefined {
   const longer = known.filter((name) => name.endsWith(`_${text}`));
   return longer.length === 1 ? longer[0] : closestWord(text, known);
@@ -114,7 +109,6 @@ function wrongShape(value: Value, message: string, hint: string | undefined): Di
   };
 }
 
-/** Longer hints are omitted. */
 const hintLengthMax = 60;
 
 function onlyElement(value: Value): string | undefined {
@@ -122,7 +116,6 @@ function onlyElement(value: Value): string | undefined {
   return first === undefined ? undefined : written(first);
 }
 
-/** Returns the source text of a value, abbreviated for calls and lists. */
 function written(value: Value): string {
   switch (value.kind) {
     case "string":

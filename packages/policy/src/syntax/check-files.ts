@@ -1,7 +1,4 @@
-/**
- * Static checks on the complete policy, before evaluation: undefined names, duplicate definitions, and the shape of
- * attribute values. The contents of values are checked elsewhere.
- */
+/** Static checks of names, duplicates and value shapes. The contents of values are checked elsewhere. */
 import type { Diagnostic } from "@berth/model";
 import {
   bodyAttributesOf,

@@ -4,7 +4,6 @@ import { promiseTypes } from "../language/language-names.ts";
 /** Role of an incomplete set of policy files: an `entry` has an entry point, and a `library` has none. */
 export type PolicyPart = "entry" | "library";
 
-/** Promise types that Berth parses but does not execute. */
 const unhandledPromiseTypes: ReadonlySet<string> = new Set(
   promiseTypes.filter(
     (type) => !/^(?:vars|classes|meta|defaults|methods|reports|services|guest_environments)$/.test(type),
@@ -17,13 +16,9 @@ const findingsMax = 200;
 /** Maximum number of candidates for a spelling suggestion, which bounds the time spent on hostile policies. */
 export const candidatesMax = 1000;
 
-/** Collects diagnostics up to a limit. Checks stop early once {@link CheckFindings.isFull} is true. */
 export class CheckFindings {
   readonly found: Diagnostic[] = [];
-  /**
-   * False if there were syntax errors, in which case values may come from error recovery and definitions may be
-   * missing.
-   */
+  /** False after syntax errors: values may then come from error recovery, and definitions may be missing. */
   readonly complete: boolean;
 
   /** Set if other files of the policy may be missing. */
@@ -34,16 +29,10 @@ export class CheckFindings {
     this.part = part;
   }
 
-  /**
-   * Whether the files have a `body common control`. If so, as for cf-promises, they must define every body that they
-   * use.
-   */
+  /** If set, the files must define every body that they use, as for cf-promises. */
   hasCommonControl = false;
 
-  /**
-   * Returns the severity of an undefined name. It is generally a warning in promises that are left to CFEngine, and an
-   * error in those that affect guests, unless a file that was not loaded may define the name.
-   */
+  /** Generally an error only if the promise affects guests and no file that was not loaded could define the name. */
   severityOfMissing(promiseType: string | undefined, code: string): Severity {
     if (this.hasCommonControl && code === "POLICY_UNDEFINED_BODY") return "error";
     if (promiseType !== undefined && unhandledPromiseTypes.has(promiseType)) return "warning";
@@ -52,10 +41,7 @@ export class CheckFindings {
     return this.part === undefined ? "error" : "warning";
   }
 
-  /**
-   * Returns the severity of an undefined `inherit_from` body. It contributes no attributes, which matters only for
-   * guests.
-   */
+  /** An undefined `inherit_from` body contributes no attributes, which matters only for guests. */
   severityOfInheritance(bodyType: string): Severity {
     return bodyType.startsWith("environment_") && this.part === undefined ? "error" : "warning";
   }

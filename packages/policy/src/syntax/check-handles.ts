@@ -1,10 +1,6 @@
-/** Checks across all promises: handles must be unique, and comments must be present if `require_comments` is set. */
 import type { Attribute, PolicyFile, PolicyPromise, StringLiteral } from "./ast.ts";
 import type { CheckFindings } from "./check-findings.ts";
 
-/**
- * Reports each handle that duplicates an earlier one under the same guard, and each required comment that is missing.
- */
 export function checkHandles(files: readonly PolicyFile[], findings: CheckFindings): void {
   const handles = new Map<string, { readonly guard: string; readonly handle: StringLiteral }>();
   const wantsComments = files.some(requiresComments);

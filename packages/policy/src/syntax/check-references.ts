@@ -101,10 +101,6 @@ function checkBodyReference(
   return undefinedName("POLICY_UNDEFINED_BODY", `there is no body ${bodyType} ${reference.name}`, reference, hint);
 }
 
-/**
- * Returns the body type that an attribute refers to: its own name or, for `inherit_from`, the type of the enclosing
- * body.
- */
 function bodyTypeOf(attribute: Attribute, block: Bundle | Body): string {
   const name = attribute.name.text;
   return !bodyTypes.includes(name) && block.kind === "body" ? block.bodyType.text : name;
@@ -130,7 +126,6 @@ function checkBundleReference(
   return undefinedName("POLICY_UNDEFINED_BUNDLE", `there is no bundle ${reference.name}`, reference, hint);
 }
 
-/** Suggests the same name in another namespace, or else the closest spelling. */
 function nearestName(name: string, namespace: string, known: readonly (Body | Bundle)[]): string | undefined {
   const bare = name.slice(name.indexOf(":") + 1);
   const elsewhere = known.find((block) => block.name.text === bare);

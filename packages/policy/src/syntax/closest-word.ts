@@ -1,12 +1,8 @@
 /** Spelling suggestions by edit distance. Only near misses qualify, because a distant suggestion does not help. */
 
-/** Maximum length of a word to compare. */
 const lengthMax = 64;
 
-/**
- * @returns the candidate closest to `word`, or undefined if none is close. A candidate that differs only in letter
- * case, or in `-` and `_`, always qualifies. Ties go to the first candidate.
- */
+/** Returns `undefined` if none is close. Differences in case or in `-` and `_` always qualify. The first wins ties. */
 export function closestWord(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length === 0 || word.length > lengthMax) return undefined;
   const folded = fold(word);

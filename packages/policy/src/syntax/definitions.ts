@@ -11,7 +11,6 @@ export interface Definitions {
   readonly promiseTypes: ReadonlySet<string>;
 }
 
-/** Collects the definitions of all files, and reports each duplicate of the same type and name as an error. */
 export function definitionsOf(files: readonly PolicyFile[], findings: CheckFindings): Definitions {
   const bundles = new Map<string, Bundle[]>();
   const bodies = new Map<string, Body>();
@@ -40,7 +39,6 @@ export function bodyKey(bodyType: string, namespace: string, name: string): stri
   return `${bodyType} ${qualifiedName(namespace, name)}`;
 }
 
-/** Qualifies `name` with `namespace` unless it is already qualified. */
 export function qualifiedName(namespace: string, name: string): string {
   return name.includes(":") ? name : `${namespace}:${name}`;
 }
@@ -50,10 +48,7 @@ function isRepeatable(block: Bundle | Body): boolean {
   return block.kind === "body" && block.bodyType.text === "file" && block.name.text === "control";
 }
 
-/**
- * Returns the key for detecting duplicates. Each file may have its own `__main__`, and that of the entry file counts as
- * `main`.
- */
+/** Each file may have its own `__main__`, and that of the entry file counts as `main`. */
 function definitionKey(block: Bundle | Body, entry: string | undefined): string {
   const type = block.kind === "body" ? block.bodyType.text : block.bundleType.text;
   const isOwnMain = block.name.text === "__main__";

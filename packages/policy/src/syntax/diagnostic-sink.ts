@@ -12,7 +12,6 @@ export interface FindingDetails {
 /** Maximum number of diagnostics per file. The limit prevents a flood when a binary file is parsed by mistake. */
 const findingsMax = 100;
 
-/** Collects the syntax diagnostics of one file by offset, and returns them in source order. */
 export class DiagnosticSink {
   readonly #source: SourceText;
   readonly #findings: { readonly offset: number; readonly diagnostic: Diagnostic }[] = [];
@@ -28,10 +27,7 @@ export class DiagnosticSink {
     this.report(code, start, start + length, message, details);
   }
 
-  /**
-   * @param start offset of the caret
-   * @param end offset just past the last offending character
-   */
+  /** `start` is the offset of the caret, and `end` is just past the last offending character. */
   report(code: string, start: number, end: number, message: string, details: FindingDetails = {}): void {
     if (this.#findings.length >= findingsMax) {
       this.#drop(details.severity ?? "error");
@@ -50,10 +46,7 @@ export class DiagnosticSink {
     this.#findings.push({ offset: start, diagnostic });
   }
 
-  /**
-   * Returns a message suffix if the line has a Unicode space outside strings. Such a space is invisible but is lexed as
-   * part of a word.
-   */
+  /** A Unicode space outside strings is invisible but is lexed as part of a word, so the message points it out. */
   #unicodeSpaceNote(offset: number): string {
     const line = this.#source.text.slice(this.#source.lineStart(offset), this.#source.lineEnd(offset));
     const at = line.replace(/"[^"]*"|'[^']*'/g, (text) => "x".repeat(text.length)).search(unicodeSpaces);

@@ -1,9 +1,5 @@
 import type { ParseContext } from "./parse-context.ts";
 
-/**
- * Reports and skips a C-style comment at the start of a statement.
- * @returns false, without consuming input, if there is no such comment
- */
 export function takeForeignComment(context: ParseContext): boolean {
   const { lexer, source, sink } = context;
   const { start, text } = lexer;

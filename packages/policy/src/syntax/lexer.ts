@@ -61,21 +61,17 @@ const code = {
 } as const;
 
 /**
- * A regular expression runs as native code at once, whereas most policies are parsed before the JIT would compile a
- * loop.
+ * A regular expression runs as native code at once, whereas most policies are parsed before the JIT compiles a loop.
  */
 const word = /[\w\x80-\uffff]+(?::[\w\x80-\uffff]+)?/y;
 
 const punctuation: Readonly<Record<number, TokenKind>> = { 40: "(", 41: ")", 44: ",", 59: ";", 123: "{", 125: "}" };
 
-/** Tokenizes one file. The fields describe the current token, and {@link Lexer.advance} moves to the next. */
 export class Lexer {
   readonly source: SourceText;
   readonly text: string;
   kind: TokenKind = "end";
-  /** Offset of the current token's first character. */
   start = 0;
-  /** Offset just past the current token. */
   end = 0;
   /** Offset just past the previous token. */
   previousEnd = 0;
@@ -93,7 +89,6 @@ export class Lexer {
     this.previousEnd = 0;
   }
 
-  /** Moves to the next token. At the end of the input, the token stays `end`. */
   advance(): void {
     this.previousEnd = this.end;
     const at = this.#skipBlanks(this.end);
@@ -107,18 +102,13 @@ export class Lexer {
     else this.#readPunctuation(first);
   }
 
-  /**
-   * Moves to `offset` and reads the token there. Error recovery may move backward, and must itself guarantee progress.
-   */
+  /** Error recovery may move backward, and must itself guarantee progress. */
   moveTo(offset: number): void {
     this.end = offset;
     this.advance();
   }
 
-  /**
-   * Returns the kind of the next token from its first two characters, or undefined if that needs full lexing, as for a
-   * comment or macro.
-   */
+  /** Looks at two characters only. Returns `undefined` if that is not enough, as for a comment or macro. */
   peek(): TokenKind | undefined {
     const { text } = this;
     let at = this.end;
@@ -132,10 +122,7 @@ export class Lexer {
     return punctuation[first];
   }
 
-  /**
-   * Returns the offset after the `::` of an unquoted guard that starts at the current token, or -1. A guard cannot span
-   * lines.
-   */
+  /** The offset after the `::` of an unquoted guard at the current token, or -1. A guard cannot span lines. */
   guardEnd(): number {
     if (this.start < this.#noGuardBefore || !isGuardCode(this.text.charCodeAt(this.start))) return -1;
     for (let at = this.start; ; at++) {
@@ -148,13 +135,11 @@ export class Lexer {
     }
   }
 
-  /** Whether the current word is a promise type heading, that is, directly followed by a single colon. */
   atHeading(): boolean {
     if (this.kind !== "word" || this.text.charCodeAt(this.end) !== code.colon) return false;
     return this.text.charCodeAt(this.end + 1) !== code.colon;
   }
 
-  /** Whether the current string is a quoted guard, that is, directly followed by `::`. */
   atQuotedGuard(): boolean {
     return (
       this.kind === "string" &&
@@ -202,9 +187,7 @@ export class Lexer {
     this.#finish("unterminated", text.length);
   }
 
-  /**
-   * Returns the offset of the next backslash at or after `from`. The result is cached, because most policies have none.
-   */
+  /** The result is cached, because most policies have no backslash. */
   #backslashFrom(from: number): number {
     if (this.#backslash < from || from < this.#backslashSearchedFrom) {
       const found = this.text.indexOf("\\", from);
@@ -233,10 +216,6 @@ export class Lexer {
     else this.#finish("unknown", this.start + 1);
   }
 
-  /**
-   * Reads a reference such as `$(name)` or `@{name}`. The name may contain word characters, dots, colons, indices and
-   * nested references.
-   */
   #readVariable(bracket: number): void {
     const close = closerOf(bracket);
     if (close === 0) {

@@ -7,10 +7,7 @@ export class MacroState {
   readonly #source: SourceText;
   readonly #sink: DiagnosticSink;
   #open: { readonly start: number; readonly length: number; elseSeen: boolean } | undefined;
-  /**
-   * Resume offset of each processed macro. The lexer backtracks, so this ensures that a macro takes effect and is
-   * reported only once.
-   */
+  /** Resume offset of each macro. The lexer backtracks, but a macro must take effect and be reported only once. */
   readonly #ends = new Map<number, number>();
 
   /** Offset range of each `@if` up to its `@endif`. */
@@ -21,10 +18,7 @@ export class MacroState {
     this.#sink = sink;
   }
 
-  /**
-   * @param at offset of an `@` outside strings and comments
-   * @returns the offset after the macro and any lines that it excludes, or `at` if there is no macro
-   */
+  /** Returns the offset after the macro at `at` and any lines that it excludes, or `at` if that `@` starts no macro. */
   skip(at: number): number {
     const macro = readMacro(this.#source.text.slice(at, Math.min(this.#source.lineEnd(at), at + lineLengthMax)));
     if (macro === undefined) return at;

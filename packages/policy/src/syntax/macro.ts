@@ -1,15 +1,11 @@
 /**
- * The macros `@if`, `@else` and `@endif`, which start at column 1 and select lines by language version or feature. As
- * in CFEngine, they are resolved during lexing and do not appear in the syntax tree.
+ * As in CFEngine, `@if`, `@else` and `@endif` start at column 1, are resolved by the lexer and leave no syntax node.
  */
 
 /** The CFEngine version that Berth is tested against, and that `@if minimum_version(...)` compares with. */
 export const languageVersion = [3, 21, 0] as const;
 
-/**
- * Features for which `@if feature(...)` is true. Features that Berth lacks, such as curl, are omitted so that policy
- * takes the `@else` branch.
- */
+/** Features that Berth lacks, such as curl, are omitted so that policy takes the `@else` branch. */
 export const languageFeatures: ReadonlySet<string> = new Set([
   "xml",
   "yaml",
@@ -45,10 +41,7 @@ export const macroConditions: readonly string[] = [...Object.keys(versionTests),
 
 const conditionPattern = /^@if ([a-z_]{1,32})\(([^()\n]{0,128})\)/;
 
-/**
- * Parses the macro at the start of `line`, which runs from the `@` to the end of the line.
- * @returns undefined if the line does not start with a macro, as with `@(list)`
- */
+/** `line` starts at the `@`. Returns `undefined` if that starts no macro, as in `@(list)`. */
 export function readMacro(line: string): Macro | undefined {
   if (/^@else(?![a-zA-Z0-9_])/.test(line)) return { kind: "else", length: "@else".length };
   if (/^@endif(?![a-zA-Z0-9_])/.test(line)) return { kind: "endif", length: "@endif".length };

@@ -4,11 +4,7 @@ import { stringNode } from "./parse-string.ts";
 import { atValue, parseValue } from "./parse-value.ts";
 import { closingQuote } from "./text-search.ts";
 
-/**
- * Parses the attribute whose name is the current word.
- * @param guard the class guard in effect, in a body
- * @returns undefined, after reporting an error, if the value cannot be parsed
- */
+/** Returns `undefined`, after reporting an error, if the value cannot be parsed. `guard` applies only in a body. */
 export function parseAttribute(context: ParseContext, guard: Guard | undefined): Attribute | undefined {
   const { lexer } = context;
   if (lexer.end - lexer.start <= "promise".length && blockWords.has(lexer.tokenText())) {
@@ -26,10 +22,6 @@ export function parseAttribute(context: ParseContext, guard: Guard | undefined):
   return withGuard({ kind: "attribute", position: name.position, name, value: recovered }, guard);
 }
 
-/**
- * Consumes the attribute's name. A hyphenated name such as `environment-type` is reported and read as
- * `environment_type`.
- */
 function takeName(context: ParseContext): Identifier {
   const { lexer, sink } = context;
   const { start } = lexer;
@@ -46,14 +38,12 @@ function takeName(context: ParseContext): Identifier {
 
 const hyphenatedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
 
-/** Maximum length to scan for a hyphenated attribute name. */
 const nameLengthMax = 80;
 
 function withGuard(attribute: Attribute, guard: Guard | undefined): Attribute {
   return guard === undefined ? attribute : { ...attribute, guard };
 }
 
-/** Consumes `=>`, or reports and skips a mistyped arrow. Returns false if no value follows. */
 function takeArrow(context: ParseContext, name: string): boolean {
   const { lexer, sink } = context;
   if (context.take("=>")) return true;
@@ -77,7 +67,6 @@ function takeArrow(context: ParseContext, name: string): boolean {
   return false;
 }
 
-/** Detects and recovers from quoting mistakes, based on the token that follows a string value. */
 function recoverString(context: ParseContext, name: string, value: StringLiteral, start: number): Value {
   const { lexer } = context;
   const isAdjacent = lexer.start === lexer.previousEnd;
@@ -96,12 +85,10 @@ function recoverString(context: ParseContext, name: string, value: StringLiteral
   }
 }
 
-/** Whether the current character is a concatenation operator in other languages: `+`, `.` or `~`. */
 function isConcatOperator(context: ParseContext): boolean {
   return "+.~".includes(context.lexer.text[context.lexer.start] ?? " ");
 }
 
-/** Reports a concatenation such as `"a" + "b"` once, and skips it. */
 function takeJoined(context: ParseContext, first: StringLiteral): StringLiteral {
   const { lexer } = context;
   const operator = lexer.tokenText();
@@ -127,9 +114,7 @@ function isNextPromiser(context: ParseContext): boolean {
   return !sameLine && context.nextIs(";");
 }
 
-/**
- * Recovers from `attribute => " " <text> "`: a stray blank string, followed by the intended text up to the next quote.
- */
+/** Recovers from `attribute => " " <text> "`: a stray blank string before the intended text. */
 function takeTextAfterStray(context: ParseContext, name: string, stray: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
   const message = `the value of ${name} ends here: ${stray.raw} is a whole string, and the text after it is outside the quotes; remove this ${stray.raw} and open the quote right before the text`;

@@ -7,11 +7,7 @@ import { skipToBlock } from "./recovery.ts";
 
 export type BlockWord = "bundle" | "body" | "promise";
 
-/**
- * Parses the block whose keyword is the current token.
- * @param word the keyword, or the intended one if it is misspelled
- * @returns undefined if the header is invalid, in which case the block is reported and skipped
- */
+/** `word` is the keyword as intended. A block with an invalid header is reported, skipped and yields `undefined`. */
 export function parseBlock(context: ParseContext, word: BlockWord): Block | undefined {
   const position = context.here();
   context.lexer.advance();
@@ -76,7 +72,6 @@ function agentType(name: Identifier): Identifier {
   return { ...name, text: "agent" };
 }
 
-/** Applies the `namespace` of a `body file control` to all following blocks in the file. */
 function readNamespace(context: ParseContext, attributes: readonly Attribute[]): void {
   for (const { name, value } of attributes) {
     if (name.text !== "namespace" || (value.kind !== "string" && value.kind !== "name")) continue;
@@ -104,10 +99,7 @@ function takeHeadingWord(context: ParseContext, word: BlockWord, part: "type" | 
   return undefined;
 }
 
-/**
- * Recovers from a missing type, as in `bundle main {`. Returns the single word as the name, or undefined if this is not
- * that case.
- */
+/** Recovers from a missing type, as in `bundle main {`, by taking the single word as the name. */
 function takeNameForType(context: ParseContext, word: BlockWord, type: Identifier): Identifier | undefined {
   const { kind } = context.lexer;
   if ((kind !== "{" && kind !== "(") || word !== "bundle" || bundleTypes.includes(type.text)) return undefined;

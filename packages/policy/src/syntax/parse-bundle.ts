@@ -1,5 +1,3 @@
-/** Parser state within a bundle, whose contents are promise type headings, guards and promises. */
-
 import { promiseTypes } from "../language/language-names.ts";
 import type { Guard, Identifier, Section, StringLiteral } from "./ast.ts";
 import { takeUnquotedPromiser } from "./broken-value.ts";
@@ -13,7 +11,6 @@ import { skipStatement } from "./recovery.ts";
 interface BundleState {
   readonly context: ParseContext;
   readonly sections: Section[];
-  /** Promise type of the current section. */
   heading: Identifier | undefined;
   drafts: PromiseDraft[];
   guard: Guard | undefined;
@@ -86,10 +83,6 @@ function reportUnexpected(context: ParseContext): void {
   context.reportHere("POLICY_UNEXPECTED", message, lexer.kind === "word" ? { hint: `"${lexer.tokenText()}"` } : {});
 }
 
-/**
- * Recovers from a malformed heading, such as `guest-environments:`, `reports :` or `reports` without a colon. Returns
- * false if there is none.
- */
 function takeBrokenHeading(state: BundleState): boolean {
   const { context } = state;
   const { lexer, source } = context;
@@ -111,7 +104,6 @@ function takeBrokenHeading(state: BundleState): boolean {
   return true;
 }
 
-/** Maximum length to scan for a malformed heading. */
 const headingLengthMax = 80;
 
 function openSection(state: BundleState): void {
@@ -155,7 +147,6 @@ function takePromiser(state: BundleState): StringLiteral {
   return promiser;
 }
 
-/** Reports a guard or promise that has no promise type heading above it. */
 function checkHeading(state: BundleState, guard: Guard | undefined): void {
   if (state.heading !== undefined || state.headless) return;
   state.headless = true;

@@ -4,7 +4,6 @@ import { DiagnosticSink, type FindingDetails } from "./diagnostic-sink.ts";
 import { Lexer, type TokenKind } from "./lexer.ts";
 import { SourceText } from "./source-text.ts";
 
-/** Reserved words that start a block. */
 export const blockWords: ReadonlySet<string> = new Set(["bundle", "body", "promise"]);
 
 /** Character codes of the initials of {@link blockWords}, which rule out most words cheaply. */
@@ -22,7 +21,6 @@ const languageWords = new Map(guestAttributes.map(({ name }) => [name, name]));
 /** CFEngine's limit on the length of a name. */
 const nameLengthMax = 1023;
 
-/** State shared by all parts of the parser: the lexer, the diagnostics, and the current namespace. */
 export class ParseContext {
   readonly source: SourceText;
   readonly sink: DiagnosticSink;
@@ -52,14 +50,12 @@ export class ParseContext {
     this.sink.report(code, at, at + 1, message, details);
   }
 
-  /** Consumes the current token if it is of this kind, and returns whether it was. */
   take(kind: TokenKind): boolean {
     if (this.lexer.kind !== kind) return false;
     this.lexer.advance();
     return true;
   }
 
-  /** Consumes the current word as an identifier. */
   takeIdentifier(): Identifier {
     const node: Identifier = { kind: "identifier", position: this.here(), text: this.#word() };
     if (node.text.length > nameLengthMax)
@@ -71,10 +67,7 @@ export class ParseContext {
     return node;
   }
 
-  /**
-   * Returns the current word, interned if possible. V8 compares interned strings by address, but slices character by
-   * character.
-   */
+  /** V8 compares interned strings by address, but slices character by character. */
   #word(): string {
     const text = this.lexer.tokenText();
     return languageWords.get(text) ?? text;
@@ -102,7 +95,6 @@ export class ParseContext {
     return blockWords.has(lexer.tokenText()) && this.source.twoWordsFollow(lexer.end);
   }
 
-  /** Describes the current token for a message, truncated to one short line. */
   found(): string {
     const { lexer } = this;
     if (lexer.kind === "end") return "the end of the file";
@@ -110,16 +102,12 @@ export class ParseContext {
     return `\`${text}${lexer.end > lexer.start + text.length ? "..." : ""}\``;
   }
 
-  /**
-   * Resumes after an unterminated string, at `offset` or the end of its first line. After {@link unterminatedMax}
-   * recoveries, skips to the end of the file instead.
-   */
+  /** After {@link unterminatedMax} recoveries, skips to the end of the file instead of resuming at `offset`. */
   leaveUnterminated(offset = this.source.lineEnd(this.lexer.start)): void {
     this.#unterminatedLeft--;
     this.lexer.moveTo(this.#unterminatedLeft < 0 ? this.lexer.text.length : offset);
   }
 
-  /** Counts a forward search against {@link searchesMax}, and returns whether it is allowed. */
   maySearch(): boolean {
     return this.#searchesLeft-- > 0;
   }

@@ -4,10 +4,6 @@ import type { Guard } from "./ast.ts";
 import type { ParseContext } from "./parse-context.ts";
 import { takeString } from "./parse-string.ts";
 
-/**
- * Consumes the guard that starts at the current token.
- * @returns undefined, without consuming input, if there is no guard
- */
 export function takeGuard(context: ParseContext): Guard | undefined {
   const { lexer } = context;
   if (lexer.kind === "string")
@@ -54,10 +50,7 @@ function holdsVariable(text: string): boolean {
   return /[$@][({]/.test(text);
 }
 
-/**
- * @param trailingTextSeverity severity of text after a valid prefix, which CFEngine detects only at run time in a
- * quoted guard
- */
+/** In a quoted guard, CFEngine detects text after a valid prefix only at run time, hence `trailingTextSeverity`. */
 function checkExpression(
   context: ParseContext,
   text: string,

@@ -1,7 +1,3 @@
-/**
- * Parses a policy file into a syntax tree. Invalid text between blocks is reported once and skipped, so that one error
- * does not hide later ones.
- */
 import type { Diagnostic } from "@berth/model";
 import { bundleTypes, promiseTypes } from "../language/language-names.ts";
 import type { Block, PolicyFile } from "./ast.ts";
@@ -11,7 +7,6 @@ import { type BlockWord, parseBlock, parseBlockAfterWord } from "./parse-block.t
 import { blockWords, ParseContext } from "./parse-context.ts";
 import { skipToBlock } from "./recovery.ts";
 
-/** The syntax tree, which exists even for invalid input, and the diagnostics. */
 export interface ParseResult {
   readonly ast: PolicyFile;
   /** Diagnostics in source order. If one is an `error`, the tree is incomplete and must not be applied. */
@@ -21,12 +16,7 @@ export interface ParseResult {
 /** Maximum size of a policy file in UTF-16 code units, which is enough for about 40,000 guests. */
 export const policyLengthMax = 8 * 1024 * 1024;
 
-/**
- * Parses one policy file. Never throws, and takes linear time on any input.
- *
- * @param text the policy, at most {@link policyLengthMax} long
- * @param file the file name to use in positions
- */
+/** Never throws, and takes linear time on any input up to {@link policyLengthMax}. `file` is used in positions. */
 export function parsePolicy(text: string, file: string): ParseResult {
   const position = { file, line: 1, column: 1 };
   const unreadable = findUnreadable(text);
@@ -41,7 +31,6 @@ export function parsePolicy(text: string, file: string): ParseResult {
   return { ast, diagnostics };
 }
 
-/** Rejects input that cannot be parsed at all: too long, binary, or with a byte order mark or CR line endings. */
 function findUnreadable(text: string): Omit<Diagnostic, "position"> | undefined {
   if (text.length > policyLengthMax) {
     const message = `this file is longer than ${policyLengthMax} characters; split it using inputs`;

@@ -32,7 +32,6 @@ export function parsePromiseRest(
   return draft;
 }
 
-/** Checks a draft for duplicate attributes and builds its node. */
 export function finishPromise(context: ParseContext, draft: PromiseDraft, promiseType: string): PolicyPromise {
   const { guard, promiser, promisee, attributes } = draft;
   reportDuplicates(context, attributes, { what: "promise", type: promiseType });
@@ -71,7 +70,6 @@ export function parsePromiseAttributes(context: ParseContext, draft: PromiseDraf
   endPromise(context, draft);
 }
 
-/** Whether the current word names an attribute and is not the next heading, guard or block. */
 function atAttribute(context: ParseContext): boolean {
   const { lexer } = context;
   if (lexer.kind !== "word" || context.atBlock()) return false;
@@ -108,7 +106,6 @@ function startsPromise(context: ParseContext): boolean {
   return context.nextIs("word") || context.nextIs("->") || context.nextIs("::");
 }
 
-/** Whether the current token cannot be part of the promise. */
 function atStatementEnd(context: ParseContext): boolean {
   const { lexer } = context;
   const { kind } = lexer;
@@ -131,7 +128,6 @@ function takeBareList(context: ParseContext, first: StringLiteral): void {
   }
 }
 
-/** Values longer than this are not repeated in a hint. */
 const shownMax = 60;
 
 function endPromise(context: ParseContext, draft: PromiseDraft): void {

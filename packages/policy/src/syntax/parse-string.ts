@@ -9,10 +9,6 @@ import { isBlankCode } from "./character-class.ts";
 import type { ParseContext } from "./parse-context.ts";
 import { closingAngle } from "./text-search.ts";
 
-/**
- * Consumes the current `string` or `unterminated` token. A string that probably lacks its closing quote is reported and
- * truncated at the end of its first line, so that parsing can resume.
- */
 export function takeString(context: ParseContext): StringLiteral {
   const { lexer } = context;
   const { start, end } = lexer;
@@ -73,7 +69,6 @@ function cutXml(context: ParseContext, start: number, end: number): StringLitera
   return stringNode(context, start, end, lexer.text.slice(start + 1, end));
 }
 
-/** Maximum length to scan for an attribute within an unterminated string. */
 const lineLengthMax = 1024;
 
 /** Returns how many characters of the line belong to the string, including its opening quote. */
@@ -84,7 +79,6 @@ function cutLength(line: string, lineLength: number): number {
   return lineLength > 1 && line.length === lineLength && (last === "," || last === ";") ? lineLength - 1 : lineLength;
 }
 
-/** Builds a string node. `inner` is the source text between the quotes. */
 export function stringNode(context: ParseContext, start: number, end: number, inner: string): StringLiteral {
   return {
     kind: "string",
@@ -94,21 +88,14 @@ export function stringNode(context: ParseContext, start: number, end: number, in
   };
 }
 
-/**
- * Unescapes `\"`, `\'` and `\\`, and removes backslash-newline. Other sequences are kept, so `\n` stays two characters.
- */
+/** Other sequences are kept, so `\n` stays two characters. */
 function removeEscapes(inner: string): string {
   return inner.includes("\\")
     ? inner.replaceAll(/\\(["'\\\n])/g, (_, after: string) => (after === "\n" ? "" : after))
     : inner;
 }
 
-/**
- * Maps an index in a string's value to its source position, for diagnostics inside strings such as XML. An escaped
- * character maps to its backslash.
- *
- * @param index index into {@link StringLiteral.text}, from 0 up to and including its length
- */
+/** Maps an index (0 to length) of {@link StringLiteral.text} to its position. An escape maps to its backslash. */
 export function positionInString(literal: StringLiteral, index: number): SourcePosition {
   const { raw } = literal;
   let at = pastJoinedLines(raw, 1);
@@ -119,7 +106,6 @@ export function positionInString(literal: StringLiteral, index: number): SourceP
   return positionInRaw(literal, Math.min(at, raw.length));
 }
 
-/** Skips line continuations (backslash-newline), which are not part of the value. */
 function pastJoinedLines(raw: string, from: number): number {
   let at = from;
   while (raw[at] === "\\" && raw[at + 1] === "\n") at += 2;

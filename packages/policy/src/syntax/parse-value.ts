@@ -3,18 +3,12 @@ import { takeMissingOpeningQuote, takeTypographicString, takeUnquoted, takeUnquo
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { takeString } from "./parse-string.ts";
 
-/**
- * Maximum nesting of calls. Real policy nests about four deep; the limit prevents a stack overflow on hostile input.
- */
+/** Real policy nests about four calls deep; the limit prevents a stack overflow on hostile input. */
 const callDepthMax = 64;
 
-/** Syntactic context of a value, which determines the allowed kinds of value. */
 export type ValuePlace = "right-side" | "element" | "argument";
 
-/**
- * Parses the value that starts at the current token.
- * @returns undefined, after reporting an error and without consuming input, if there is no value
- */
+/** Returns `undefined`, after reporting an error and without consuming input, if there is no value. */
 export function parseValue(context: ParseContext, place: ValuePlace, depth = 0): Value | undefined {
   const { lexer } = context;
   switch (lexer.kind) {
@@ -43,7 +37,6 @@ function reportMissingValue(context: ParseContext): undefined {
   return undefined;
 }
 
-/** Recovers from a value that starts with an unexpected character. */
 function parseUnknown(context: ParseContext, depth: number): Value {
   const { lexer } = context;
   const first = lexer.text[lexer.start];
@@ -175,7 +168,6 @@ function parseElements(context: ParseContext, close: Closer, place: ValuePlace, 
   return values;
 }
 
-/** Whether the current token continues the sequence: a value, but not the name of the next attribute. */
 function canContinue(context: ParseContext): boolean {
   const { kind } = context.lexer;
   if (kind === "word") return !context.nextIs("=>") && !context.atBlock();
@@ -202,16 +194,12 @@ function reportUnclosed(context: ParseContext, open: number, close: Closer): voi
   if (lexer.kind === "}" || lexer.kind === ")") if (closesOnThisLine(context)) lexer.advance();
 }
 
-/**
- * A mismatched `)` or `}` on the same line is taken as the intended closing bracket. On another line it may end the
- * block.
- */
+/** A mismatched `)` or `}` on the same line counts as the intended bracket. On another line it may end the block. */
 function closesOnThisLine(context: ParseContext): boolean {
   const { lexer, source } = context;
   return source.lineStart(lexer.start) === source.lineStart(lexer.previousEnd);
 }
 
-/** Skips past the matching closing bracket, including nested brackets. */
 function skipToClose(context: ParseContext, close: Closer): void {
   const { lexer } = context;
   const open = close === "}" ? "{" : "(";

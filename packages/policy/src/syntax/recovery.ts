@@ -1,9 +1,6 @@
 import type { ParseContext } from "./parse-context.ts";
 
-/**
- * Skips to the start of the next statement: after a `;`, or before the block's `}`, the next block, or a heading or
- * guard at the start of a line. Consumes at least one token unless it is already at the end of the block.
- */
+/** Consumes at least one token unless it is already at the end of the block. */
 export function skipStatement(context: ParseContext): void {
   const { lexer } = context;
   const from = lexer.start;

@@ -1,7 +1,6 @@
 import type { SourcePosition } from "@berth/model";
 import { isBlankCode, isWordCode } from "./character-class.ts";
 
-/** Source text with an index of line starts, for converting between offsets and positions. */
 export class SourceText {
   readonly text: string;
   readonly file: string;
@@ -45,10 +44,7 @@ export class SourceText {
     return third > gap && isWordCode(this.text.charCodeAt(third));
   }
 
-  /**
-   * Whether the colon at `offset` was meant as `=>`, because a value and a comma follow on the same line, as in
-   * `comment: "text",`.
-   */
+  /** Whether the colon at `offset` was meant as `=>`, as in `comment: "text",`. */
   headingIsAttribute(offset: number): boolean {
     const rest = this.text.slice(offset, Math.min(this.lineEnd(offset), offset + 512));
     return /^:[ \t]*("[^"]*"|'[^']*'|\w+)[ \t]*,/.test(rest);

@@ -1,7 +1,3 @@
-/**
- * Finds the likely end of a string with a missing quote: the next delimiter that is followed by a statement terminator.
- */
-
 /** Returns the offset of the next `quote` that is followed by `;`, `,` or `}`, or -1. */
 export function closingQuote(text: string, quote: string, from: number): number {
   return delimiterBefore(text, quote, ";,}", from);

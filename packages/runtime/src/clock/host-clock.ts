@@ -13,10 +13,7 @@ import { readUtf8 } from "../state/read-file.ts";
 import { kernelReadings } from "./kernel-clocks.ts";
 
 export interface HostClock {
-  /**
-   * Reads both clocks. Call this once per event.
-   * @throws AgentError CLOCK_UNUSABLE if a clock went backward: no deadline can be trusted, so the process must exit
-   */
+  /** Call once per event. @throws AgentError CLOCK_UNUSABLE if a clock went backward; the process must then exit */
   now(): Now;
 }
 
@@ -26,23 +23,13 @@ export interface ClockReadings {
   readonly monoMs: () => number;
 }
 
-/**
- * Interval between the two readings at startup: five times the tolerance, but short enough not to delay the start
- * noticeably.
- */
+/** Time between the two readings at startup: five times the tolerance, yet no noticeable delay. */
 const checkMs = 100;
-/**
- * A suspend, or a stall of this process between readings, can spoil one comparison but is unlikely to spoil all
- * attempts.
- */
+/** A suspend or a stall between readings can spoil one comparison, but is unlikely to spoil all attempts. */
 const attempts = 5;
 const readGapMaxMs = 4;
 
-/**
- * Verifies the clocks, which takes 100 ms, and returns them.
- *
- * @throws AgentError CLOCK_UNUSABLE
- */
+/** Verifies the clocks, which takes 100 ms. @throws AgentError CLOCK_UNUSABLE */
 export async function openHostClock(readings: ClockReadings = kernelReadings): Promise<HostClock> {
   const read = () => readTogether(readings);
   let first = read();
@@ -59,10 +46,7 @@ export async function openHostClock(readings: ClockReadings = kernelReadings): P
   });
 }
 
-/**
- * Reads both clocks, and retries if the process was preempted in between. The gap would otherwise look like a
- * difference between this process's clocks and the dead-man's.
- */
+/** Retries after preemption, which would look like a difference between this process's clocks and the dead-man's. */
 function readTogether(readings: ClockReadings): Now {
   for (let attempt = 1; ; attempt += 1) {
     const beforeMs = readings.monoMs();
@@ -109,11 +93,7 @@ class CheckedClock implements HostClock {
 
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
 
-/**
- * Returns the kernel's boot id, which changes with every boot (random(4)).
- *
- * @throws AgentError CLOCK_UNUSABLE
- */
+/** The kernel's boot id changes with every boot (random(4)). @throws AgentError CLOCK_UNUSABLE */
 export function readBootId(path: string = bootIdPath): string {
   try {
     return readUtf8(path, "state").trim();

@@ -1,17 +1,10 @@
-/**
- * Measures event loop lag. The failure detector subtracts it, because a peer's heartbeat may be queued behind our own
- * work.
- */
+/** The failure detector subtracts event loop lag, because a peer's heartbeat may be queued behind our own work. */
 
 import { WallTicks } from "./wall-ticks.ts";
 
-/**
- * Sampling period, and thus the maximum by which a stall is underestimated. It is a fifth of the shortest reported
- * stall.
- */
+/** A stall is underestimated by at most this period, which is a fifth of the shortest reported stall. */
 export const lagPeriodMs = 100;
 
-/** Samples event loop lag until `stop` is called, without keeping the process alive. */
 export class LoopLag {
   readonly #ticks: WallTicks;
   #latestMs = 0;
@@ -29,7 +22,6 @@ export class LoopLag {
     return Math.max(this.#latestMs, this.#ticks.overdueMs);
   }
 
-  /** The largest lag since the previous call. */
   takeMaximumMs(): number {
     const maximum = Math.max(this.#maximumMs, this.latestMs);
     this.#maximumMs = 0;

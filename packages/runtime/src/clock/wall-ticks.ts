@@ -49,10 +49,7 @@ class CommonTimer {
   }
 }
 
-/**
- * Runs a callback and rethrows its exception later, so that it still ends the process but the other callbacks run
- * first.
- */
+/** Rethrows later, so that an exception still ends the process but the other callbacks run first. */
 function runIsolated(work: () => void): void {
   try {
     work();

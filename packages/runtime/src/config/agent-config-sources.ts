@@ -4,7 +4,6 @@ import type { PartialAgentConfig } from "./agent-config-file.ts";
 import { oneOf } from "./config-sources.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 
-/** Later sources win; per-guest rules accumulate. The socket's default follows the run directory. */
 export function resolveAgentConfig(sources: readonly PartialAgentConfig[]): AgentConfig {
   const last = <Key extends keyof PartialAgentConfig>(key: Key) =>
     sources.findLast((source) => source[key] !== undefined);
@@ -25,10 +24,7 @@ type Reader = (text: string, name: string) => PartialAgentConfig;
 
 const levels = ["debug", "info", "warn", "error"] as const;
 
-/**
- * Environment variables, one per setting, with comma-separated lists. Per-peer addresses and guest rules can be set
- * only in files.
- */
+/** Lists are comma-separated. Per-peer addresses and guest rules can be set only in files. */
 const variables: Readonly<Record<string, Reader>> = {
   BERTH_RUN_DIR: (runDir) => ({ runDir }),
   BERTH_SOCKET: (socketPath) => ({ socketPath }),

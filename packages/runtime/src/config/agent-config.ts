@@ -14,10 +14,7 @@ export interface AgentConfig {
   readonly observerGroup: string;
   /** Multiaddrs to listen on for peers, overriding those in the fleet's files. @default none */
   readonly listen: readonly string[];
-  /**
-   * Addresses for dialing a member instead of those in the signed member list, such as for NAT, a second network or a
-   * simulation.
-   */
+  /** Addresses to dial instead of those in the signed member list, such as for NAT or a second network. */
   readonly peerAddresses: Readonly<Record<HostId, readonly string[]>>;
   /** Whether to discover members by mDNS as well. @default missing: only while a member is unreachable */
   readonly mdns: boolean | "missing";
@@ -35,23 +32,16 @@ export interface AgentConfig {
   readonly fencing?: FencingConfig;
   /** Fence with SCSI-3 persistent reservations. @default false */
   readonly scsiReservations: boolean;
-  /**
-   * `host:port` for `/metrics`, `/healthz` and `/readyz`; empty disables them.
-   * @default 127.0.0.1:7948, so that exposing them is the operator's choice
-   */
+  /** For `/metrics`, `/healthz` and `/readyz`; empty disables them. @default 127.0.0.1:7948: exposure is opt-in */
   readonly httpListen: string;
   /** Host names that the HTTP listener accepts in addition to this host's own names and addresses. @default none */
   readonly httpNames: readonly string[];
   /** Seconds between periodic convergence runs, which repair drift that raises no event. @default 30 */
   readonly passPeriodSeconds: number;
-  /** Fleet defaults for guests, and exceptions by guest name. */
   readonly guestDefaults: GuestRule;
   readonly guestRules: Readonly<Record<string, Partial<GuestRule>>>;
   readonly logLevel: "debug" | "info" | "warn" | "error";
-  /**
-   * Whether to accept remote commands, such as drain, undrain and release, from other members.
-   * @default true, because members are already trusted with claims
-   */
+  /** Accept commands such as drain from other members. @default true: members are already trusted with claims */
   readonly remoteOrders: boolean;
   /** Relative share of guests that this host takes. @default 1 */
   readonly weight: number;
@@ -62,26 +52,16 @@ export interface AgentConfig {
    * @default 240, because servers take minutes to boot
    */
   readonly powerUpWaitSeconds: number;
-  /**
-   * A guest fails over once its host has lost access to its storage for this long while another host has access; 0
-   * disables this.
-   * @default 90
-   */
+  /** A guest fails over after its host lacks storage access this long while another has it; 0 is never. @default 90 */
   readonly storageFailoverSeconds: number;
-  /**
-   * How long guests keep running after a planned stop of the agent; with 0, only the normal lease applies.
-   * @default 60
-   */
+  /** How long guests keep running after a planned stop of the agent; with 0, only the lease applies. @default 60 */
   readonly restartGraceSeconds: number;
   /** With `auto`, an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
 }
 
-/**
- * Failover settings of a guest. A promise's `meta` can set them too: `mode=gossip`, `on_isolated=pause_then_down:60`,
- * `keep=newest_epoch`.
- */
+/** A promise's `meta` can set these too: `mode=gossip`, `on_isolated=pause_then_down:60`, `keep=newest_epoch`. */
 export interface GuestRule {
   /** @default quorum */
   readonly mode: Mode;
@@ -89,16 +69,12 @@ export interface GuestRule {
   readonly onIsolated: OnIsolated;
   /** @default longest_running */
   readonly keep: "longest_running" | "newest_epoch";
-  /**
-   * A `disposable` guest may start from a fresh or per-host image instead of the disks that it last wrote.
-   * @default persistent
-   */
+  /** A `disposable` guest may start from a fresh or per-host image, not what it last wrote. @default persistent */
   readonly data?: "persistent" | "disposable";
   /** What to do after the guest shuts itself down. Only `meta` can set this. @default restart */
   readonly onShutdown?: "restart" | "stop";
 }
 
-/** Returns the path of the read-only socket, following libvirt's naming. */
 export function observerSocket(socketPath: string): string {
   return `${socketPath}-ro`;
 }

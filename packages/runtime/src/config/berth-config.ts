@@ -14,9 +14,6 @@ export interface CloudSettings {
   readonly key?: string;
 }
 
-/**
- * This host's resolved settings. Flags override the environment, which overrides files, which override the defaults.
- */
 export interface BerthConfig {
   /** Connection URI per hypervisor type, where it differs from {@link defaultUris}. */
   readonly uris: Readonly<Partial<Record<GuestType, string>>>;
@@ -24,29 +21,15 @@ export interface BerthConfig {
   readonly clouds: Readonly<Partial<Record<CloudType, CloudSettings>>>;
   /** Classes defined on this host in addition to the hard classes. */
   readonly classes: readonly string[];
-  /**
-   * The policy that is used when no file is named.
-   * @default /etc/berth/policy/promises.cf, where the package installs it
-   */
+  /** @default /etc/berth/policy/promises.cf, where the package installs it */
   readonly policyPath: string;
-  /**
-   * Directory for locks and the embedded hypervisor's state.
-   * @default /var/lib/berth, which the systemd unit creates
-   */
+  /** @default /var/lib/berth, which the systemd unit creates */
   readonly stateDir: string;
-  /**
-   * Where disks for `env_disk` and `env_baseline` are created; without a trailing slash. @default libvirt's own
-   * directory
-   */
+  /** Where `env_disk` and `env_baseline` disks are created; no trailing slash. @default libvirt's own directory */
   readonly volumeDir: string;
-  /**
-   * How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown
-   */
+  /** Time to power off before a guest is destroyed. @default 60 s: longer than a usual Linux shutdown */
   readonly shutdownTimeoutMs: number;
-  /**
-   * State of a `create` or `running` guest on a host that lacks its class.
-   * @default "down", which also frees its memory
-   */
+  /** Applies to `create` and `running` guests. @default "down", which also frees the guest's memory */
   readonly notOwnedState: NotOwnedState;
   /**
    * Seed for the UUIDs and MAC addresses of guests defined without XML. It must be equal on all hosts of a fleet.
@@ -54,17 +37,11 @@ export interface BerthConfig {
    * @default ""
    */
   readonly identitySeed: string;
-  /**
-   * Lets policy run commands with `execresult` and related functions.
-   * @default false, so that policy cannot run code
-   */
+  /** Covers `execresult` and related functions. @default false, so that policy cannot run code */
   readonly allowExecresult: boolean;
   /** Lets policy contact other hosts with `readtcp` and `selectservers`. @default false */
   readonly allowNetwork?: boolean;
-  /**
-   * Uses the in-process simulated hypervisor for every type, with its state in `<stateDir>/embedded.json`.
-   * @default false
-   */
+  /** Simulates every hypervisor in-process, with its state in `<stateDir>/embedded.json`. @default false */
   readonly embedded: boolean;
 }
 
@@ -82,10 +59,7 @@ export const defaultConfig: BerthConfig = {
   embedded: false,
 };
 
-/**
- * Default URI per type. `esx` and `eucalyptus` have none, because their URIs name a remote host. Source:
- * libvirt.org/uri.html, libvirt.org/drivers.html
- */
+/** `esx` and `eucalyptus` have none: their URIs name a remote host (libvirt.org/uri.html, libvirt.org/drivers.html). */
 export const defaultUris: Readonly<Partial<Record<GuestType, string>>> = {
   kvm: "qemu:///system",
   test: "test:///default",
@@ -105,10 +79,7 @@ export function uriOf(type: GuestType, config: BerthConfig): string | undefined 
   return stated ?? (type === "ec2" ? ec2Uri(config) : defaultUris[type]);
 }
 
-/**
- * Returns the types whose hypervisors are queried: those that policy or the configuration names, or KVM if neither
- * names any.
- */
+/** Returns the types that policy or the configuration names, or KVM if neither names any. */
 export function typesToQuery(
   { uris }: BerthConfig,
   promised: ReadonlySet<GuestType> = new Set(),

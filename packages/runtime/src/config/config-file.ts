@@ -5,10 +5,7 @@ import type { BerthConfig } from "./berth-config.ts";
 import { type PartialConfig, plainDirectory } from "./config-sources.ts";
 import { readYaml } from "./yaml-text.ts";
 
-/**
- * Parses one configuration file. This module is loaded only if such a file exists, because loading the YAML parser and
- * the schema library takes longer than the rest of a short command.
- */
+/** Loaded only if a file exists, because the YAML and schema libraries load slower than a short command runs. */
 const className = z.string().regex(/^[a-zA-Z0-9_]+$/, "a class name has letters, digits and _ only");
 const absolutePath = z.string().startsWith("/", "an absolute path is needed");
 const notOwnedState = z.enum(["down", "suspended"]);
@@ -39,7 +36,6 @@ export type ConfigFileResult =
   | { readonly ok: true; readonly config: PartialConfig; readonly agent: PartialAgentConfig }
   | { readonly ok: false; readonly findings: readonly string[] };
 
-/** Parses one YAML file. Unknown keys, wrong types and syntax errors are returned as findings with their positions. */
 export function parseConfigFile(file: string, text: string): ConfigFileResult {
   const yaml = readYaml(file, text);
   if (!yaml.ok) return yaml;

@@ -15,7 +15,6 @@ export interface ConfigInit {
   /** The file named by `--config`, which must exist. @default /etc/berth/config.yaml, which may be absent */
   readonly file?: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Settings from the command line. */
   readonly flags?: PartialConfig;
 }
 
@@ -29,11 +28,7 @@ export async function readConfig(init: ConfigInit): Promise<BerthConfig> {
   return resolved(await readFiles(init.file ?? init.env.BERTH_CONFIG), init);
 }
 
-/**
- * Like {@link readConfig}, but also returns the agent's settings.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** @throws AgentError CONFIG_INVALID */
 export async function readAgentConfig(
   init: ConfigInit & { readonly agentFlags?: PartialAgentConfig },
 ): Promise<{ readonly config: BerthConfig; readonly agent: AgentConfig }> {
@@ -42,18 +37,13 @@ export async function readAgentConfig(
   return { config: resolved(files, init), agent: resolveAgentConfig(sources) };
 }
 
-/** The settings from one file, one environment variable or the command line. */
 export interface ConfigLayer extends ReadFile {
   readonly source: "file" | "environment" | "flag";
   /** The file's path or the variable's name. */
   readonly name?: string;
 }
 
-/**
- * Returns the effective settings and their sources, lowest precedence first, from a single read of the files.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** Reads the files once. Sources are listed lowest precedence first. @throws AgentError CONFIG_INVALID */
 export async function readConfigLayers(init: ConfigInit) {
   const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
   const files = await parseFiles(texts);
@@ -69,17 +59,10 @@ export async function readConfigLayers(init: ConfigInit) {
   return { layers, config: resolved(files, init), agent: resolveAgentConfig(layers.map(({ agent }) => agent)) };
 }
 
-/**
- * Matches any file that may set the path keys. A backslash matches too, because an escape sequence could spell a key.
- */
+/** A backslash matches too, because an escape sequence could spell a key. */
 const pathKeyPattern = /\b(run_dir|state_dir|socket)\b|\\/;
 
-/**
- * Returns the agent's socket and state directory. The files are parsed only if they may set these, because parsing
- * would dominate a short command's run time.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** Parses files only if needed, since parsing would dominate a short command. @throws AgentError CONFIG_INVALID */
 export async function readAgentPaths(
   init: ConfigInit,
 ): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
@@ -90,11 +73,7 @@ export async function readAgentPaths(
   return { socketPath: agent.socketPath, stateDir: resolved(files, init).stateDir };
 }
 
-/**
- * Returns the configuration without reading files, for callers that must continue although the files are invalid.
- *
- * @throws AgentError CONFIG_INVALID for an invalid environment variable
- */
+/** For callers that must continue despite invalid files. @throws AgentError CONFIG_INVALID for an invalid variable */
 export function configWithoutFiles({ env }: Pick<ConfigInit, "env">): {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;

@@ -4,10 +4,6 @@ import type { BerthConfig } from "./berth-config.ts";
 
 export type PartialConfig = { readonly [Key in keyof BerthConfig]?: BerthConfig[Key] };
 
-/**
- * Applies a source of higher precedence: its scalars replace earlier values, its URIs replace them per type, and its
- * classes are added.
- */
 export function overlay(lower: BerthConfig, higher: PartialConfig): BerthConfig {
   const set = Object.fromEntries(Object.entries(higher).filter(([, value]) => value !== undefined));
   return {
@@ -18,11 +14,7 @@ export function overlay(lower: BerthConfig, higher: PartialConfig): BerthConfig 
   };
 }
 
-/**
- * Parses `type=URI`, the format of `--uri` and BERTH_URIS.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** Parses `type=URI`, the format of `--uri` and BERTH_URIS. @throws AgentError CONFIG_INVALID */
 export function parseUriSetting(text: string): { type: GuestType; uri: string } {
   const split = text.indexOf("=");
   const type = text.slice(0, Math.max(split, 0));
@@ -38,10 +30,7 @@ export function parseUriSetting(text: string): { type: GuestType; uri: string } 
 
 type Reader = (text: string) => PartialConfig;
 
-/**
- * Environment variables, one per setting. Lists are comma-separated, because classes and libvirt URIs contain no
- * commas.
- */
+/** Lists are comma-separated, because classes and libvirt URIs contain no commas. */
 const variables: Readonly<Record<string, Reader>> = {
   BERTH_URIS: (text) => ({
     uris: Object.fromEntries(
@@ -84,10 +73,7 @@ function className(variable: string, name: string): string {
   throw new AgentError("CONFIG_INVALID", `${variable}: "${name}" is not a class name of letters, digits and _`);
 }
 
-/**
- * Validates and normalizes a directory path. Disk paths are compared as strings, so each directory must have a single
- * spelling.
- */
+/** Disk paths are compared as strings, so each directory must have a single spelling. */
 export const plainDirectory = {
   pattern: /^(?:\/(?!\.\.?(?:\/|$))[^/\p{Cc}]+)+\/?$/u,
   expected: 'an absolute path below /, without ".", ".." or "//"',

@@ -5,7 +5,6 @@ export const diskFencePattern = /^(?:none|wait|(?:\/\S+|"\/[^"\n]+"|'\/[^'\n]+')
 
 export const diskFenceNeeds = "one of none, wait, or a command with its absolute path is needed";
 
-/** Converts the `disk_fence` setting to the protocol's representation; undefined for `none`. */
 export function diskFenceOf(setting: string): PromisedGuest["diskFence"] {
   if (setting === "none") return undefined;
   return setting === "wait" ? "confirmed" : "command";
@@ -24,9 +23,6 @@ export function diskFenceWords(setting: string): readonly string[] {
   });
 }
 
-/**
- * Returns why the disk fence command cannot be run on this host; undefined if it can, or if no command is configured.
- */
 export function diskFenceFault(setting: string): string | undefined {
   if (diskFenceOf(setting) !== "command") return undefined;
   return programFault(diskFenceWords(setting)[0] ?? "");

@@ -1,4 +1,3 @@
-/** The effective configuration under the keys of the configuration file, each value with its source. */
 import type { OnIsolated } from "@berth/claims";
 import { defaultUris } from "./berth-config.ts";
 import { type ConfigInit, type ConfigLayer, readConfigLayers } from "./config-reader.ts";
@@ -25,17 +24,10 @@ const keys: Readonly<Record<string, string>> = {
   maxPauseMs: "max_pause",
 };
 
-/**
- * Maps that are merged per entry, so that each entry has its own source. The value is true if the user chooses the
- * entry names.
- */
+/** Maps that are merged per entry, each with its own source. The value is true if the user names the entries. */
 const merged: Readonly<Record<string, boolean>> = { uris: true, guestRules: true, guestDefaults: false, moves: false };
 
-/**
- * Returns the settings sorted by key. `classes` has one row for each source that adds classes.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** Sorted by key. `classes` has one row for each source that adds classes. @throws AgentError CONFIG_INVALID */
 export async function effectiveSettings(init: ConfigInit): Promise<readonly Setting[]> {
   const { layers, config, agent } = await readConfigLayers(init);
   const effective: Fields = {

@@ -56,8 +56,7 @@ export const fencingSchema = section.superRefine((content, context) => {
 
 export function toFencing(content: z.infer<typeof section>): FencingConfig {
   const devices = Object.entries(content.devices).map(([name, given]) => toDevice(name, given));
-  // By default all devices form one level. With one level per device, cutting one of two power supplies would count as
-  // a fence.
+  // The default is one level. With a level per device, cutting one of two power supplies would count as a fence.
   const all = devices.filter(({ cuts }) => cuts !== "nfs-locks").map(({ name }) => name);
   return { action: content.action ?? "off", devices, levels: content.levels?.map((level) => [level].flat()) ?? [all] };
 }

@@ -1,7 +1,4 @@
-/**
- * Identifies the cloud regions and vSphere datacenter in which this host manages guests. All hosts must agree on them,
- * or one promise would create two guests.
- */
+/** All hosts must agree on the cloud regions and the vSphere datacenter, or one promise would create two guests. */
 import { guestUuid } from "@berth/domain-xml";
 import { type CloudType, cloudTypes, type GuestType, managedTypes } from "@berth/model";
 import { type BerthConfig, uriOf } from "./berth-config.ts";
@@ -25,10 +22,7 @@ function vspherePlace({ uris }: BerthConfig): string | undefined {
   return /^\w+:\/\/[^/?]+(?:\/[^/?]+)?/.exec(uris.esx ?? "")?.[0];
 }
 
-/**
- * Derives a managed guest's UUID. It depends on the configured endpoints, so that peers notice a host whose endpoints
- * differ.
- */
+/** Depends on the configured endpoints, so that peers notice a host whose endpoints differ. */
 export function managedGuestUuid(guest: string, config: BerthConfig, env: Environment = process.env): string {
   const places = cloudTypes.map((type) => [cloudPlace(type, config, env), config.uris[type] ?? env.AWS_ENDPOINT_URL]);
   const vsphere = vspherePlace(config);

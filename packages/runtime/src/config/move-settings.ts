@@ -15,15 +15,9 @@ export interface MoveSettings extends MoveTuning {
   readonly port: number;
   /** This host's address on a dedicated migration network. @default "": the address at which its peers reach it */
   readonly address: string;
-  /**
-   * If both hosts set this, memory is sent directly between the hypervisors, without encryption or authentication.
-   * @default false
-   */
+  /** If both hosts set this, the hypervisors send memory directly, unencrypted and unauthenticated. @default false */
   readonly direct: boolean;
-  /**
-   * Seconds allowed for live migrations when the host shuts down.
-   * @default 0, because a shutdown on a failing battery cannot wait
-   */
+  /** Seconds for live migrations at host shutdown. @default 0, because a shutdown on a failing battery cannot wait */
   readonly atShutdown: number;
 }
 

@@ -1,6 +1,5 @@
 import type { OnIsolated } from "@berth/claims";
 
-/** Parses `pause`, `hold`, `down`, `pause_then_down:60` or `run`; returns undefined for anything else. */
 export function parseOnIsolated(text: string): OnIsolated | undefined {
   if (text === "pause" || text === "hold" || text === "down" || text === "run") return { kind: text };
   const seconds = /^pause_then_down:(\d{1,6}(?:\.\d{1,3})?)$/.exec(text)?.[1];

@@ -9,7 +9,6 @@ export type YamlRead =
 /** Limit on alias expansions, with nested aliases multiplied. It lets each of 10,000 guests use a few anchors. */
 const aliasUsesMax = 100_000;
 
-/** Parses YAML, accepting any line endings, anchors with merge keys, and keys that look like numbers. */
 export function readYaml(file: string, text: string): YamlRead {
   const lines = new LineCounter();
   const document = parseDocument(withPlainLineEnds(text), { lineCounter: lines, uniqueKeys: true, merge: true });

@@ -20,10 +20,7 @@ export interface AgentLogInit {
   readonly destination?: DestinationStream;
 }
 
-/**
- * Keys that are redacted at the top level and one level below. `xml` is included because domain XML may contain
- * passwords.
- */
+/** Redacted at the top level and one level below. `xml` is included because domain XML may contain passwords. */
 const secretKeys = ["secret", "token", "password", "passwd", "privateKey", "fleetSecret", "networkKey", "xml"];
 
 export function createAgentLog({ level, destination }: AgentLogInit): AgentLog {

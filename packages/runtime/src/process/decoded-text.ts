@@ -20,7 +20,6 @@ const byteOrderMarks: readonly { readonly bytes: readonly number[]; readonly enc
   { bytes: [0xfe, 0xff], encoding: "UTF-16BE" },
 ];
 
-/** Decodes a file's bytes, stripping the byte order mark and keeping the line endings. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const mark = byteOrderMarks.find((each) => each.bytes.every((byte, index) => bytes[index] === byte));
   if (mark === undefined) return withoutMark(bytes);
@@ -30,15 +29,11 @@ export function decodeText(bytes: Uint8Array): DecodedText {
     : decodedAs(rest, mark.encoding);
 }
 
-/** Converts CRLF and CR to LF. */
 export function withPlainLineEnds(text: string): string {
   return text.includes("\r") ? text.replace(/\r\n?/g, "\n") : text;
 }
 
-/**
- * Decodes a key, token, passphrase or login like a policy file, converts line endings to LF and strips trailing ones.
- * Bytes in an unrecognized encoding are read as UTF-8 and left to the caller's validation.
- */
+/** Bytes in an unrecognized encoding are read as UTF-8 and left to the caller's validation. */
 export function decodeSecret(bytes: Uint8Array): string {
   const decoded = decodeText(bytes);
   const text = withPlainLineEnds(decoded.ok ? decoded.text : utf8(bytes));
@@ -60,10 +55,7 @@ function utf8(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
-/**
- * Detects UTF-16 without a byte order mark: in mostly ASCII text, many bytes are zero, either all at even or all at odd
- * offsets.
- */
+/** Detects UTF-16 without a byte order mark: mostly ASCII text has many zeros, all at even or all at odd offsets. */
 function wideEncoding(bytes: Uint8Array): string | undefined {
   const start = bytes.subarray(0, 512);
   if (bytes.length % 2 !== 0 || !start.includes(0)) return undefined;
@@ -74,7 +66,6 @@ function wideEncoding(bytes: Uint8Array): string | undefined {
   return odd > 0 ? "UTF-16LE" : "UTF-16BE";
 }
 
-/** Returns the encoding named in an XML declaration such as `<?xml version="1.0" encoding="ISO-8859-15"?>`. */
 function declaredEncoding(bytes: Uint8Array): string | undefined {
   const start = Buffer.from(bytes.subarray(0, 256)).toString("latin1");
   return /^\s*<\?xml\s[^>]*?\bencoding\s*=\s*["']([^"']+)["']/.exec(start)?.[1];
@@ -93,10 +84,7 @@ function decodedAs(bytes: Uint8Array, encoding: string): DecodedText {
 /** The characters for bytes 0x80 to 0x9f in Windows-1252. All other bytes match Latin-1. */
 const windows1252Symbols = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ";
 
-/**
- * Matches symbols where only a letter is plausible, which indicates another code page (DOS, classic Mac OS or
- * non-Western).
- */
+/** A symbol where only a letter is plausible indicates another code page (DOS, classic Mac OS or non-Western). */
 const misplaced =
   /[\u0080-\u009f]|[ƒˆ˜‰†‡¦][^\0-\x7f]|[^\0-\x7f][ƒˆ˜‰†‡¦]|ƒ\p{L}|\p{L}ƒ|\p{L}[^\p{L}\0-\x7f\xa0°·´’–—…]\p{L}|\p{Ll}[ŠŽŒŸ]\p{Ll}/u;
 
@@ -109,10 +97,7 @@ function decodedAsWindows(bytes: Uint8Array): DecodedText {
   return { ok: false, error: `from line ${line} on it is neither UTF-8 nor Windows-1252 throughout; save it as UTF-8` };
 }
 
-/**
- * Detects other encodings by their runs of non-ASCII bytes. In Western European text such runs are short and never
- * valid UTF-8.
- */
+/** In Western European text, runs of non-ASCII bytes are short and never valid UTF-8. */
 function hasForeignRuns(plain: string): boolean {
   const runs = plain.match(/[\x80-\xff]+/g) ?? [];
   const long = runs.filter((run) => run.length > 3).length;

@@ -1,7 +1,4 @@
-/**
- * The launcher starts the agent in V8's memory saver mode, which saves a quarter of the memory by collecting garbage
- * more often. The mode is switched off while the agent is busy, because its lease matters more.
- */
+/** V8's memory saver mode saves a quarter of the memory. It is off while the agent is busy, to protect the lease. */
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 /** Event loop utilization that counts as busy; ten times that of an idle agent. */
@@ -50,10 +47,7 @@ let collectedBytes = 32 * 2 ** 20;
 /** Minimum growth that justifies a forced collection, which pauses the main thread for 150 ms with 1,000 guests. */
 const garbageBytes = 8 * 2 ** 20;
 
-/**
- * Forces a major collection. An idle agent allocates so little that V8 would keep the garbage of a busy period for
- * minutes: 80 MiB after starting 1,000 guests.
- */
+/** An idle agent allocates so little that V8 would keep garbage for minutes: 80 MiB after starting 1,000 guests. */
 function releaseGarbage(): void {
   if (oldGenerationBytes() < collectedBytes + garbageBytes) return;
   globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
@@ -65,10 +59,7 @@ function oldGenerationBytes(): number {
   return spaces.reduce((sum, { physical_space_size }) => sum + physical_space_size, 0);
 }
 
-/**
- * Clears the launcher's young generation size, which the main thread has already applied and which would override a
- * worker's own limit.
- */
+/** The launcher's young generation size, already applied by the main thread, would override a worker's own limit. */
 export function applyWorkerLimits(): void {
   setFlagsFromString("--min-semi-space-size=0 --max-semi-space-size=0");
 }

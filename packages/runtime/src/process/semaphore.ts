@@ -1,4 +1,3 @@
-/** Runs at most `permits` tasks concurrently; the others wait in FIFO order. */
 export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];

@@ -1,9 +1,6 @@
 import { spawn } from "node:child_process";
 
-/**
- * Implements sd_notify(3). Node has no Unix datagram sockets, so this class runs systemd-notify(1), and the unit needs
- * `NotifyAccess=all`. It does nothing without a service manager.
- */
+/** Node has no Unix datagram sockets for sd_notify(3), so this runs systemd-notify(1) and needs `NotifyAccess=all`. */
 export class ServiceNotifier {
   readonly #socket: string | undefined;
   readonly #watchdogMs: number;

@@ -1,4 +1,3 @@
-/** Waits until all promises have settled, but no longer than `ms`. Never rejects. */
 export async function settledWithin(ms: number, ...all: readonly (Promise<unknown> | undefined)[]): Promise<void> {
   if (all.length === 0) return;
   const { promise, resolve } = Promise.withResolvers<void>();

@@ -1,7 +1,6 @@
 /** Length of a time slice: a hundredth of the delay that a lease tolerates. */
 const sliceMs = 10;
 
-/** Runs a generator in time slices, yielding to the event loop between them. */
 export async function runInSlices<Result>(work: Generator<unknown, Result>): Promise<Result> {
   let began = performance.now();
   for (;;) {

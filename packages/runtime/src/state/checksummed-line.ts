@@ -1,7 +1,4 @@
-/**
- * Lines that consist of a CRC-32 in eight hexadecimal digits, a space and the text. The checksum detects corruption,
- * not tampering.
- */
+/** A line is a CRC-32 in eight hexadecimal digits, a space and the text. This detects corruption, not tampering. */
 import { crc32 } from "node:zlib";
 
 /** `context`, such as the record's key, is covered by the checksum but not written. */

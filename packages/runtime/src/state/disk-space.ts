@@ -7,10 +7,7 @@ export interface DiskSpace {
   readonly freeFiles: number | undefined;
 }
 
-/**
- * `low` means that the disk is filling up, but there is still time to react. `full` means that other programs can no
- * longer write.
- */
+/** With `low` there is still time to react. With `full`, other programs can no longer write. */
 export type SpaceVerdict = "enough" | "low" | "full";
 
 const mebibyte = 1_048_576;
@@ -29,7 +26,6 @@ export function verdictOf({ freeBytes, totalBytes, freeFiles = lowFiles }: DiskS
   return freeBytes < Math.min(lowMax, totalBytes / 20) || freeFiles < lowFiles ? "low" : "enough";
 }
 
-/** Returns a warning with its remedy, or undefined if there is enough space. */
 export function spaceProblem(directory: string, space: DiskSpace): string | undefined {
   const verdict = verdictOf(space);
   if (verdict === "enough") return undefined;

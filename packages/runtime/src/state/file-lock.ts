@@ -16,17 +16,11 @@ export interface FileLock {
   release(): void;
 }
 
-/**
- * Default time to wait for the holder. A state write takes milliseconds, so a longer wait means that the holder hangs.
- */
+/** A state write takes milliseconds, so a longer wait means that the holder hangs. */
 const defaultWaitMs = 10_000;
 const retryMs = 5;
 
-/**
- * Acquires the lock, waiting up to `waitMs` for a live holder to release it.
- *
- * @throws AgentError STATE_FILE_LOCKED with the holder's pid
- */
+/** @throws AgentError STATE_FILE_LOCKED with the holder's pid, if a live holder keeps the lock beyond `waitMs` */
 export async function acquireFileLock(path: string, waitMs = defaultWaitMs): Promise<FileLock> {
   const mine = `${JSON.stringify({ pid: process.pid, started: startTimeOf(process.pid) ?? "", nonce: randomUUID() })}\n`;
   const deadline = performance.now() + waitMs;

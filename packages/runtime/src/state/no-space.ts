@@ -1,7 +1,6 @@
 /** strerror(3) texts, which `level` passes on without a code. */
 const messages = /no space left|quota exceeded/i;
 
-/** Whether an error, or one of its causes, means a full disk or an exceeded quota. */
 export function isNoSpace(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const { code } = error as NodeJS.ErrnoException;

@@ -1,7 +1,4 @@
-/**
- * All whole-file reads go through this module. It checks type and size first, so that no path can block a process or
- * exhaust its memory.
- */
+/** All whole-file reads go through these type and size checks, so that no path can block or exhaust memory. */
 import { closeSync, constants, fstatSync, openSync, promises, readSync, type Stats, statSync } from "node:fs";
 import { AgentError } from "../agent-error.ts";
 
@@ -11,10 +8,7 @@ export const fileLimits = {
   policy: { bytes: 16 * mebibyte, subject: "policy and data files", remedy: "split it" },
   configuration: { bytes: 4 * mebibyte, subject: "configuration files", remedy: "split it into files of conf.d" },
   secret: { bytes: mebibyte, subject: "keys, tokens, passwords and certificates", remedy: "check the path" },
-  /**
-   * Close to Node's maximum string length, so that any file that an earlier release could write and read is still
-   * accepted.
-   */
+  /** Close to Node's maximum string length, so that every file of an earlier release is still accepted. */
   state: { bytes: 511 * mebibyte, subject: "backups and state files", remedy: "check the path" },
   hashed: { bytes: 1024 * mebibyte, subject: "files that policy hashes", remedy: "hash a smaller file" },
 } as const;
@@ -40,7 +34,6 @@ export class FileRefused extends AgentError {
   }
 }
 
-/** Returns the reason for a message of the form "PATH cannot be read: reason". */
 export function readFailure(error: unknown): string {
   if (error instanceof FileRefused) return error.reason;
   const code = (error as NodeJS.ErrnoException).code;
@@ -66,12 +59,10 @@ export function readBytes(path: string, kind: FileKind, { allowPipe = false, ins
   }
 }
 
-/** Like {@link readBytes}, but decodes UTF-8. */
 export function readUtf8(path: string, kind: FileKind, options?: ReadOptions): string {
   return readBytes(path, kind, options).toString("utf8");
 }
 
-/** Like {@link readBytes}, but does not block the event loop. */
 export async function readBytesAsync(path: string, kind: FileKind): Promise<Buffer> {
   check(path, await promises.stat(path), kind, false);
   return promises.readFile(path, { flag: constants.O_RDONLY | constants.O_NONBLOCK });
@@ -108,10 +99,7 @@ function tooLarge(path: string, kind: FileKind, size?: number): FileRefused {
 const writerWaitMs = 2_000;
 const pollMs = 5;
 
-/**
- * Reads to the end of the file and enforces the size limit again, because pipes and /proc files report no size and any
- * file may grow.
- */
+/** Enforces the size limit again, because pipes and /proc files report no size and any file may grow. */
 function readToEnd(file: number, path: string, status: Stats, kind: FileKind): Buffer {
   const limit = fileLimits[kind].bytes;
   let awaitsWriter = status.isFIFO() && !/^\/(?:dev|proc\/self)\/(?:stdin$|fd\/)/.test(path);

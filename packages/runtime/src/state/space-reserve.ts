@@ -1,7 +1,4 @@
-/**
- * Lets Berth write its small state files on a full disk: a reserve file beside them is truncated as needed, and
- * refilled later.
- */
+/** On a full disk, a reserve file is truncated to make room for Berth's small state files. It is refilled later. */
 import { statSync, truncateSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -11,7 +11,6 @@ export function makeStateDirectory(path: string): void {
   }
 }
 
-/** Wraps a system call's error in an AgentError; returns other errors unchanged. */
 export function stateFileError(path: string, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof AgentError || !("syscall" in error)) return error;
   return new AgentError("STATE_FILE_UNAVAILABLE", `the state file ${path} cannot be used: ${error.message}`, {

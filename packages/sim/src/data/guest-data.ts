@@ -1,14 +1,10 @@
-/**
- * The ground truth about one guest's data: its images, each host's definition of it, and its firmware state. It is
- * independent of what agents believe.
- */
+/** The ground truth about one guest's images, definitions and firmware state, whatever the agents believe. */
 import type { GuestProcess } from "../host/guest-process.ts";
 import { entryOf } from "../time/map-entry.ts";
 
 export interface DataSpec {
   /** Where policy puts the disk. With `local`, each host has an empty image of its own at the same path. */
   readonly storage: "shared" | "local";
-  /** Whether the guest has UEFI variables or a TPM, which each host stores locally. */
   readonly firmware: boolean;
 }
 
@@ -26,7 +22,6 @@ export interface Firmware {
   generation: number;
 }
 
-/** One host's files for the guest. */
 interface HostFiles {
   /** The disk path in libvirt's persistent definition. */
   definition: string;
@@ -69,7 +64,6 @@ export class GuestData {
     return this.on(node).images.get(path) ?? this.#shared.get(path);
   }
 
-  /** Returns the image that a guest process writes to. */
   imageOf(node: number, process: GuestProcess): Image {
     const host = this.on(node);
     const image = this.#images.get(process) ?? host.opened ?? this.at(node, host.definition);
@@ -78,7 +72,6 @@ export class GuestData {
     return image;
   }
 
-  /** Takes an external snapshot. */
   snapshot(node: number, process: GuestProcess): void {
     const backing = this.imageOf(node, process);
     backing.overlay = { ...copyOf(backing, this.#newPath(backing.isShared), backing.isShared), backing };
@@ -90,10 +83,6 @@ export class GuestData {
     this.#pivot(node, process, copyOf(this.imageOf(node, process), this.#newPath(isShared), isShared));
   }
 
-  /**
-   * Copies the image to the same path on a host, unless that host has a local file there. Returns whether it was
-   * copied.
-   */
   copyTo(node: number, image: Image): boolean {
     const { images } = this.on(node);
     if (images.has(image.path)) return false;
@@ -101,7 +90,6 @@ export class GuestData {
     return true;
   }
 
-  /** Whether the destination has the prerequisites and the disk for a live migration. */
   canReceive(from: number, source: GuestProcess, to: number): boolean {
     const image = this.imageOf(from, source);
     return this.on(to).lacks === 0 && (!image.isShared || this.at(to, image.path) === image);
@@ -127,7 +115,6 @@ export class GuestData {
   }
 }
 
-/** Returns the image followed by its backing images. */
 export function chainOf(image: Image | undefined): Image[] {
   return image === undefined ? [] : [image, ...chainOf(image.backing)];
 }

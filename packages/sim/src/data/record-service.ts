@@ -1,8 +1,3 @@
-/**
- * Simulates the state record service of one agent run: it creates, stores, replicates and checks records, and reports
- * readiness.
- */
-
 import {
   type Action,
   compareStateVersions,
@@ -27,7 +22,6 @@ import {
   storedKey,
 } from "./state-record.ts";
 
-/** The parts of the simulated agent that the record service uses. */
 export interface RecordingAgent {
   readonly machine: ProcessHost;
   readonly core: Host;
@@ -40,7 +34,6 @@ export interface RecordingAgent {
 const debounceMs = 20;
 const recordWaitMs = 1_000;
 const exchangeMs = 30_000;
-/** Interval at which readiness is checked and sent again. */
 const readinessMs = 5_000;
 
 export class RecordService {
@@ -96,10 +89,7 @@ export class RecordService {
     }
   }
 
-  /**
-   * Records state after a poll, then calls `next` to pass the poll to the protocol. The record must come first, because
-   * the protocol immediately releases a stopped guest and resumes a paused one.
-   */
+  /** Records state before `next` passes the poll to the protocol, which immediately releases or resumes guests. */
   onPolled(observed: readonly GuestObservation[], next: () => void): void {
     let waiting = 1;
     const done = (): void => {
@@ -119,10 +109,7 @@ export class RecordService {
     done();
   }
 
-  /**
-   * Checks the record and restores the definition and the firmware state from it. If the start is refused, `next` gets
-   * the reason.
-   */
+  /** Restores the definition and firmware state from the record. If the start is refused, `next` gets the reason. */
   prepareStart({ guest, requires }: Extract<Action, { kind: "start-paused" }>, next: (refusal?: string) => void): void {
     const data = this.#ports.data.get(guest);
     if (data === undefined) {
@@ -264,10 +251,7 @@ export class RecordService {
     });
   }
 
-  /**
-   * Returns the content of a new record, or undefined while this host's hypervisor may have older state than the
-   * existing record.
-   */
+  /** Returns `undefined` while this host's hypervisor may have older state than the existing record. */
   #describe(data: GuestData, isStart: boolean): Content | undefined {
     const { node, identity, hypervisor } = this.#machine;
     const guest = data.name;
@@ -288,10 +272,7 @@ export class RecordService {
     return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation, ...replicas };
   }
 
-  /**
-   * Returns the epoch of this host's own claim, or 0. A fenced owner may already know its successor's claim, whose
-   * epoch it must not use.
-   */
+  /** A fenced owner may already know its successor's claim, whose epoch it must not use. */
   #ownEpoch(guest: string): number {
     const claim = this.#agent.core.guest(guest)?.claim;
     return claim?.owner === this.#machine.identity ? claim.epoch : 0;

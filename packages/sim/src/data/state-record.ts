@@ -1,7 +1,4 @@
-/**
- * The simulated state record, the notices that carry it, and the start check. The real ones are in
- * `packages/agent/src/storage/records`.
- */
+/** The real state record and start check are in `packages/agent/src/storage/records`. */
 import type { RecordedReplicas, StartObstacle, StateVersion, StoreReport } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 
@@ -9,10 +6,7 @@ export interface StateRecord extends StateVersion {
   readonly guest: string;
   /** The disk path in the persistent definition. */
   readonly definition: string;
-  /**
-   * Represents the fingerprint of the disk that the guest wrote to. Agents compare its identity and never read its
-   * generation.
-   */
+  /** Represents the fingerprint of the guest's disk. Agents compare its identity and never read its generation. */
   readonly image: Image;
   /** Represents the fingerprint of the owner's firmware files. */
   readonly firmwareFile: Firmware;
@@ -21,7 +15,6 @@ export interface StateRecord extends StateVersion {
   readonly replicas?: readonly RecordedReplicas[];
 }
 
-/** A state record as stored on a host's disk. */
 export interface StoredRecord {
   readonly kind: "state-record";
   readonly record: StateRecord;

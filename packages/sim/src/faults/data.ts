@@ -8,10 +8,7 @@ interface DataWindow {
   readonly fromMs: number;
 }
 
-/**
- * Extra time for recovery: a host that failed to start a guest avoids it for a minute, and a missed record is requested
- * every 30 s.
- */
+/** A host that failed to start a guest avoids it for a minute, and a missed record is requested every 30 s. */
 export const catchUpMs = 90_000;
 
 /**
@@ -42,18 +39,12 @@ export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
   return { ...spec, guests, faults: faults.sort((a, b) => a.atMs - b.atMs), tailMs: spec.tailMs + catchUpMs };
 }
 
-/**
- * Whether a fault manually starts or resumes one of these guests. Data tests exclude such faults: the simulator lacks
- * the libvirt hook that checks a manual start, and a manual resume is not checked at all.
- */
+/** Data tests exclude these: the simulator lacks the hook that checks a manual start, and no resume is checked. */
 export function isManualStart(fault: Fault, guests: readonly number[]): boolean {
   return (fault.kind === "hand-start" || fault.kind === "hand-resume") && guests.includes(fault.guest);
 }
 
-/**
- * Whether a guest is guaranteed a single writer. Gossip mode, duplicates and renames give up that guarantee, and with
- * it the guarantee of starting from the last written state.
- */
+/** Gossip mode, duplicates and renames give up the single writer, and with it the start from the last written state. */
 export function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
   const hasAlias = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
   return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasAlias;
@@ -73,10 +64,7 @@ function generateChange(random: Prng, { hosts }: FleetSpec, guest: number, times
   ]);
 }
 
-/**
- * Generates faults around the first start. That start uses data that no record describes yet, and no other fault comes
- * so early.
- */
+/** The first start uses data that no record describes yet, and no other fault comes so early. */
 function generateEarlyFaults(random: Prng, { hosts, faults }: FleetSpec, { times }: DataWindow): Fault[] {
   if (!random.chance(0.4) || faults.some(({ kind }) => kind === "deadman-stop")) return [];
   const host = random.below(hosts);

@@ -19,11 +19,9 @@ interface GuestOnHost extends OnHost {
   readonly guest: number;
 }
 
-/** The parameters of each kind of fault. */
 export interface FaultShapes {
   /** The hosts in `side` reach only each other. */
   readonly partition: Lasting & { readonly side: readonly number[] };
-  /** Drops traffic in one direction between two hosts. */
   readonly "one-way": Lasting & { readonly from: number; readonly to: number };
   /** The host can send but not receive. */
   readonly deaf: OnHostLasting;
@@ -62,10 +60,7 @@ export interface FaultShapes {
   readonly "libvirtd-restart": OnHostLasting;
   readonly "slow-hypervisor": OnHostLasting & { readonly factor: number };
   readonly hang: OnHostLasting & { readonly operation: "start" | "suspend" | "resume" | "destroy" };
-  /**
-   * The guest's process on this host, if any, can no longer be killed. This is within the protocol's assumptions only
-   * with a watchdog device.
-   */
+  /** The guest's process can no longer be killed. The protocol's assumptions allow this only with a watchdog device. */
   readonly unkillable: GuestOnHost;
   /** An operator runs `virsh start`. The next two kinds are `virsh resume` and `virsh suspend`. */
   readonly "hand-start": GuestOnHost;
@@ -95,9 +90,7 @@ export interface FaultShapes {
   readonly stay: { readonly guest: number };
   /** An operator on this host orders a hold. A duration of 0 ends the hold. */
   readonly hold: OnHostLasting & { readonly subject: HoldSubject };
-  /**
-   * An operator on this host stops a guest, indefinitely unless `endsMs` is given. An `endsMs` of 0 starts the guest.
-   */
+  /** An operator stops a guest, indefinitely unless `endsMs` is given. An `endsMs` of 0 starts the guest. */
   readonly stop: { readonly host: number; readonly guest: number; readonly endsMs?: number };
   /** The host shuts down cleanly, as under a hold, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
@@ -127,20 +120,14 @@ export interface FaultShapes {
   readonly "reset-quorum": OnHost & { readonly voters: readonly number[]; readonly dead: readonly number[] };
   /** A host loses power permanently. */
   readonly "host-lost": OnHost;
-  /**
-   * This machine boots with a copy of the disk and name of the host `of`, so that two machines have one identity. If
-   * `forMs` is given, the clone is then powered off permanently.
-   */
+  /** Boots with a copy of the disk and name of the host `of`. After `forMs`, if given, it is off for good. */
   readonly clone: OnHost & {
     readonly of: number;
     /** The clone has an empty disk and shares only the name. */
     readonly blank?: boolean;
     readonly forMs?: number;
   };
-  /**
-   * The disk acknowledges syncs without persisting them. This and all following faults violate the protocol's
-   * assumptions, so they are run and measured separately.
-   */
+  /** The disk lies about syncs. This and all following faults violate the protocol's assumptions and run separately. */
   readonly "lost-fsync": OnHost;
   readonly drift: OnHost & { readonly rate: number };
   readonly "both-stopped": OnHostLasting;
@@ -152,13 +139,11 @@ export type FaultKind = keyof FaultShapes;
 
 export type FaultBody = { readonly [K in FaultKind]: { readonly kind: K } & FaultShapes[K] }[FaultKind];
 
-/** A fault and the true time at which it happens. */
 export type Fault = { readonly atMs: number } & FaultBody;
 
 /** Duration of a permanent fault, which is still in effect when liveness is checked. */
 export const forEverMs = 1e9;
 
-/** Returns the time at which the last fault of a plan is over. */
 export function endOf(plan: readonly Fault[], hosts: number): number {
   let end = 0;
   for (const fault of plan) {

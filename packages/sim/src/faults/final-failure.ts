@@ -2,10 +2,7 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
 
-/**
- * In half of all fleets, one host fails or is partitioned permanently after all other faults are over. Its guests must
- * then fail over promptly.
- */
+/** In half of all fleets, one host is lost for good after all other faults. Its guests must fail over promptly. */
 export function withFinalFailure(spec: FleetSpec): FleetSpec {
   const random = Prng.stream(spec.seed, "last blow");
   if (spec.hosts < 2 || !random.chance(0.5)) return spec;

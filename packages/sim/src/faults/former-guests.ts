@@ -2,10 +2,7 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 
-/**
- * Adds guests that are shut down, leave policy and usually return. Retention is so short that their registers are
- * deleted while other faults are active.
- */
+/** Guests leave policy and usually return. Retention is so short that registers are deleted during other faults. */
 export function withFormerGuests(
   spec: FleetSpec,
   window: { readonly fromMs: number; readonly forMs: number },

@@ -276,7 +276,6 @@ const injectors: Injectors = {
   ...changes,
 };
 
-/** Injects a fault and schedules its end. */
 export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): void {
   if (fleet.verbose) {
     const where = "host" in fault ? fleet.machineAt(fault.host).name : "fleet";
@@ -339,7 +338,6 @@ function change(fleet: Fleet, guest: number, wanted: Partial<DesiredGuest>): voi
   if (desired !== undefined) Object.assign(desired, wanted);
 }
 
-/** Performs an operator's virsh command on one host. */
 function runVirsh(
   operation: Operation,
   { host, guest }: { host: number; guest: number },

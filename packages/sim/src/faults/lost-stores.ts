@@ -4,10 +4,7 @@ import type { Fault } from "./faults.ts";
 
 export const storeFailoverMs = 15_000;
 
-/**
- * Enables storage probes, and cuts hosts off from storage for about as long as a storage failover takes: one host, two
- * in sequence, or all.
- */
+/** Cuts hosts off from storage for about as long as a storage failover takes: one host, two in sequence, or all. */
 export function withLostStores(spec: FleetSpec, window: { readonly fromMs: number }): FleetSpec {
   // Skip fleets with a cloned host, because disk fencing under the original's name does not fence the clone.
   if (spec.faults.some(({ kind }) => kind === "clone")) return spec;

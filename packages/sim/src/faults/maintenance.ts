@@ -5,8 +5,7 @@ import type { Fault } from "./faults.ts";
 import type { FaultTimes } from "./plan.ts";
 
 /**
- * Adds live migrations, holds and planned restarts, from a separate random stream. Each begins shortly before an
- * existing fault, so that the fault hits one of its phases.
+ * Each migration, hold or restart begins shortly before an existing fault, so that the fault hits one of its phases.
  */
 export function withMaintenance(
   spec: FleetSpec,
@@ -21,8 +20,7 @@ export function withMaintenance(
       ? { atMs: at(), kind: "stay", guest }
       : { atMs: at(), kind: "move", guest, to: random.below(spec.hosts) };
   });
-  // No holds with a quorum reset: the host that resets cannot allow for a hold that it does not know, so an operator
-  // must end holds first.
+  // A host that resets the quorum cannot allow for a hold that it does not know, so an operator must end holds first.
   const holds = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 3]);
   for (let count = 0; count < holds; count++) faults.push(...generateHold(random, spec, at(), times));
   const restarts = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 2]);
@@ -31,10 +29,7 @@ export function withMaintenance(
   return { ...spec, guests, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/**
- * Generates a planned restart of one agent, or of several at about the same time. Some return after their long lease
- * has expired.
- */
+/** Some agents return after their long lease has expired. */
 function generateRestarts(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
   return Array.from({ length: random.pick([1, 1, 2, spec.hosts]) }, () => ({
     atMs: atMs + random.below(300),

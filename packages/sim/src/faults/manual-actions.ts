@@ -16,7 +16,6 @@ interface Window {
   readonly forMs: number;
 }
 
-/** Randomly adds class guards and manual actions to a fleet. */
 export function withManualActions(spec: FleetSpec, window: Window): FleetSpec {
   const random = Prng.stream(spec.seed, "people");
   const guarded = spec.guests.map((guest) => (random.chance(0.3) ? { ...guest, guarded: true } : guest));
@@ -79,10 +78,7 @@ function renamed({ random, at, guest, spec }: GeneratorContext): ManualAction {
   return { guests: [...spec.guests, alias], faults: [change] };
 }
 
-/**
- * Generates a fleet-wide power cut with a broken policy or wiped disk on one host. Policy is not broken in fleets with
- * a gossip-mode guest, because that guest would wait for its former owner.
- */
+/** Policy stays intact in fleets with a gossip-mode guest, because that guest would wait for its former owner. */
 function powerCutWithHostFault({ random, at, host, window, spec }: GeneratorContext): ManualAction {
   const atMs = at();
   const forMs = randomDuration(random, window.times) + 2_000;

@@ -3,10 +3,7 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 import { type FaultTimes, randomDuration } from "./plan.ts";
 
-/**
- * In one fleet of six, policy switches a guest between gossip and quorum mode during another fault, and in half of
- * those it switches back. Uses a separate random stream, so all other fleets are unchanged.
- */
+/** In one fleet of six, a guest switches between gossip and quorum mode during a fault. Half of them switch back. */
 export function withModeChange(spec: FleetSpec, times: FaultTimes): FleetSpec {
   const random = Prng.stream(spec.seed, "mode");
   const changed = random.below(spec.guests.length);

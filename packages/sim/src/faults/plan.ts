@@ -26,7 +26,6 @@ interface GeneratorContext {
   readonly kinds: readonly FaultKind[] | undefined;
 }
 
-/** Relative frequency of each kind of fault. */
 const weights: readonly (readonly [FaultKind, number])[] = [
   ["partition", 10],
   ["one-way", 6],
@@ -60,7 +59,6 @@ const weights: readonly (readonly [FaultKind, number])[] = [
 
 const weightSum = weights.reduce((sum, [, weight]) => sum + weight, 0);
 
-/** Generates a plan of up to `max` faults within `windowMs`, sorted by time. */
 export function generateFaults(
   context: Omit<GeneratorContext, "lastHost">,
   max: number,
@@ -79,10 +77,6 @@ export function generateFaults(
   return withoutCollisions(faults.sort((a, b) => a.atMs - b.atMs));
 }
 
-/**
- * Generates a duration: either near one of the protocol's thresholds, or anything from a fraction of T_fence to several
- * times T_fence.
- */
 export function randomDuration(random: Prng, times: FaultTimes): number {
   const { fenceMs, killMs, leaseMs } = times;
   if (random.chance(0.35)) {
@@ -186,7 +180,6 @@ function generateReplacement(context: GeneratorContext, members: number): FaultB
   return { kind: "replace-voter", out: random.pick(spec.voters), by: random.pick(others) };
 }
 
-/** Generates one side of a partition, which avoids having no host or all hosts. */
 function randomSide(random: Prng, members: number): number[] {
   const side: number[] = [];
   for (let node = 0; node < members; node++) if (random.chance(0.5)) side.push(node);
@@ -216,7 +209,6 @@ export function withoutCollisions(faults: readonly Fault[]): Fault[] {
   return kept;
 }
 
-/** Whether `other` is a suspension from which the host wakes after its process became unkillable. */
 function wakes(other: Fault, stuck: Fault & { host: number }): boolean {
   return other.kind === "freeze" && other.host === stuck.host && other.atMs + other.forMs > stuck.atMs;
 }

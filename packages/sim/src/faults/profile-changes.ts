@@ -3,10 +3,7 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 
-/**
- * The profiles that a fleet may change to, by initial profile. A host's watchdog device keeps its timeout, which the
- * new profile must allow for.
- */
+/** Keyed by initial profile. A host's watchdog device keeps its timeout, which the new profile must allow for. */
 const targets: Readonly<Record<ProfileName, readonly ProfileName[]>> = {
   fast: ["fast", "lan", "standard"],
   lan: ["fast", "lan", "standard"],
@@ -15,10 +12,7 @@ const targets: Readonly<Record<ProfileName, readonly ProfileName[]>> = {
   wan: [],
 };
 
-/**
- * In one fleet of four, the profile changes up to three times, each time close to a fault or right after the previous
- * change.
- */
+/** In one fleet of four, the profile changes up to three times, each near a fault or right after the last change. */
 export function withProfileChanges(spec: FleetSpec, fromMs: number): FleetSpec {
   const random = Prng.stream(spec.seed, "profile");
   const isReset = spec.faults.some(({ kind }) => kind === "reset-quorum");
@@ -35,8 +29,7 @@ export function withProfileChanges(spec: FleetSpec, fromMs: number): FleetSpec {
     longestMs = Math.max(longestMs, grantMs(profiles[profile]));
     faults.push({ atMs, kind: "change-profile", profile });
   }
-  // Recovery takes as long as under the slowest profile, and a change may have to wait for the quarantine of the
-  // previous change.
+  // Recovery takes as long as under the slowest profile, and a change may wait for the previous one's quarantine.
   const tailMs = spec.tailMs + 5 * Math.max(0, longestMs - grantMs(profiles[spec.profile])) + longestMs;
   return { ...spec, tailMs, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
 }

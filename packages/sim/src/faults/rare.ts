@@ -17,16 +17,13 @@ const shares: readonly (readonly [RareFault, number])[] = [
   ["reset-quorum", 0.06],
 ];
 
-/** The time window for rare faults, and the protocol's thresholds. */
 export interface RareWindow {
   readonly times: FaultTimes;
   readonly fromMs: number;
   readonly forMs: number;
-  /** Whether every fleet gets a rare fault. */
   readonly always: boolean;
 }
 
-/** Adds at most one rare fault to a fleet. */
 export function withRareFault(spec: FleetSpec, window: RareWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "rare");
   const kind = window.always ? random.pick(shares)[0] : randomKind(random);
@@ -55,10 +52,7 @@ function randomTime(random: Prng, { fromMs, forMs }: RareWindow): number {
   return Math.round(fromMs + random.unit() * forMs);
 }
 
-/**
- * Adds a machine with a copy of a host's disk. In half of the fleets, the original has a fault while the clone is
- * running.
- */
+/** In half of the fleets, the original has a fault while the clone is running. */
 function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   const host = spec.hosts + spec.witnesses + spec.spares;
   const of = random.below(spec.hosts);
@@ -80,7 +74,6 @@ function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec
   return { ...added(spec, faults), spares: spec.spares + 1 };
 }
 
-/** Adds an operator's confirmation that a powered-off host is dead, given before the host is back. */
 function withConfirmDead(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   if (spec.hosts < 2) return spec;
   const losses = spec.faults.filter((fault) => fault.kind === "power-loss");

@@ -3,16 +3,13 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 import { type FaultTimes, randomDuration, withoutCollisions } from "./plan.ts";
 
-/**
- * Blocks UDP in a quarter of all fleets, and gives half of all fleets faults that only the lease threads can survive.
- */
+/** Blocks UDP in a quarter of all fleets, and gives half of them faults that only the lease threads can survive. */
 export function withStalls(spec: FleetSpec, window: { times: FaultTimes; fromMs: number; forMs: number }): FleetSpec {
   const random = Prng.stream(spec.seed, "stalls");
   const blocked = random.chance(0.25) ? { ...spec, blocksDatagrams: true } : spec;
   if (random.chance(0.5)) return blocked;
   const stalls = Array.from({ length: 1 + random.below(3) }, (): Fault => {
-    // Start half of the stalls shortly before another fault, so that a fence or a seal hits a lease that is being
-    // extended.
+    // Half of the stalls start just before another fault, so that a fence or a seal hits a lease being extended.
     const other = spec.faults.length > 0 && random.chance(0.5) ? random.pick(spec.faults).atMs : undefined;
     const anyMs = window.fromMs + random.unit() * window.forMs;
     const atMs = other === undefined ? anyMs : Math.max(window.fromMs, other - random.unit() * window.times.fenceMs);

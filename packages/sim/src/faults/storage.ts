@@ -29,8 +29,7 @@ export function withStorage(spec: FleetSpec, window: StorageWindow): FleetSpec {
     const generated = disks[guest.twinOf ?? index] ?? plainDisk;
     // A clone claims guests under the original's identity, so there is no previous owner to fence from their disks.
     const disk: DiskSpec = hasClone ? { ...generated, client: "process" } : generated;
-    // These guests may run twice, because of their mode or from before the fleet existed. Disk locks would prevent
-    // that.
+    // These guests may run twice, by their mode or from before the fleet existed. Disk locks would prevent that.
     if (guest.mode === "gossip" || guest.changesMode === true || guest.runsAlreadyOn.length > 1) return guest;
     const fencesDisk = disk.client === "kernel" && disk.kind === "no locks" && !window.hasWatchdog;
     return { ...guest, disk, ...(fencesDisk && { fencesDisk }) };

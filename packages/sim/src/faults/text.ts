@@ -1,7 +1,6 @@
 import { type FleetSpec, nodeName } from "../world/fleet-spec.ts";
 import { type Fault, type FaultKind, type FaultShapes, forEverMs } from "./faults.ts";
 
-/** Maps indexes to the names of machines and guests. */
 interface Names {
   host(node: number): string;
   hosts(nodes: readonly number[]): string;
@@ -87,7 +86,6 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `an outer hypervisor pauses ${n.host(f.host)} for ${seconds(f.forMs)}, clocks included (outside the assumptions)`,
 };
 
-/** Describes a fault for the simulation log and for the shortest trace. */
 export function faultText(spec: FleetSpec, fault: Fault): string {
   const host = (node: number): string => nodeName(spec, node);
   const names: Names = {

@@ -8,7 +8,6 @@ interface Agent {
   whenAwake(work: () => void): void;
 }
 
-/** Executes one agent's actions on the simulated hypervisor and storage. */
 export class ActionExecutor {
   readonly #agent: Agent;
   readonly #ports: HostPorts;

@@ -36,7 +36,6 @@ const feedLateMs = 1000;
 /** Number of events that a stopped process's sockets buffer. Further events are lost. */
 const backlogMax = 5000;
 
-/** One agent run on one machine. */
 export class AgentProcess {
   readonly machine: ProcessHost;
   /** Guests whose process this agent run has reported as unresponsive. */
@@ -106,12 +105,10 @@ export class AgentProcess {
     return this.#alive;
   }
 
-  /** Whether the process got SIGSTOP or its host is frozen. */
   get stopped(): boolean {
     return this.#stopped || this.machine.frozen;
   }
 
-  /** Whether the main thread is stalled or stopped. */
   get halted(): boolean {
     return this.#stalls > 0 || this.stopped;
   }
@@ -188,7 +185,6 @@ export class AgentProcess {
     else this.whenAwake(() => this.records?.onNotice(from, notice));
   }
 
-  /** Polls the hypervisor for all guests, after a change or periodically. */
   observe(): void {
     if (!this.#alive || !this.machine.isHypervisor) return;
     if (!this.#observations.request()) return;
@@ -236,10 +232,7 @@ export class AgentProcess {
     };
   }
 
-  /**
-   * Returns a timer in virtual time. Its work is dropped if the process has crashed, and deferred while the process is
-   * stopped.
-   */
+  /** The timer's work is dropped if the process has crashed, and deferred while the process is stopped. */
   #timer(): BatchTimer {
     const { queue } = this.#ports;
     return {
@@ -251,9 +244,7 @@ export class AgentProcess {
     };
   }
 
-  /**
-   * Runs `work` now, or when a halted process continues, as the kernel buffers results for it. Dropped after a crash.
-   */
+  /** Defers `work` while the process is halted, as the kernel buffers results for it. A crash drops it. */
   whenAwake(work: () => void): void {
     if (!this.#alive) return;
     if (this.halted) this.#held.push(work);
@@ -321,10 +312,7 @@ export class AgentProcess {
     this.handle({ kind: "peers-heard", peers: this.#ports.reachablePeers(machine.node) });
   }
 
-  /**
-   * Reports the guests that have left state on this host. Needed only if retention is short enough for registers to be
-   * deleted.
-   */
+  /** Reports the guests that have left state here. Needed only if retention is short enough to delete registers. */
   #reportRemains(): void {
     if (this.#ports.settings.retentionMs === undefined) return;
     const { hypervisor, disk } = this.machine;

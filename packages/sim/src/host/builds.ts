@@ -14,9 +14,7 @@ export interface Builds {
   readonly replicas?: Rules["replicas"];
 }
 
-/**
- * Deliberate bugs in the code that drives the state machines. Each is enabled by one mutant, and all are off otherwise.
- */
+/** Deliberate bugs in the code that drives the state machines. Each is enabled by one mutant. */
 export interface LoopFlaws {
   /** Sends and acts before the disk has synced. */
   readonly sendsBeforePersist?: boolean;
@@ -46,7 +44,6 @@ export interface LoopFlaws {
   readonly marksUnclaimed?: boolean;
 }
 
-/** The unmodified protocol. */
 export const productionBuilds: Builds = {
   host: createHost,
   deadMan: createDeadMan,

@@ -25,7 +25,6 @@ const idlePollMs = 500;
 /** How long the dead-man waits for libvirt to report a guest's state. */
 const stateDeadlineMs = 100;
 
-/** The dead-man of one machine, for one boot. */
 export class DeadManProcess {
   readonly #machine: ProcessHost;
   readonly #ports: HostPorts;

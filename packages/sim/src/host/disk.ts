@@ -36,14 +36,12 @@ export interface DiskListener {
 
 export class Disk {
   readonly records = new Map<string, unknown>();
-  /** Whether the disk acknowledges syncs without syncing. This is outside the protocol's assumptions. */
   lying = false;
   /** Extra latency of every sync. */
   slowMs = 0;
   steady = false;
   #unsynced: Cached[] = [];
   #busyUntilMs = 0;
-  /** Start time of the most recently scheduled sync. */
   #lastSyncMs = 0;
   #inFlight = new Set<Batch>();
   #queue: EventQueue;
@@ -99,7 +97,6 @@ export class Disk {
     this.#unsynced = [];
   }
 
-  /** Replaces the disk with an empty one. Pending batches are lost. */
   wipe(): void {
     for (const batch of this.#inFlight) batch.settled = true;
     this.#inFlight.clear();

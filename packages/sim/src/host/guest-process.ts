@@ -7,28 +7,18 @@ export interface GuestProcess {
   /** Start time in true time. The simulated hosts' wall clocks are accurate. */
   readonly startedAtMs: number;
   paused: boolean;
-  /**
-   * Whether the main loop is stuck in the kernel, so that suspend, resume and SIGKILL fail. Only a host reset ends the
-   * process.
-   */
+  /** The main loop is stuck in the kernel, so suspend, resume and SIGKILL fail. Only a host reset ends the process. */
   unkillable: boolean;
   /** Whether SIGSTOP has taken effect. A frozen process does not execute or respond to calls, and keeps its locks. */
   isFrozen?: boolean;
-  /** Whether the last SIGSTOP had no effect. */
   missedFreeze?: boolean;
-  /**
-   * Whether an operator started or resumed the process with virsh. Cleared when the agent next starts, resumes or
-   * suspends it.
-   */
+  /** An operator started or resumed it with virsh. Cleared when the agent next starts, resumes or suspends it. */
   isManual: boolean;
   /** Whether the last resume was requested before the host was suspended, and took effect when the host woke. */
   resumedAtWake: boolean;
   /** Whether an operator started this process with virsh. Never cleared. */
   readonly startedManually: boolean;
-  /**
-   * Whether the process was killed while a thread is blocked on storage in the kernel. It no longer executes, but still
-   * exists.
-   */
+  /** The process was killed while a thread is blocked on storage. It no longer executes, but still exists. */
   isDying: boolean;
   /** Whether an operator suspended the running process with virsh, and it has not been resumed since. */
   pausedManually: boolean;
@@ -36,7 +26,6 @@ export interface GuestProcess {
   readonly restoredFrom: GuestProcess | undefined;
   /** Whether the process is the source or destination of a live migration in progress. */
   isMoving: boolean;
-  /** Number of times the process began to execute. */
   executions: number;
   /** For the destination of a migration: the source's `executions` when the last of its memory was sent. */
   copiedAfter?: number;
@@ -44,8 +33,4 @@ export interface GuestProcess {
   refusedSinceMs?: number | undefined;
 }
 
-/**
- * What ended a process: libvirt, SIGKILL, power loss, a guest shutdown, a managed save, a live migration or a guest
- * crash.
- */
 export type EndedBy = "destroy" | "kill" | "power" | "shutdown" | "save" | "move" | "crash";

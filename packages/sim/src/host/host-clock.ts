@@ -11,7 +11,6 @@ export interface Reading {
   readonly monotonicMs: number;
 }
 
-/** Both clocks of one machine, as functions of true time. */
 export class HostClock {
   #rate: number;
   #anchorTrueMs: number;
@@ -38,12 +37,10 @@ export class HostClock {
     return this.bootMs(until) - this.#sleptMs;
   }
 
-  /** Returns the true time at which the boot-time clock shows `bootMs`. */
   trueMsAtBoot(bootMs: number): number {
     return this.#anchorTrueMs + (bootMs - this.#anchorBootMs) / this.#rate;
   }
 
-  /** Restarts both clocks for a new boot. */
   reboot(trueMs: number, offsetMs: number): void {
     this.#anchorTrueMs = trueMs;
     this.#anchorBootMs = offsetMs;
@@ -62,11 +59,7 @@ export class HostClock {
     this.#frozenSinceMs ??= trueMs;
   }
 
-  /**
-   * Ends a freeze, during which the boot-time clock has advanced and the monotonic clock has not.
-   *
-   * @param blind true if an outer hypervisor paused the host with all its clocks, so that neither has advanced
-   */
+  /** `blind` means that an outer hypervisor paused the host with all its clocks, so that neither has advanced. */
   thaw(trueMs: number, blind: boolean): void {
     const since = this.#frozenSinceMs;
     if (since === undefined) return;

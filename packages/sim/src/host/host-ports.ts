@@ -43,14 +43,11 @@ export interface ProcessHost {
   feed: DeadManFeed | undefined;
   /** The content of the lease thread's file in tmpfs. */
   extendedLease: ExtendedLease | undefined;
-  /** Counts the dead-man's heartbeats. */
   readonly heartbeat: number;
   /** Boot time at which the dead-man last had to stop guests, or 0 if it never did. */
   stoppedMs: number;
-  /** The guests that the dead-man's heartbeat lists as frozen. */
   frozenGuests: readonly string[];
   surrenderedGuests: readonly string[];
-  /** Whether the host's copy of the policy is unreadable, so that a newly started agent knows of no guest. */
   readonly isPolicyBroken: boolean;
   /** True time at which an agent on this host received the current policy, or infinity if none has. */
   policyReceivedMs: number;
@@ -63,10 +60,8 @@ export interface ProcessHost {
   feedWatchdog(): void;
 }
 
-/** The outcome of a live migration. */
 export type MigrationOutcome = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
 
-/** The interface through which a machine and its processes use the simulated world and report to it. */
 export interface HostPorts {
   readonly queue: EventQueue;
   /** The random stream for all variation on hosts: polls, response times and observation delays. */
@@ -82,11 +77,9 @@ export interface HostPorts {
   notify(from: number, to: string, notice: Notice): void;
   /** The guests whose data is modeled. */
   readonly data: ReadonlyMap<string, GuestData>;
-  /** The replicated disks, by guest. */
   readonly mirrors: ReadonlyMap<string, Mirror>;
   /** Reports that an owner has created a state record, before the record is durable. */
   recorded(record: StateRecord): void;
-  /** Writes a line to the simulation log, if there is one. */
   log(where: string, text: string): void;
   /** Whether {@link log} has any effect. If not, callers skip formatting the text. */
   readonly verbose: boolean;
@@ -94,24 +87,16 @@ export interface HostPorts {
   members(): readonly FleetHost[];
   /** Returns the peers whose agents are responsive and reachable in both directions. */
   reachablePeers(node: number): readonly ReachablePeer[];
-  /** Reports that a machine has joined the fleet. */
   joined(node: number): void;
-  /** Reports that an agent is receiving this event. */
   delivered(node: number, event: HostEvent): void;
-  /** Reports that an agent has started, so that its peers connect to it. */
   agentStarted(node: number): void;
-  /** Resets a host whose watchdog device has fired. */
   resetHost(node: number): void;
-  /** Fences a host off from a guest's disk at the storage. */
   fenceDisk(host: string, guest: string): void;
-  /** Starts a live migration from this machine. */
   move(
     from: number,
     action: Extract<Action, { kind: "move" }>,
     ended: (end: MigrationOutcome) => void,
   ): { cancel(): void };
-  /** Settings that all hosts share. */
   readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
-  /** Reports an exception thrown by a protocol state machine. */
   coreThrew(host: string, error: unknown): void;
 }

@@ -7,16 +7,12 @@ import { type Call, type CallResult, LibvirtCalls, type Operation } from "./libv
 
 export type { CallResult, Operation } from "./libvirt-calls.ts";
 
-/** A request from Berth to the hypervisor: a libvirt call, a shutdown or a signal. */
 export type HypervisorRequest = Operation | "shutdown" | "kill";
 
-/** Observes a hypervisor, for the oracle and the log. */
 export interface HypervisorListener {
   /** Called when Berth makes a request, which may take effect much later or never. */
   requested?(request: HypervisorRequest, guest: string): void;
-  /** Called when a process starts or stops executing. */
   executionChanged(process: GuestProcess, executing: boolean): void;
-  /** Called when a process has ended, with the cause. */
   ended(process: GuestProcess, by: EndedBy): void;
 }
 
@@ -31,16 +27,12 @@ export const measuredTimes: HypervisorTimes = {
 
 /** A rare slow call takes up to this multiple of its measured time. */
 const worstFactor = 4;
-/**
- * Probability that a SIGSTOP goes to a thread that is blocked in the kernel, so that the other threads keep running.
- */
+/** A SIGSTOP may go to a thread that is blocked in the kernel, so that the other threads keep running. */
 const missedStopChance = 0.1;
-/** libvirtd and the guest processes of one machine. */
 export class Hypervisor {
   readonly processes = new Map<string, GuestProcess>();
   /** Guests with a managed save image on this host, and the process that was saved. */
   readonly saved = new Map<string, GuestProcess>();
-  /** Multiplies the duration of every call. */
   slowness = 1;
   /** Disables random variation in timing. Failover measurements use it to fix starts at 0.4 s. */
   steady = false;
@@ -143,7 +135,6 @@ export class Hypervisor {
     this.#storage.thawed(process);
   }
 
-  /** Makes calls of this kind hang until {@link unhang}. */
   hang(operation: Operation): void {
     this.#calls.hang(operation);
   }
@@ -243,9 +234,7 @@ export class Hypervisor {
     return "done";
   }
 
-  /**
-   * Managed save: QEMU writes its memory to a file and exits. Fails without storage, because pending I/O cannot drain.
-   */
+  /** A managed save fails without storage, because pending I/O cannot drain. */
   #save(process: GuestProcess): CallResult {
     if (this.#storage.lostMs !== undefined) return "failed";
     this.saved.set(process.guest, process);

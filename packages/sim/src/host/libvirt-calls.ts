@@ -12,10 +12,7 @@ import type { GuestProcess } from "./guest-process.ts";
 
 export type Operation = "start" | "suspend" | "resume" | "destroy" | "let-go" | "save" | "restore";
 
-/**
- * The result of a libvirt call. `failed`: the domain is missing or already exists, or libvirtd stopped. `held`: another
- * host has locked the disk.
- */
+/** `failed`: the domain is missing or already exists, or libvirtd stopped. `held`: another host has the disk lock. */
 export type CallResult = "done" | "failed" | "held";
 
 export interface Call {
@@ -31,7 +28,6 @@ export interface Call {
   drains: boolean;
 }
 
-/** The machine on which the calls act. */
 interface CallHost {
   readonly processes: ReadonlyMap<string, GuestProcess>;
   isAsleep(): boolean;
@@ -96,7 +92,6 @@ export class LibvirtCalls {
     this.#calls.clear();
   }
 
-  /** Discards every pending call without a response. */
   dropAll(): void {
     for (const calls of this.#calls.values()) {
       for (const call of calls) {

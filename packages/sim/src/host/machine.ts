@@ -40,7 +40,6 @@ export class Machine implements ProcessHost {
   readonly isHypervisor: boolean;
   readonly clock: HostClock;
   readonly disk: Disk;
-  /** This host's client of the storage that holds the guests' disks. */
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
   readonly watchdogMs: number;
@@ -56,10 +55,7 @@ export class Machine implements ProcessHost {
   stoppedMs = 0;
   frozenGuests: readonly string[] = [];
   surrenderedGuests: readonly string[] = [];
-  /**
-   * Whether the host's copy of the policy is unreadable. A running agent keeps its policy; a newly started one knows of
-   * no guest.
-   */
+  /** With an unreadable policy, a running agent keeps its own copy; a newly started one knows of no guest. */
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
   deadMan: DeadManProcess | undefined;
@@ -68,7 +64,6 @@ export class Machine implements ProcessHost {
   wipedAtMs = Number.NEGATIVE_INFINITY;
   /** True while guests resume executing because the host is being thawed. */
   waking = false;
-  /** Whether the machine has joined the fleet. */
   member = false;
   #offReasons = 0;
   #powered = true;
@@ -113,7 +108,6 @@ export class Machine implements ProcessHost {
     return `${this.name}-boot-${this.#bootCount}`;
   }
 
-  /** Whether an agent is running here and handling events. */
   get isResponsive(): boolean {
     return this.agent?.alive === true && !this.agent.halted;
   }
@@ -176,7 +170,6 @@ export class Machine implements ProcessHost {
     this.#reconcileAgent();
   }
 
-  /** Replaces the disk with an empty one. */
   wipeDisk(): void {
     this.disk.wipe();
     this.wipedAtMs = this.#ports.queue.nowMs;

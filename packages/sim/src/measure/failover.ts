@@ -5,10 +5,7 @@ import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts, sixGuests } from "./measured-fleet.ts";
 import { inSeconds, type Summary, summarize, table } from "./statistics.ts";
 
-/**
- * Targets for the time from a power cut until a guest executes elsewhere, with five hosts, three voters, six guests and
- * starts of 0.4 s.
- */
+/** From a power cut until a guest executes elsewhere, with five hosts, three voters, six guests and starts of 0.4 s. */
 export const failoverTargets: Readonly<
   Partial<Record<ProfileName, { readonly p50Ms: number; readonly p95Ms: number }>>
 > = {
@@ -16,9 +13,7 @@ export const failoverTargets: Readonly<
   fast: { p50Ms: 4000, p95Ms: 5500 },
 };
 
-/**
- * Measures failover times. Each seed cuts the power of one host, in rotation, at a random point between two renewals.
- */
+/** Each seed cuts the power of one host, in rotation, at a random point between two renewals. */
 export function measureFailover(profile: ProfileName, seeds: number): Summary {
   const times: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) times.push(...failoverTimes(profile, seed));
@@ -48,7 +43,6 @@ function failoverTimes(profile: ProfileName, seed: number): number[] {
   return times;
 }
 
-/** Prints the failover times of all profiles. Returns false if a target is missed. */
 export function reportFailover(print: (line: string) => void, seeds = 60): boolean {
   let met = true;
   const rows = (Object.keys(profiles) as ProfileName[]).map((profile) => {

@@ -6,7 +6,6 @@ import type { WorldOptions } from "../world/world-options.ts";
 import { measuredFleet } from "./measured-fleet.ts";
 import { inSeconds, table } from "./statistics.ts";
 
-/** The cost of getting every guest running. */
 export interface Settling {
   readonly guests: number;
   /** Time until all guests ran, or infinity if that took more than two minutes. */
@@ -36,10 +35,7 @@ function largeFleet(hosts: number, count: number): FleetSpec {
   return { ...spec, hosts, voters, guests, memoryGib };
 }
 
-/**
- * Adds all guests in one policy change, which reaches the hosts within 3 s. Then a tenth of the hosts lose power
- * together.
- */
+/** One policy change adds all guests and reaches the hosts within 3 s. Then a tenth of the hosts lose power at once. */
 export function grow(hosts: number, count: number, options: WorldOptions = {}) {
   const counts = { running: 0, asked: 0, paused: 0 };
   const counted = (message: Message): boolean => {

@@ -17,7 +17,6 @@ const settledMs = 130_000;
 const measuredMs = 120_000;
 const slotMs = 10;
 
-/** Counts one host's events, messages and writes by kind. */
 export class IdleCount {
   readonly #counts = new Map<string, number>();
   #lastSlot = -1;
@@ -47,7 +46,6 @@ export class IdleCount {
     return [...this.#counts.keys()];
   }
 
-  /** Returns the rate per second since the snapshot `before`. */
   rate(name: string, before: IdleCount, ms: number): number {
     return ((this.#counts.get(name) ?? 0) - (before.#counts.get(name) ?? 0)) / (ms / 1000);
   }
@@ -59,14 +57,11 @@ export class IdleCount {
   }
 }
 
-/** The rates measured in an idle fleet. */
 export interface IdleRates {
   readonly names: readonly string[];
-  /** Returns the average rate per second among voters, or among non-voters. */
   rate(name: string, voting: boolean): number;
 }
 
-/** Runs the idle fleet and returns its rates. */
 export function measureIdle(profile: ProfileName): IdleRates {
   const counts = new Map<string, IdleCount>();
   const builds = {
@@ -131,7 +126,6 @@ function idleFleet(profile: ProfileName): FleetSpec {
   };
 }
 
-/** Prints one table per profile. Always returns true, because there is no target. */
 export function reportIdle(print: (line: string) => void): boolean {
   for (const profile of ["lan", "fast"] as const) {
     const rates = measureIdle(profile);

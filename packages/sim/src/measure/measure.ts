@@ -18,19 +18,12 @@ const measurements: Readonly<Record<string, (print: (line: string) => void) => b
   speed: (print) => reportSpeed(print),
 };
 
-/**
- * Measurements excluded from `all`. Every host tracks every guest, which takes gigabytes
- * (`NODE_OPTIONS=--max-old-space-size=16000`).
- */
+/** Not in `all`: every host tracks every guest, which takes gigabytes (`NODE_OPTIONS=--max-old-space-size=16000`). */
 const large: typeof measurements = { "growth-300": (print) => reportGrowth(print, 300, 10_000) };
 
 export const measurementNames = Object.keys({ ...measurements, ...large });
 
-/**
- * Runs one measurement, or `all`.
- *
- * @returns the exit code: 1 when a target is missed, 64 for an unknown name
- */
+/** Runs one measurement, or `all`. Returns the exit code: 1 when a target is missed, 64 for an unknown name. */
 export function measure(name: string, print: (line: string) => void): number {
   const chosen = name === "all" ? Object.keys(measurements) : [name];
   let code = 0;

@@ -1,7 +1,6 @@
 import { profiles } from "@berth/claims";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 
-/** The identical guests of a measured fleet. */
 export interface MeasuredGuests {
   readonly count: number;
   /** Prefix of the guests' names. Placement depends on names, so a different prefix gives different figures. */
@@ -9,7 +8,6 @@ export interface MeasuredGuests {
   readonly memoryMib: number;
 }
 
-/** The guests that most measurements use. */
 export const sixGuests: MeasuredGuests = { count: 6, prefix: "web", memoryMib: 1024 };
 
 /** Number of hosts in a measured fleet. The first three are voters. */

@@ -19,7 +19,6 @@ interface MessageRate {
   readonly others: number;
 }
 
-/** Measures the requests per second at one voter of an idle fleet. */
 export function measureMessages(hosts: number, guests: number): MessageRate {
   const voters = hosts < 10 ? 3 : 5;
   const spec: FleetSpec = {
@@ -62,7 +61,6 @@ export function measureMessages(hosts: number, guests: number): MessageRate {
   };
 }
 
-/** Prints the rates for each fleet size. Always returns true, because there is no target. */
 export function reportMessages(print: (line: string) => void): boolean {
   const rows: string[][] = [];
   for (const [hosts, guests] of [

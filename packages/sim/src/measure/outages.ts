@@ -6,10 +6,7 @@ import { World } from "../world/world.ts";
 import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 import { inSeconds, summarize, table } from "./statistics.ts";
 
-/**
- * Measures the cost of a network outage: how long guests are down, and how many fail over although their host was
- * healthy.
- */
+/** Measures how long a network outage keeps guests down, and how many fail over although their host was healthy. */
 const outagesMs = [1000, 5000, 30_000, 120_000];
 const shapes: readonly { readonly name: string; readonly fault: (forMs: number) => FaultBody }[] = [
   { name: "whole network", fault: (forMs) => ({ kind: "outage", forMs }) },
@@ -21,7 +18,6 @@ interface OutageCost {
   readonly takeovers: number;
 }
 
-/** Runs one kind of outage once per seed. */
 export function measureOutage(profile: ProfileName, fault: FaultBody, seeds: number): OutageCost {
   const pausedMs: number[] = [];
   let takeovers = 0;
@@ -57,7 +53,6 @@ function outageCost(profile: ProfileName, fault: FaultBody, seed: number): Outag
   return { pausedMs: [...paused.values()], takeovers: world.oracle.takeovers.length - before };
 }
 
-/** Prints the cost of each outage. Always returns true, because there is no target. */
 export function reportOutages(print: (line: string) => void, seeds = 20): boolean {
   print(
     `Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`,

@@ -6,10 +6,7 @@ import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import { inSeconds, summarize, table } from "./statistics.ts";
 
-/**
- * A fault that violates one of the protocol's assumptions. It is injected into otherwise ordinary fleets, to measure in
- * how many of them two copies of a guest execute, and for how long. `name` also seeds the random stream.
- */
+/** Injected into ordinary fleets to measure how often and how long a guest runs twice. `name` seeds the randomness. */
 interface AssumptionViolation {
   readonly name: string;
   readonly assumption: string;
@@ -129,7 +126,6 @@ function measureOutside(outside: AssumptionViolation, seeds: number): OutsideCos
   return { fleets: seeds, doubled, broken, overlapMs };
 }
 
-/** Prints the cost of each violated assumption. Always returns true, because there is no target. */
 export function reportOutside(print: (line: string) => void, seeds = 100): boolean {
   const rows = outsideFaults.map((outside) => {
     const { fleets, doubled, broken, overlapMs } = measureOutside(outside, seeds);

@@ -4,7 +4,6 @@ import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 /** Target speed for an idle fleet of five hosts and six guests, in virtual seconds per real second on one core. */
 const targetSpeed = 300;
 
-/** Runs an idle fleet for `virtualMs`, and measures the speed against CPU time. */
 export function measureSpeed(virtualMs: number): { readonly speed: number; readonly events: number } {
   const world = new World(measuredFleet("lan", 1, sixGuests));
   const before = process.cpuUsage();
@@ -13,7 +12,6 @@ export function measureSpeed(virtualMs: number): { readonly speed: number; reado
   return { speed: virtualMs / ((user + system) / 1000), events: world.queue.scheduled };
 }
 
-/** Prints the speed. Returns false if it is below the target. */
 export function reportSpeed(print: (line: string) => void): boolean {
   measureSpeed(60_000);
   const { speed, events } = measureSpeed(600_000);

@@ -3,10 +3,8 @@ import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts } from "./measured-fleet.ts";
 import { inSeconds, summarize, table } from "./statistics.ts";
 
-/** How a fleet starts: for the first time, or after a fleet-wide power cut. */
 export type StartKind = "first start" | "power back";
 
-/** The placement and timing that resulted from one fleet start. */
 export interface StartResult {
   /** Guests per host, in the order of the hosts. */
   readonly guests: readonly number[];

@@ -1,4 +1,4 @@
-/** Summary statistics of a measurement. Percentiles use the nearest rank. */
+/** Percentiles use the nearest rank. */
 export interface Summary {
   readonly count: number;
   readonly p50: number;
@@ -14,12 +14,10 @@ export function summarize(values: readonly number[]): Summary {
   return { count: sorted.length, p50: at(0.5), p95: at(0.95), max: at(1), mean: sum / sorted.length };
 }
 
-/** Formats milliseconds as seconds with two decimals. */
 export function inSeconds(ms: number): string {
   return Number.isNaN(ms) ? "-" : `${(ms / 1000).toFixed(2)} s`;
 }
 
-/** Formats rows as a Markdown table. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
   return [line(head), line(head.map(() => "---")), ...rows.map(line)].join("\n");

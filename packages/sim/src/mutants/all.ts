@@ -58,9 +58,6 @@ export interface MutantOutcome {
   readonly text: string;
 }
 
-/**
- * Runs a mutant's directed fleets and then its seeds, until the oracle reports a violation or the seeds are used up.
- */
 export function runMutant(mutant: Mutant): MutantOutcome {
   if (mutant.scenarios !== undefined) {
     const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioDirectory(name), mutant.world).failures[0]]);

@@ -1,6 +1,5 @@
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** Mutants that weaken timing: how long a lease lasts, when it starts, and which clock measures it. */
 export const clockMutants: readonly Mutant[] = [
   withRules(
     {

@@ -4,10 +4,7 @@ import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { directedFleet } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
-/**
- * Builds a fleet whose guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten
- * seconds later.
- */
+/** The guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten seconds later. */
 function retired(faults: readonly Fault[], change: Partial<GuestSpec> = {}): FleetSpec {
   const down: Fault = { atMs: 15_000, kind: "policy", guest: 0, wanted: "down" };
   return dropped([down, ...faults], change);
@@ -25,7 +22,6 @@ function returns(atMs: number): readonly Fault[] {
   ];
 }
 
-/** Mutants that weaken the garbage collection of registers. */
 export const collectionMutants: readonly Mutant[] = [
   withRules(
     {

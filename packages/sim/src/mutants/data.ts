@@ -12,9 +12,7 @@ function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs
   return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware: false } })), tailMs };
 }
 
-/**
- * The disk is moved and a majority has the new version, but h1's state record reaches no host that may run the guest.
- */
+/** The disk is moved and a majority has the new version, but h1's record reaches no host that may run the guest. */
 const recordIsMissed = withData("shared", [
   { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
   { atMs: 19_900, kind: "one-way", from: 0, to: 1, forMs: forEverMs },
@@ -32,7 +30,6 @@ function firstStartWhileMute(more: readonly Fault[]): FleetSpec {
   ]);
 }
 
-/** Mutants that weaken readiness, or the guarantee that a guest starts from the state it last wrote. */
 export const dataMutants: readonly Mutant[] = [
   withRules(
     {
@@ -57,8 +54,7 @@ export const dataMutants: readonly Mutant[] = [
       name: "release-drops-version",
       weakens: "a release keeps the register's state version, although its owner has a newer one",
       seeds: 0,
-      // h1's messages are lost from the disk move until it has released the guest, and h2 never gets the record from
-      // h1.
+      // h1's messages are lost from the disk move until it has released the guest, so h2 never gets h1's record.
       directed: [
         withData("shared", [
           { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
@@ -77,8 +73,7 @@ export const dataMutants: readonly Mutant[] = [
       name: "resumes-unrecorded",
       weakens: "a guest that was started on other data is resumed before a majority knows",
       seeds: 0,
-      // The protocol also has to hold when the agent restarts during the start, or between the record and its
-      // confirmation.
+      // The agent may also restart during the start, or between the record and its confirmation.
       directed: [[], [20_100], [20_700]].map((restarts) =>
         firstStartWhileMute(restarts.map((atMs) => ({ atMs, kind: "agent-restart", host: 0 }))),
       ),

@@ -2,10 +2,7 @@ import { profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 
-/**
- * Builds the fleet for a directed schedule: four hosts, voters on h2 to h4, and one guest that only h1 may run at
- * first.
- */
+/** The fleet has four hosts, voters on h2 to h4, and one guest that only h1 may run at first. */
 export function directedFleet(faults: readonly Fault[], profile: ProfileName = "lan"): FleetSpec {
   const guest = {
     ...{ name: "web1", mode: "quorum" as const, onIsolated: { kind: "pause" as const }, eligible: [0] },
@@ -20,10 +17,7 @@ export function directedFleet(faults: readonly Fault[], profile: ProfileName = "
 /** Makes h2 and h3 eligible for the guest too. */
 export const anyHost: Fault = { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1, 2] };
 
-/**
- * Puts the guests' disks on storage without locks and with a kernel client, which sends its cached writes whenever it
- * can.
- */
+/** The storage has no locks, and its kernel client sends its cached writes whenever it can. */
 export function kernelsDisk(spec: FleetSpec): FleetSpec {
   const disk = { kind: "no locks", client: "kernel" } as const;
   return { ...spec, guests: spec.guests.map((guest) => ({ ...guest, disk })) };
@@ -34,9 +28,7 @@ export function fencedDisk(spec: FleetSpec): FleetSpec {
   return { ...spec, guests: kernelsDisk(spec).guests.map((guest) => ({ ...guest, fencesDisk: true })) };
 }
 
-/**
- * Returns the same fleet under four seeds, so that a schedule does not depend on particular message and disk latencies.
- */
+/** Four seeds keep a schedule from depending on particular message and disk latencies. */
 export function withVariedTimings(spec: FleetSpec): readonly FleetSpec[] {
   return [1, 2, 3, 4].map((seed) => ({ ...spec, seed }));
 }
