@@ -13,7 +13,6 @@ import type { DeadManFeed } from "./ready.ts";
 import type { Voter } from "./voter/voter.ts";
 import type { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
-/** The state of one agent run, created by the `start` event. */
 export interface AgentRun {
   readonly bootId: string;
   readonly nonce: string;

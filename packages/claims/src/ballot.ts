@@ -1,6 +1,4 @@
-/**
- * Ballots are ordered by number, then host, then agent run. Any total order works if no two proposals share a ballot.
- */
+/** Any total order of ballots works, provided that no two proposals share a ballot. */
 import type { Ballot, HostId } from "./types.ts";
 
 /** Lower than every ballot in use. */

@@ -69,16 +69,12 @@ export type OperatorCommand =
    * migrate is shut down and started on the destination.
    */
   | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
-  /** Withdraws a migration request. */
   | { readonly kind: "stay"; readonly guest: GuestId }
   /** Resets the crash and failed-start counts of an owned guest, and starts it immediately. */
   | { readonly kind: "retry"; readonly guest: GuestId }
   /** Requests a guest for this host even if another host ranks higher. A live owner keeps the guest. */
   | { readonly kind: "claim"; readonly guest: GuestId }
-  /**
-   * Places a hold on `subject` for `forMs`; 0 ends the hold. `stamp` must increase with each order; wall-clock time
-   * suffices.
-   */
+  /** `forMs: 0` ends the hold. `stamp` must increase with each order; wall-clock time suffices. */
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
   /** Keeps a guest off on every host, for `forMs` or indefinitely; 0 lifts the stop. `stamp` is as for a hold. */
   | {
@@ -88,14 +84,10 @@ export type OperatorCommand =
       readonly forMs?: number;
       readonly stamp: number;
     }
-  /**
-   * Announces an orderly power-off. This host shuts its guests down, keeps their claims, returns its long lease and
-   * stays on hold.
-   */
+  /** An orderly power-off: this host stops its guests, keeps their claims, returns its long lease and stays on hold. */
   | { readonly kind: "switching-off" }
   /** The agent is about to stop and is expected to restart within `forMs`. `stamp` is as for a hold. */
   | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number }
-  /** Sets the limits of the next drain, or of the drain in progress. */
   | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
   /** A cordon is independent of a drain: neither ends the other. */
   | { readonly kind: "cordon" }
@@ -103,19 +95,12 @@ export type OperatorCommand =
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 
-/**
- * The result of an action. `too-late`: a resume whose `notAfter` passed before it began, so the hypervisor was not
- * called and will not be.
- */
+/** `too-late`: a resume's `notAfter` passed before it began, so the hypervisor was not called and will not be. */
 export type ActionOutcome = "done" | "failed" | "too-late";
 
-/**
- * What a failed start waits for. `disk`: another host still holds the disk's lock. `memory`: an operator saved the
- * guest's memory to a file, which only the operator can restore.
- */
+/** `disk`: another host holds the lock. `memory`: an operator saved the guest's memory and must restore it. */
 export type StartAwaits = "disk" | "memory";
 
-/** A peer whose agent responds over a direct link to this host. */
 export interface ReachablePeer {
   readonly host: HostId;
   /** Time since anything was last received directly from the peer. */
@@ -130,17 +115,11 @@ export type HostEvent =
    * run early is done too, which saves a wake-up. @default 0
    */
   | { readonly kind: "wake"; readonly aheadMs?: number }
-  /**
-   * A message whose sender the transport has authenticated. Messages that this host sends to itself also arrive this
-   * way.
-   */
+  /** The transport has authenticated the sender. Messages that this host sends to itself also arrive this way. */
   | { readonly kind: "message"; readonly from: HostId; readonly message: Message }
   /** The complete list of this host's domains. A guest that is not listed is confirmed to be off. */
   | { readonly kind: "observed"; readonly guests: readonly GuestObservation[] }
-  /**
-   * A running guest's watchdog device has fired, or its guest agent has been unresponsive for longer than policy
-   * allows.
-   */
+  /** A running guest's watchdog device has fired, or its guest agent has been silent for longer than policy allows. */
   | {
       readonly kind: "guest-fault";
       readonly guest: GuestId;
@@ -152,10 +131,7 @@ export type HostEvent =
       readonly act: Action;
       readonly outcome: ActionOutcome;
       readonly reason?: string;
-      /**
-       * For a failed start: what it waits for. Another host would have to wait too, so the start is retried soon on
-       * this host.
-       */
+      /** Another host would have to wait for the same thing, so the failed start is retried soon on this host. */
       readonly awaits?: StartAwaits;
       /** The locked disk, if `awaits` is `disk` and the hypervisor names the disk. */
       readonly lockedDisk?: LockedDisk;
@@ -194,20 +170,11 @@ export type HostEvent =
     }
   /** All promised guests. Replaces the previous set; a guest that is no longer listed is left alone. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }
-  /**
-   * Whether every member that may run guests has recently reported the same policy as this host. Sent about once a
-   * second.
-   */
+  /** Whether all members that may run guests recently reported this host's policy. Sent about once a second. */
   | { readonly kind: "same-policy"; readonly everywhere: boolean }
-  /**
-   * All members, including this host. Replaces the previous list. Until the first list arrives, no member is waited
-   * for.
-   */
+  /** All members, including this host. Until the first list arrives, no member is waited for. */
   | { readonly kind: "members"; readonly hosts: readonly FleetHost[] }
-  /**
-   * All guests of which this host has a domain, saved memory or a state record. No register is deleted before the first
-   * such list.
-   */
+  /** All guests with a domain, saved memory or a state record here. No register is deleted before the first list. */
   | { readonly kind: "remains"; readonly guests: readonly GuestId[] }
   /** This host's capacity. `hypervisorUp` is false while libvirt does not respond. */
   | {
@@ -237,7 +204,6 @@ export type HostEvent =
   | { readonly kind: "peers-heard"; readonly peers: readonly ReachablePeer[] }
   | { readonly kind: "operator"; readonly command: OperatorCommand };
 
-/** Why a host cannot start a guest. */
 export interface StartObstacle {
   readonly guest: GuestId;
   readonly why: string;

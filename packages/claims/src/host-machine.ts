@@ -27,15 +27,11 @@ import type { Now } from "./time.ts";
 import type { GuestId, HostId } from "./types.ts";
 import { guestView, hostSummary, hostView } from "./view.ts";
 
-/**
- * Limit on evaluation rounds per step, far above what 10,000 guests need. Exceeding it throws, because a crashed agent
- * is restarted and a spinning agent is not.
- */
+/** Far above what 10,000 guests need. Exceeding it throws: a crashed agent is restarted, a spinning one is not. */
 const roundsMax = 10_000;
 
 type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 
-/** Implements {@link Host}; see `host.ts` for usage. */
 export class HostMachine implements Host {
   readonly #init: HostInit;
   readonly #outbox: Outbox;
@@ -237,7 +233,6 @@ export class HostMachine implements Host {
     claimant.confirmDead(host, inc, now, operator);
   }
 
-  /** Runs all due work, repeating until no more becomes due. */
   #finish(agentRun: AgentRun, now: Now, aheadMs: number): void {
     const { holder, claimant, gossip, startupBarrier, guests, change, here } = agentRun;
     const clearing = this.#reincarnate(agentRun, now);

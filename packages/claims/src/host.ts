@@ -15,7 +15,6 @@ import type { StateVersion } from "./state-version.ts";
 import type { Now } from "./time.ts";
 import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
 
-/** Settings that are fixed for an agent run. */
 export interface HostInit {
   readonly host: HostId;
   readonly fleet: string;
@@ -27,10 +26,7 @@ export interface HostInit {
   readonly powerUpWaitMs?: number;
   /** Whether this host migrates guests away automatically when it has too many. @default false */
   readonly balances?: boolean;
-  /**
-   * A guest fails over when its store has been lost on this host, and reachable from another host, for this long.
-   * @default never
-   */
+  /** A guest fails over once its store has been lost here, but not on another host, for this long. @default never */
   readonly storeFailoverMs?: number;
   /** For tests: the longest time that any state of a former guest is kept. @default a day */
   readonly retentionMs?: number;
@@ -45,13 +41,10 @@ export interface Host {
   view(now: Now): HostView;
   /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
   summary(now: Now): HostSummary;
-  /** Returns the view of one guest, or undefined if this host does not track the guest. */
   guest(guest: GuestId): GuestView | undefined;
   /** Returns the current input of the placement plan. Has no side effects. */
   placementSnapshot(now: Now): PlacementSnapshot;
-  /**
-   * Returns why this host would refuse a live migration of the guest from its owner, or undefined if it would accept.
-   */
+  /** Returns why this host would refuse a live migration from the guest's owner, or undefined if it would accept. */
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
   /** Returns a copy of the newest adverts of all hosts, including this one, for status output. Has no side effects. */
   gossipEntries(now: Now): readonly ReceivedEntry[];
@@ -59,14 +52,12 @@ export interface Host {
 
 export type HostSummary = Omit<HostView, "guests">;
 
-/** A gossip entry with the time since this host received it. */
 export interface ReceivedEntry {
   readonly entry: GossipEntry;
   /** Measured on this host's boot-time clock; 0 for its own entries. */
   readonly ageMs: number;
 }
 
-/** The status of a guest on this host. */
 export type GuestPhase =
   | "idle"
   | "claiming"
@@ -88,10 +79,7 @@ export interface GuestView {
   readonly phase: GuestPhase;
   /** This host has a durable claim under its current incarnation. Running the guest also requires the lease. */
   readonly owned: boolean;
-  /**
-   * For an owned guest: the version of the state record that its claim names, and whether a majority has yet to confirm
-   * it.
-   */
+  /** For an owned guest: the record version that its claim names, and whether a majority has yet to confirm it. */
   readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
   /**
    * No state record exists under this claim yet, and no start in progress will write one. The agent must record the
@@ -102,34 +90,23 @@ export interface GuestView {
   readonly hasStaleCopy?: true;
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
-  /**
-   * For an owned guest with `acquiresDisks`, until it has started: the hosts that lost the guest without stopping it.
-   */
+  /** For an owned guest with `acquiresDisks`, until it has started: the hosts that lost it without stopping it. */
   readonly formerOwners?: readonly HostId[];
   /** The incarnations in which the former owners lost the guest. */
   readonly formerIncarnations?: readonly { readonly host: HostId; readonly inc: number }[];
   /** One sentence that explains why the guest does or does not run on this host. */
   readonly reason: string;
-  /**
-   * What keeps an owned guest from running as policy promises. Absent if nothing does, and in the result of
-   * `Host.guest`.
-   */
+  /** What keeps an owned guest from running as promised. Absent if nothing does, and in the result of `Host.guest`. */
   readonly trouble?: string;
   /** What the start of an owned guest waits for, such as another host's lock. */
   readonly startAwaits?: string;
   readonly isInGossipMode?: true;
-  /** Who ordered the stop that is in force. */
   readonly stoppedBy?: string;
-  /** Why the drain of this host has not moved the guest yet. */
   readonly drainWaits?: string;
-  /**
-   * For a guest that runs here while one of its stores is unresponsive: names the store and what will happen to the
-   * guest.
-   */
+  /** Names the unresponsive store of a guest that runs here, and what will happen to the guest. */
   readonly storeLoss?: string;
   /** The number of consecutive runs on this host that ended soon after starting; present from the second on. */
   readonly crashes?: number;
-  /** An incoming live migration is expected. */
   readonly arrival?: { readonly from: HostId; readonly ticket: string };
 }
 
@@ -143,10 +120,7 @@ export interface HostView {
   readonly life: number;
   /** 0 without a lease. */
   readonly leaseRemainingMs: number;
-  /**
-   * The holds in force; absent if there never were any. `isSettled`: a majority knows of them, and this host's lease
-   * has the length that they require.
-   */
+  /** Absent if there never was a hold. `isSettled`: a majority knows the holds, and the lease has their length. */
   readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
   /** Active and lifted stop orders, if any. `isConfirmed`: a majority has reported the order as persisted. */
   readonly stops?: readonly (StopOrder & { readonly isConfirmed: boolean })[];
@@ -158,7 +132,6 @@ export interface HostView {
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];
-  /** Present if this host has a voter. */
   readonly voter?: {
     readonly active: boolean;
     readonly liveHosts: number;

@@ -28,7 +28,6 @@ export class Membership {
     return this.#config.voters.map((v) => v.voter);
   }
 
-  /** Whether `voter` is in the current set and belongs to `host`. */
   isVoter(voter: VoterId, host: HostId): boolean {
     return this.#config.voters.some((v) => v.voter === voter && v.host === host);
   }
@@ -63,7 +62,6 @@ export class Membership {
     return true;
   }
 
-  /** Builds the notice for a member that still uses an older configuration. */
   notice(config: Configuration, sealed: boolean): ConfigNotice {
     return { kind: "config-notice", fleet: this.fleet, cfg: this.#config.number, config, sealed };
   }

@@ -14,15 +14,11 @@ import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Reg
 export const guestsPerMessage = 96;
 /** 80 signed entries of at most 750 bytes stay below the 64 KiB message limit. */
 export const entriesPerMessage = 80;
-/**
- * Limit on the placement keys that a host advertises, each of at most 50 bytes. Other hosts assume that it matches no
- * further keys.
- */
+/** Limit on a host's advertised placement keys, each up to 50 bytes. Peers assume that it matches no others. */
 export const matchesMax = 1_024;
 
 interface Addressed {
   readonly fleet: string;
-  /** Configuration number of the sender. */
   readonly cfg: number;
 }
 
@@ -72,7 +68,6 @@ export interface Prepare extends Request {
   readonly ballot: Ballot;
   readonly guests: readonly GuestId[];
 }
-/** For each guest, either a promise with the accepted value, or the higher ballot that prevents the promise. */
 export interface PrepareReply extends Reply {
   readonly kind: "prepare-reply";
   readonly ballot: Ballot;
@@ -111,9 +106,6 @@ export interface Accept extends Request {
   readonly ballot: Ballot;
   readonly values: readonly { readonly guest: GuestId; readonly value: ClaimValue }[];
 }
-/**
- * For each guest, whether the value was accepted, rejected by a higher ballot, or refused because its owner is fenced.
- */
 export interface AcceptReply extends Reply {
   readonly kind: "accept-reply";
   readonly ballot: Ballot;
@@ -158,7 +150,6 @@ export interface SnapshotReply extends Reply {
   /** Cursor of the next page; absent after the last. */
   readonly nextCursor?: string;
 }
-/** One page of a voter's durable state. */
 export interface SnapshotPage {
   readonly hosts: readonly { readonly host: HostId; readonly known: KnownHost }[];
   readonly registers: readonly { readonly guest: GuestId; readonly register: Register }[];
@@ -191,9 +182,7 @@ export interface ActivateReply extends Reply {
   readonly copy: string;
   readonly active: boolean;
 }
-/**
- * Sends the current configuration to a member that lags behind. `sealed` is true if the sender is a sealed old voter.
- */
+/** Sent to a member whose configuration is outdated. `sealed` is true if the sender is a sealed old voter. */
 export interface ConfigNotice extends Addressed {
   readonly kind: "config-notice";
   readonly config: Configuration;
@@ -244,20 +233,15 @@ export interface GossipEntry {
   /** The origin's signature. The agent creates and verifies it; this package only passes it on. */
   readonly proof?: string;
 }
-/** Carries new or requested entries. */
 export interface GossipPush extends Addressed {
   readonly kind: "gossip-push";
   readonly entries: readonly GossipEntry[];
 }
-/** The bucket digests of the sender's gossip store. */
 export interface GossipDigest extends Addressed {
   readonly kind: "gossip-digest";
   readonly digests: readonly number[];
 }
-/**
- * Lists the sender's entries in the buckets that differ. The receiver pushes its newer entries and requests missing
- * ones.
- */
+/** The sender's entries in the buckets that differ. The receiver pushes newer entries and requests missing ones. */
 export interface GossipSummary extends Addressed {
   readonly kind: "gossip-summary";
   readonly buckets: readonly number[];
@@ -268,7 +252,6 @@ export interface GossipSummary extends Addressed {
     readonly seq: number;
   }[];
 }
-/** Requests the listed entries. */
 export interface GossipWant extends Addressed {
   readonly kind: "gossip-want";
   readonly want: readonly { readonly origin: HostId; readonly key: string }[];

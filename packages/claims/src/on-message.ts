@@ -1,5 +1,3 @@
-/** Routes each incoming message to the state machine that handles it. */
-
 import type { AgentRun } from "./agent-run.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
@@ -15,10 +13,7 @@ export interface MessageDependencies {
   readonly outbox: Outbox;
 }
 
-/**
- * Handles a message whose sender the transport has authenticated. Drops messages of other fleets and replies to earlier
- * agent runs.
- */
+/** The transport has authenticated the sender. Drops messages of other fleets and replies to earlier agent runs. */
 export function onMessage(
   deps: MessageDependencies,
   agentRun: AgentRun,
@@ -45,8 +40,7 @@ export function onMessage(
   if (isRequest(message)) {
     if (message.kind === "fence" && message.confirmedBy !== undefined)
       agentRun.guests.onConfirmedOff(message.host, message.inc);
-    // A migrated guest stays paused while it is claimed. Knowing the ballot of its release saves that claim a round
-    // trip.
+    // A migrated guest is paused while it is claimed. Knowing the ballot of its release saves the claim a round trip.
     if (
       message.kind === "accept" &&
       message.values.some(({ guest }) => agentRun.guests.context.all.get(guest)?.arrival)
@@ -107,7 +101,6 @@ function onNotice(agentRun: AgentRun, from: HostId, config: Configuration, seale
   if (sealed ? membership.noteSealed(from, config) : membership.adopt(config)) onConfigChange(agentRun, now);
 }
 
-/** Also sends the current configuration to a member that gossips under an older one. */
 function onGossip(outbox: Outbox, agentRun: AgentRun, from: HostId, message: GossipMessage, now: Now): void {
   const { membership, gossip, guests } = agentRun;
   if (message.kind === "gossip-digest" && message.cfg < membership.config.number)

@@ -1,7 +1,4 @@
-/**
- * Collects the output of a host's state machines in the order of `ready.ts`: all records of a batch become durable
- * before anything is sent, and all sends precede all actions.
- */
+/** Collects a batch of output. Its records become durable before anything is sent, and sends precede actions. */
 import type { ExtenderCommand } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
 import type { Action, DeadManFeed, LogEvent, Ready, Send } from "./ready.ts";
@@ -11,7 +8,6 @@ import type { HostId } from "./types.ts";
 
 type ActionRequest = Action extends infer A ? (A extends Action ? Omit<A, "id"> : never) : never;
 
-/** Accumulates the next batch. */
 export class Outbox {
   readonly #rules: Rules;
   #persist: DurableRecord[] = [];
@@ -34,7 +30,6 @@ export class Outbox {
     this.#send.push({ to, message });
   }
 
-  /** Assigns an id to the action and returns the action, so that its completion can be matched to it. */
   addAction(request: ActionRequest): Action {
     const action = { ...request, id: this.#nextActionId++ } as Action;
     this.#actions.push(action);
@@ -54,7 +49,6 @@ export class Outbox {
     this.#extenderCommands.push(command);
   }
 
-  /** Returns the batch and empties the outbox. */
   take(nextWakeMs: number | undefined): Ready {
     const ready: Ready = {
       persist: this.#persist,

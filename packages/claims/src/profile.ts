@@ -42,10 +42,7 @@ export function grantMs(p: Profile): number {
   return Math.ceil(stopped + p.clockResolutionMs + p.pollMs);
 }
 
-/**
- * The lease time that must remain for a claim to begin. It is a quarter of the lease, so that claims are possible under
- * every profile.
- */
+/** The lease time that must remain for a claim to begin. A quarter keeps claims possible under every profile. */
 export function claimLeaseMs(p: Profile): number {
   return p.fenceMs / 4;
 }
@@ -61,10 +58,7 @@ export interface ProfileFault {
   readonly message: string;
 }
 
-/**
- * Returns the reasons why a profile violates the safety inequality or cannot work; empty if it is valid.
- * @param grant a manually chosen D_A, in milliseconds. @default the computed one
- */
+/** Returns why a profile is unsafe or cannot work; empty if it is valid. @param grant D_A in milliseconds */
 export function checkProfile(p: Profile, grant: number = grantMs(p)): readonly ProfileFault[] {
   const faults: ProfileFault[] = [];
   const fault = (code: ProfileFault["code"], message: string) => faults.push({ code, message });

@@ -19,10 +19,7 @@ export function isQuorum(voters: readonly VoterId[], replies: readonly VoterId[]
   return distinct >= needed;
 }
 
-/**
- * Returns the `majority`-th smallest of one value per voter, counting missing values as infinity. Used to find the time
- * from which a majority allows a host to be fenced.
- */
+/** The `majority`-th smallest of one value per voter. A missing value counts as infinity. */
 export function reachedByMajority(size: number, values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[majority(size) - 1] ?? Number.POSITIVE_INFINITY;

@@ -1,6 +1,6 @@
 /**
- * Seeded jitter: mulberry32 (Tommy Ettinger, public domain algorithm), with 32 bits of state. It keeps two claimants
- * from colliding repeatedly. It is never used where values must be unpredictable; nonces come with the `start` event.
+ * Seeded jitter: mulberry32 (Tommy Ettinger, public domain). It keeps two claimants from colliding repeatedly, and is
+ * never used where values must be unpredictable.
  */
 export class Random {
   #state: number;
@@ -18,7 +18,6 @@ export class Random {
     return ((t ^ (t >>> 14)) >>> 0) / 4_294_967_296;
   }
 
-  /** One of `items`; undefined when there are none. */
   pick<T>(items: readonly T[]): T | undefined {
     return items[Math.floor(this.next() * items.length)];
   }

@@ -15,19 +15,13 @@ import type { StateVersion } from "./state-version.ts";
 import type { Deadline } from "./time.ts";
 import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./types.ts";
 
-/**
- * `to: "*"` is published once to all peers and not to the sender. A message addressed to this host is delivered
- * locally.
- */
+/** `to: "*"` goes once to all peers, but not to the sender. A message to this host is delivered locally. */
 export interface Send {
   readonly to: HostId | "*";
   readonly message: Message;
 }
 
-/**
- * An operation on a guest. `id` counts up within an agent run. A guest has at most one action in progress, apart from a
- * forced suspend or destroy.
- */
+/** `id` counts up within an agent run. A guest has one action at a time, apart from a forced suspend or destroy. */
 export type Action = {
   readonly id: number;
   readonly guest: GuestId;
@@ -53,7 +47,6 @@ export type Action = {
    * destination's copy is complete and the local copy has stopped permanently. There is no timeout.
    */
   | { readonly kind: "move"; readonly to: HostId; readonly pausedByHand?: boolean; readonly liveOnly?: true }
-  /** Aborts the migration in progress. */
   | { readonly kind: "cancel-move" }
 );
 
@@ -62,26 +55,17 @@ export interface FeedGuest {
   readonly guest: GuestId;
   readonly uuid: string;
   readonly process?: ProcessIdentity;
-  /**
-   * A resume was issued and its effect has not been observed. It may still take effect, so a suspend proves nothing;
-   * only a freeze or the process's exit does.
-   */
+  /** A resume may still take effect, so a suspend proves nothing; only a freeze or the process's exit does. */
   readonly resumeInFlight: boolean;
   readonly onIsolated: OnIsolated;
-  /**
-   * The guest is owned here but is not resumed under the lease: policy, an operator or the hypervisor keeps it paused.
-   * @default false
-   */
+  /** The owned guest is not resumed under the lease: policy, an operator or the hypervisor keeps it paused. */
   readonly staysPaused?: true;
   /**
    * The incarnation whose lease is in this file owns the guest. Only such a guest is frozen and thawed; any other
    * frozen guest is killed. Earlier releases never set this field. @default false
    */
   readonly owned?: true;
-  /**
-   * Asks the dead-man to freeze the guest despite a valid lease, and never to thaw it once the freeze is confirmed.
-   * @default false
-   */
+  /** Asks the dead-man to freeze the guest despite a valid lease, and never to thaw it once that is confirmed. */
   readonly surrender?: true;
 }
 
@@ -90,7 +74,6 @@ export interface DeadManFeed {
   readonly bootId: string;
   /** The incarnation that holds the lease. Releases up to 0.2.0+500fbbe do not write it. */
   readonly inc?: number;
-  /** When the lease expires, as an absolute time. */
   readonly deadline: Deadline;
   readonly killMs: number;
   readonly stopMs: number;
@@ -109,13 +92,9 @@ export interface LogEvent {
   readonly host?: HostId;
 }
 
-/**
- * One batch of output; the top of this file gives the order of execution. `keeper` holds the commands for the lease
- * extender, and `notes` the log events.
- */
+/** Executed in the order given above. `keeper` holds the lease extender's commands, and `notes` the log events. */
 export interface Ready {
   readonly persist: readonly DurableRecord[];
-  /** Present when the dead-man's file must be replaced. */
   readonly feed?: DeadManFeed | undefined;
   readonly send: readonly Send[];
   readonly act: readonly Action[];

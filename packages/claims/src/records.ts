@@ -12,7 +12,6 @@ import type { DrainTerms } from "./move/move-state.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./types.ts";
 
-/** This host's identity at the voters. */
 export interface Identity {
   readonly inc: number;
   /** Random, and new with each incarnation. It distinguishes two machines that have the same identity. */
@@ -23,7 +22,6 @@ export interface Identity {
   readonly life: number;
 }
 
-/** The host's local record that it owns a guest. */
 export interface OwnedClaim {
   readonly inc: number;
   readonly epoch: number;
@@ -34,20 +32,13 @@ export interface OwnedClaim {
   readonly pausedByHand?: true;
   /** The guest's memory was saved under this claim, so the next start may restore it. */
   readonly saved?: true;
-  /**
-   * The guest was claimed while a local copy existed, and may have run on another host since. That copy must not be
-   * resumed.
-   */
+  /** A local copy predates the claim. It must not be resumed, since the guest may have run on another host since. */
   readonly staleCopy?: true;
   /**
-   * The guest was started paused on other data than its last confirmed record describes. It stays paused until a
-   * majority has the new version.
+   * The guest started on other data than its last confirmed record: it stays paused until a majority has the new one.
    */
   readonly blocksResume?: true;
-  /**
-   * In gossip mode: the epoch of the claim that the voters had granted earlier. Their register names this host until it
-   * sends them a release.
-   */
+  /** In gossip mode: the epoch of the voters' earlier claim. Their register names this host until it is released. */
   readonly registered?: number;
 }
 
@@ -72,19 +63,11 @@ export type DurableRecord =
   | { readonly kind: "config"; readonly value: Configuration }
   | { readonly kind: "owned"; readonly guest: GuestId; readonly value: OwnedClaim | null }
   | { readonly kind: "released"; readonly guest: GuestId; readonly value: ReleasedClaim | null }
-  /**
-   * A running guest that is being adopted: it must be claimed before anything is done to it, even after an agent
-   * restart.
-   */
+  /** A running guest that must be claimed before anything is done to it, even after an agent restart. */
   | { readonly kind: "adopting"; readonly guest: GuestId; readonly value: true | null }
-  /**
-   * The names of the guests that policy has promised on this host, most recent last. Any other guest is new to Berth.
-   */
+  /** The guests that policy has promised on this host, most recent last. Any other guest is new to Berth. */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
-  /**
-   * Persisted so that a drained host takes no guests after an agent restart. Releases up to 0.2.0+500fbbe ignore
-   * `terms`.
-   */
+  /** Keeps a drained host from taking guests after an agent restart. Releases up to 0.2.0+500fbbe ignore `terms`. */
   | {
       readonly kind: "draining";
       readonly value: true | null;
@@ -107,10 +90,7 @@ export type DurableRecord =
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }
   /** The configuration that this voter serves; absent until the voter is activated. */
   | { readonly kind: "voter-active"; readonly value: { readonly cfg: number } }
-  /**
-   * The configuration for which this voter has completed the quarantine of a previous, longer profile. Releases up to
-   * 0.2.0+500fbbe ignore this record.
-   */
+  /** The configuration for which a longer profile's quarantine was served. Releases up to 0.2.0+500fbbe ignore it. */
   | { readonly kind: "voter-quarantine-served"; readonly value: { readonly cfg: number } }
   | { readonly kind: "voter-host"; readonly host: HostId; readonly value: KnownHost }
   | { readonly kind: "voter-register"; readonly guest: GuestId; readonly value: Register | null }
@@ -131,7 +111,7 @@ export type DurableRecord =
       readonly value: SnapshotPage | null;
     };
 
-/** Returns the record's key in the store, which keeps only the latest record for each key. */
+/** The store keeps only the latest record for each key. */
 export function recordKey(record: DurableRecord): string {
   switch (record.kind) {
     case "owned":
@@ -148,7 +128,6 @@ export function recordKey(record: DurableRecord): string {
   }
 }
 
-/** Applies one record to a store held in memory (simulator, tests): put, or delete when the value is null. */
 export function applyRecord(store: Map<string, DurableRecord>, record: DurableRecord): void {
   if (record.value === null) store.delete(recordKey(record));
   else store.set(recordKey(record), record);

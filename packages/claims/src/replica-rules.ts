@@ -6,30 +6,16 @@ export const replicaRules = {
   mayRecord: (isEntitled: boolean): boolean => isEntitled,
   /** Writes continue without the peer only when a majority has the version of the record that marks the peer stale. */
   answersHandler: (isChosen: boolean): boolean => isChosen,
-  /**
-   * A stale mark from an earlier claim does not count: an intermediate owner may have cleared it in a record that
-   * reached no majority.
-   */
+  /** An earlier claim's stale mark does not count: a later owner may have cleared it without reaching a majority. */
   isOwnMark: (isOfThisClaim: boolean): boolean => isOfThisClaim,
-  /**
-   * DRBD calls no handler for a disk that fails while connected, so the owner also marks the failures that it observes.
-   */
+  /** DRBD calls no handler for a disk that fails while connected, so the owner also marks observed failures. */
   marksObserved: (): boolean => true,
   /** After a split brain, a replica is discarded only if the latest record marks it stale. */
   discards: (isStale: boolean, isLatest: boolean): boolean => isStale && isLatest,
-  /**
-   * A record from before a `reset-quorum` is not trusted, because the reset may have lost the version of a later stale
-   * mark.
-   */
+  /** A record from before a `reset-quorum` is not trusted: the reset may have lost a later stale mark's version. */
   survivesReset: (mayBeReset: boolean): boolean => !mayBeReset,
-  /**
-   * A record is not trusted if the register has no version, because releases up to 0.2.0+500fbbe drop the version when
-   * they write.
-   */
+  /** A record is not trusted if the register has no version, which releases up to 0.2.0+500fbbe drop on writing. */
   trustsWithoutVersion: (): boolean => false,
-  /**
-   * No live migration once the source has marked the peer stale: the destination may lack writes without knowing it
-   * yet.
-   */
+  /** No live migration once the peer is marked stale: the destination may lack writes without knowing it yet. */
   migrates: (hasSoleReplica: boolean): boolean => !hasSoleReplica,
 };

@@ -45,7 +45,6 @@ export interface ReplicaEvidence {
   readonly isCleared: boolean;
 }
 
-/** Decisions about one guest's replicas, based on a fixed snapshot of its state. */
 export class Replicas {
   readonly #context: ReplicaContext;
   readonly #rules: Rules["replicas"];
@@ -62,10 +61,7 @@ export class Replicas {
     );
   }
 
-  /**
-   * Returns the replica pairs for a new record that includes `found`, or undefined if the current record already has
-   * them under this claim.
-   */
+  /** Returns the pairs for a new record with `found`, or undefined if this claim's record already has them. */
   amended(
     found: readonly RecordedReplicas[],
     isRetained = (_resource: string) => true,
@@ -78,10 +74,7 @@ export class Replicas {
     return isSame && this.#isOwnRecord() && isRecordCurrent(view?.record?.version, held) ? undefined : next;
   }
 
-  /**
-   * Why the guest may not start on this host's replica. A pair that appears to be in sync is checked again by
-   * {@link promoted}.
-   */
+  /** A pair that appears to be in sync passes, and is checked again by {@link promoted}. */
   startObstacle(resource: string, observed: ObservedReplicas | undefined): string | undefined {
     const pair = this.#pair(resource);
     if (this.#rules.mayStart(this.#isCurrent(pair))) return undefined;
@@ -91,7 +84,6 @@ export class Replicas {
     return this.obstacle(resource);
   }
 
-  /** Why the record does not count this host's replica as current; undefined if it does. */
   obstacle(resource: string): string | undefined {
     const { self } = this.#context;
     const pair = this.#pair(resource);
@@ -107,17 +99,13 @@ export class Replicas {
     return observed.isPrimary && isInSync(observed);
   }
 
-  /** Whether this host may record which replica is current. */
   get mayRecord(): boolean {
     const { self, view, hasLease } = this.#context;
     // A fenced owner may already know its successor's claim.
     return this.#rules.mayRecord(view?.owned === true && view.claim?.owner === self && hasLease);
   }
 
-  /**
-   * Returns what to record for an observation that was made inside the guest's queue, or undefined if the record needs
-   * no change.
-   */
+  /** The observation must be made inside the guest's queue. Returns undefined if the record needs no change. */
   observe(resource: string, observed: ObservedReplicas, evidence: ReplicaEvidence): RecordedReplicas | undefined {
     if (!this.mayRecord || !this.#hasData(resource, evidence)) return undefined;
     const { self, config } = this.#context;
@@ -142,7 +130,6 @@ export class Replicas {
     return pair?.only === this.#context.self && pair.isUnverified !== true && this.#isOwnRecord();
   }
 
-  /** Whether writes may continue without the peer. */
   isConfirmed(resource: string): boolean {
     const { held, view } = this.#context;
     const isChosen = view?.record?.isPending === false && isRecordCurrent(view.record.version, held);
@@ -155,8 +142,7 @@ export class Replicas {
     const pair = this.#pair(resource);
     const claim = view?.claim;
     if (held === undefined || pair === undefined || claim === undefined) return false;
-    // A later owner may have written a record that this host never received or lost with its state disk. A release adds
-    // one epoch.
+    // A later owner may have written a record that this host missed or lost with its disk. A release adds one epoch.
     const isLatest = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
     return this.#rules.discards(pair.isUnverified !== true && excludes(pair, self), isLatest);
   }

@@ -33,7 +33,6 @@ import type {
   VoterId,
 } from "./types.ts";
 
-/** A voter's view of a host's lease, for deciding on a fence or a new incarnation. */
 export interface LeaseView {
   /** This voter's grant has not yet expired on both clocks. */
   readonly live: boolean;
@@ -45,7 +44,6 @@ export interface LeaseView {
   readonly onHold: boolean;
 }
 
-/** The preconditions of a resume. */
 export interface ResumeView {
   readonly leased: boolean;
   /** This host has the claim, under its current incarnation. */
@@ -60,15 +58,9 @@ export const productionRules = Object.freeze({
   holderPassed: eitherPassed,
   /** A voter's deadline has passed when both clocks have reached it. */
   voterPassed: bothPassed,
-  /**
-   * D_A: long enough for the host with the slowest clock to have stopped its guests, measured on the fastest voter
-   * clock.
-   */
+  /** D_A: long enough for the host with the slowest clock to have stopped its guests, on the fastest voter clock. */
   grantMs,
-  /**
-   * A restarted voter has forgotten its grants, so it waits until the longest possible one has expired (protocol, step
-   * 2).
-   */
+  /** A restarted voter has forgotten its grants, so it waits out the longest possible one (protocol, step 2). */
   quarantineMs: (config: Configuration): number => Math.max(grantMs(config.profile), config.quarantineMs ?? 0),
   /** A claim needs T_fence/4 of remaining lease time to complete. */
   leaseSuffices: (remainingMs: number, config: Configuration): boolean => remainingMs >= claimLeaseMs(config.profile),
@@ -95,16 +87,11 @@ export const productionRules = Object.freeze({
   isFenced,
   /** The same incarnation with a different nonce means that two machines share one identity. */
   isClone: (known: KnownHost, inc: number, nonce: string): boolean => inc === known.inc && nonce !== known.nonce,
-  /**
-   * A newer incarnation is admitted only when the old one's lease has expired at this voter, and not during quarantine.
-   */
+  /** A newer incarnation is admitted only after the old one's lease has expired here, and not during quarantine. */
   mayAdvance: (lease: LeaseView): boolean => !lease.live && !lease.quarantined,
   /** A voter fences only after the lease has expired there, and never during quarantine, hold-down or a hold. */
   mayFence: (lease: LeaseView): boolean => !lease.live && !lease.quarantined && !lease.heldDown && !lease.onHold,
-  /**
-   * A stored fence does not count during quarantine: it may have been copied from a minority while the host's old lease
-   * continues.
-   */
+  /** A stored fence does not count during quarantine: it may come from a minority while the old lease continues. */
   fenceStands: (lease: LeaseView): boolean => !lease.quarantined,
   /** Ballots below this number are neither promised nor accepted, regardless of the register. */
   ballotFloor,
@@ -126,19 +113,14 @@ export const productionRules = Object.freeze({
   copiesFrom: isQuorum,
   /** The changes since a baseline complete a snapshot, so only a sealed voter serves them. */
   endsSnapshot: (isSealed: boolean): boolean => isSealed,
-  /**
-   * Registers are replaced, never modified, so any register that is not the baseline's object is sent after the seal.
-   */
+  /** Registers are replaced, never modified, so any that is not the baseline's object is sent after the seal. */
   changedSinceBaseline: (baseline: Register | undefined, now: Register): boolean => baseline !== now,
   /** Pages of different baselines must not be combined. */
   isSameBaseline: (requested: string, kept: string): boolean => requested === kept,
   /** Copied registers take effect before the activation only on a voter that is not in the old set. */
   mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
     previous?.voters.every(({ voter }) => voter !== disk) === true,
-  /**
-   * Leases of a longer profile may still run, so no configuration is accepted whose quarantine would end before this
-   * voter's.
-   */
+  /** Leases of a longer profile may still run, so a new configuration's quarantine must not end before this one. */
   coversQuarantine: (nextMs: number, remainingMs: number): boolean => nextMs >= remainingMs,
   /** A restart repeats the quarantine for a longer profile until the voter has served it in full. */
   hasServedQuarantine: (remainingMs: number): boolean => remainingMs === 0,
@@ -203,9 +185,7 @@ export const productionRules = Object.freeze({
     own ?? found,
   /** A start requires the record that the claim names. */
   requiredVersion: (claimed: StateVersion | undefined): StateVersion | undefined => claimed,
-  /**
-   * A guest that was started on other data than its record describes stays paused until a majority has the new version.
-   */
+  /** A guest started on other data than its record describes stays paused until a majority has the new version. */
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
@@ -213,10 +193,7 @@ export const productionRules = Object.freeze({
   stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
   /** A drain never disrupts a guest more than the operator allowed, whatever fails meanwhile. */
   drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
-  /**
-   * In gossip mode, a host that has just started waits `freshMs` for adverts from other members before it treats them
-   * as absent.
-   */
+  /** In gossip mode, a newly started host waits `freshMs` for other members' adverts before treating them as absent. */
   listensAtStartMs: (freshMs: number): number => freshMs,
   /** In gossip mode, no host claims a guest that an outage may merely have paused on its owner. */
   sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
@@ -234,24 +211,16 @@ export const productionRules = Object.freeze({
   mustSuspend: (leased: boolean): boolean => !leased,
   /** A released claim is deleted from disk before the release is sent to the voters. */
   forgetsBeforeTelling: (): boolean => true,
-  /**
-   * A guest that was removed from policy resumes after a pause like any other, because the removal may be a mistake.
-   */
+  /** A guest removed from policy resumes after a pause like any other, because the removal may be a mistake. */
   resumesDropped: (): boolean => true,
   /**
    * A running guest becomes unmanaged once all hosts have had the same policy without it for this long. @default 10
    * min, enough to revert an accidental change
    */
   mayLeaveRunning: (agreedMs: number): boolean => agreedMs >= 600_000,
-  /**
-   * A local copy of a guest that is not promised here and that another host owns is stopped: it was started manually as
-   * a second copy.
-   */
+  /** A local copy of a guest that is not promised here but owned elsewhere was started manually, and is stopped. */
   stopsStray: (ownedElsewhere: boolean): boolean => ownedElsewhere,
-  /**
-   * Saved memory is restored only under the claim that saved it. Otherwise another host may have written to the disks
-   * since.
-   */
+  /** Saved memory is restored only under the claim that saved it, since a later owner may have written to the disks. */
   restoresSaved: (underThisClaim: boolean): boolean => underThisClaim,
   /**
    * A pause counts as manual if neither agent nor dead-man ordered one since the guest was last observed running, or so
@@ -331,10 +300,7 @@ export const productionRules = Object.freeze({
 
   // Registers of former guests: protocol, step 18.
 
-  /**
-   * Each step needs a reply from everyone who was asked: an unreachable member may have a copy, and an unreachable
-   * voter an old claim.
-   */
+  /** Everyone who was asked must reply: an unreachable member may have a copy, an unreachable voter an old claim. */
   isUnanimous: (requested: readonly HostId[], responded: readonly HostId[]): boolean =>
     requested.every((host) => responded.includes(host)),
   /** The collector asks every member that this host knows of. */
@@ -373,25 +339,16 @@ export const productionRules = Object.freeze({
     lateWrites === "none" || (lateWrites !== "possible" && fence !== "confirmed"),
   /** The claim is released only when the dead-man has confirmed the freeze. */
   awaitsFreeze: (): boolean => true,
-  /**
-   * The next owner fences this host only if its kernel may still write. Otherwise a power fence would needlessly end
-   * its other guests.
-   */
+  /** The next owner fences this host only if its kernel may still write, as a power fence ends its other guests. */
   releasesUnfenced: (lateWrites: LateWrites): boolean => lateWrites !== "none",
-  /**
-   * A surrendered guest is never thawed, whatever the dead-man's file contains: the agent may already be releasing the
-   * claim.
-   */
+  /** A surrendered guest is never thawed, whatever the dead-man's file says: its claim may be released already. */
   staysSurrendered: (wasSurrendered: boolean): boolean => wasSurrendered,
 
   // Placement and start order: docs/placement.md. Weakening these rules cannot cause split brain; each has its own
   // simulator scenario.
 
   placement: placementRules,
-  /**
-   * A host checks its own free memory regardless of the plan, so stale adverts can delay a start but never overcommit
-   * memory.
-   */
+  /** A host checks its own free memory despite the plan, so stale adverts can delay a start but never overcommit. */
   fitsOwnBooks: (leftKib: number, memoryKib: number): boolean => leftKib >= memoryKib,
   /** A host that is late with a renewal gets no guests. */
   shunsLateHost: (isLate: boolean): boolean => isLate,
@@ -412,14 +369,9 @@ export const productionRules = Object.freeze({
    * because a guest may reboot by powering off.
    */
   crashPauseMs: (shortRuns: number): number => (shortRuns < 2 ? 0 : Math.min(300_000, 10_000 * 2 ** (shortRuns - 2))),
-  /**
-   * The hypervisor lists a guest while it starts. If the start then fails, that counts neither as a run nor as a crash.
-   */
+  /** The hypervisor lists a guest while it starts, but a failed start counts neither as a run nor as a crash. */
   countsFailedStartAsRun: (): boolean => false,
-  /**
-   * After three short runs the guest moves to another host, but only once: if it crashes on two hosts, the guest is at
-   * fault.
-   */
+  /** After three short runs the guest moves, but only once: if it crashes on two hosts, the guest is at fault. */
   triesAnotherHost: (shortRuns: number, hasTried: boolean): boolean => shortRuns >= 3 && !hasTried,
   /** Automatic balancing runs only while the fleet is healthy and steady. */
   mayBalance: (isCalm: boolean): boolean => isCalm,
@@ -432,25 +384,13 @@ export const productionRules = Object.freeze({
   /** A guest counts as stopped only if its process is gone, or is suspended with no resume in flight. */
   isStopped: (guest: Pick<FeedGuest, "resumeInFlight">, state: DeadManObservation["state"]): boolean =>
     state === "off" || (state === "paused" && !guest.resumeInFlight),
-  /**
-   * A hypervisor reports "paused" while disk requests are still in flight. Only the return of the suspend proves that
-   * none is left.
-   */
+  /** A hypervisor reports "paused" with disk requests still in flight. Only the suspend's return proves them done. */
   isDrained: (suspendReturned: boolean, _state: DeadManObservation["state"] | undefined): boolean => suspendReturned,
-  /**
-   * A suspended copy releases its disk locks. Otherwise the guest could start nowhere while its old host is
-   * partitioned.
-   */
+  /** A suspended copy releases its disk locks, or the guest could start nowhere while its old host is partitioned. */
   letsGoOfDisks: (): boolean => true,
-  /**
-   * Hung requests are destroyed with their connection. Otherwise the kernel would send them later, overwriting newer
-   * data.
-   */
+  /** Hung requests are destroyed with their connection, or the kernel would send them later over newer data. */
   seversConnections: (): boolean => true,
-  /**
-   * If this host's kernel is the storage client, requests in flight outlive the process, and only a host reset ends
-   * them.
-   */
+  /** If the kernel is the storage client, requests in flight outlive the process, and only a host reset ends them. */
   endsWithProcess: (kernelStorage: boolean, drained: boolean): boolean => drained || !kernelStorage,
   /** At +K1 whatever is not confirmed stopped is frozen or killed. */
   killsUnconfirmed: (): boolean => true,
@@ -458,10 +398,7 @@ export const productionRules = Object.freeze({
   freezes: (owned: boolean): boolean => owned,
   /** Sending the signal proves nothing: only the process state that the kernel reports counts. */
   frozenState: (seen: FrozenState): FrozenState => seen,
-  /**
-   * A frozen process repeats its pending writes when it continues, even if paused. So a thaw has the same preconditions
-   * as a resume.
-   */
+  /** A frozen process repeats its pending writes when thawed, even if paused, so a thaw is checked like a resume. */
   mayThaw: (leased: boolean, owned: boolean): boolean => leased && owned,
   /** An NFSv4 client refuses writes under a lost lock only while the process that held the lock exists. */
   mayKillFrozen: (storage: Extract<FrozenState, { kind: "frozen" }>["storage"]): boolean => storage === "responds",

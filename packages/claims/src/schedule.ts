@@ -20,7 +20,6 @@ export class Schedule {
     return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Removes and returns every name that is due. */
   take(nowMs: number): readonly string[] {
     const names: string[] = [];
     for (;;) {

@@ -1,6 +1,4 @@
-/**
- * Handles the `start` event: builds a host's state machines from the records that the previous agent run left on disk.
- */
+/** Builds a host's state machines from the records that the previous agent run left on disk. */
 
 import type { AgentRun } from "./agent-run.ts";
 import { Claimant } from "./claimant/claimant.ts";
@@ -46,8 +44,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const membership = new Membership({ outbox }, { fleet, config });
   const before = durable.find((r) => r.kind === "identity")?.value;
   const earlierFeed = event.feed?.bootId === bootId ? event.feed : undefined;
-  // A dead-man file from this boot with an empty store means that the disk was wiped while guests ran, and their claims
-  // are lost.
+  // A dead-man file from this boot with an empty store means that the disk was wiped, and the guests' claims lost.
   const isWiped = before === undefined && (earlierFeed?.guests.length ?? 0) > 0;
   const identity = nextIdentity(rules, before, isWiped ? { ...event, bootId: noBoot } : event);
   outbox.persist({ kind: "identity", value: identity });
@@ -111,10 +108,7 @@ function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootI
   return { ...before, life: rules.nextLife(before.life, hashText(nonce)) };
 }
 
-/**
- * Derives the first run number of an empty store from 48 bits of the nonce, so that a host whose disk was wiped does
- * not reuse the numbers in its earlier ballots and renewals.
- */
+/** Uses 48 bits of the nonce, so that a host with a wiped disk does not reuse its earlier run numbers. */
 function firstRunNumber(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
 }

@@ -1,4 +1,3 @@
-/** The result of probing one store: a mount, cluster or device whose disks fail together. */
 import type { GuestId } from "./types.ts";
 
 export interface ProbeResult {
@@ -38,12 +37,9 @@ export function probePeriodMs(failoverMs: number | undefined): number {
   return Math.min(10_000, (failoverMs ?? Number.POSITIVE_INFINITY) / 3);
 }
 
-/**
- * A longer gap between two results means that the agent was stalled, so the store's state during the gap is unknown.
- */
+/** A longer gap between two results means that the agent stalled, so the store's state meanwhile is unknown. */
 const gapMaxMs = 45_000;
 
-/** The results of one store's probes. */
 export class StoreHistory {
   #last: { readonly result: ProbeResult; readonly sinceMs: number; readonly atMs: number } | undefined;
 

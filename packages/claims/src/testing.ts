@@ -1,7 +1,4 @@
-/**
- * Entry point for the simulator and tests only: the same state machines with replaceable rules. No product package
- * imports it. A mutant is `{ ...productionRules, oneRule: weaker }`.
- */
+/** For the simulator and tests only: the same state machines with replaceable rules. No product imports this. */
 import { DeadMan } from "./dead-man/dead-man.ts";
 import type { Host, HostInit } from "./host.ts";
 import { HostMachine } from "./host-machine.ts";

@@ -1,7 +1,4 @@
-/**
- * The basic types of the protocol. Ballots, claims, registers and configurations are stored and sent, so their field
- * names are fixed.
- */
+/** Ballots, claims, registers and configurations are stored and sent, so their field names are fixed. */
 
 /** A host's peer id. */
 export type HostId = string;
@@ -72,7 +69,6 @@ export interface Profile {
   readonly watchdogMs: number;
   /** Largest relative clock rate error that is assumed. */
   readonly rho: number;
-  /** Dead-man poll period. */
   readonly pollMs: number;
   /** Resolution of the coarser clock. */
   readonly clockResolutionMs: number;
@@ -83,9 +79,7 @@ export interface Configuration {
   readonly number: number;
   readonly voters: readonly Voter[];
   readonly profile: Profile;
-  /**
-   * The previous voter set, so that any host that knows this configuration can complete the change (protocol, step 11).
-   */
+  /** The previous voter set, so that any host with this configuration can complete the change (protocol, step 11). */
   readonly previous?: { readonly number: number; readonly voters: readonly Voter[] };
   /** Minimum quarantine of the new voters: D_A of the previous profile, if that was longer. */
   readonly quarantineMs?: number;
@@ -93,7 +87,6 @@ export interface Configuration {
   readonly reset?: { readonly deadHosts: readonly HostId[]; readonly operator: string; readonly reason: string };
 }
 
-/** An entry of the fleet's member list. */
 export interface FleetHost {
   readonly host: HostId;
   /** False for witnesses and observers, which never run guests. */
@@ -144,7 +137,6 @@ export interface PromisedGuest {
   readonly keep: "longest_running" | "newest_epoch";
   /** What eligibility depends on, usually the text of `environment_host`. Hosts gossip which keys they match. */
   readonly placementKey: string;
-  /** The `environment_host` class holds here. */
   readonly classMatch: boolean;
   /** This host may run the guest: the class holds, and the hypervisor and image are present. */
   readonly eligible: boolean;
@@ -159,19 +151,13 @@ export interface PromisedGuest {
   readonly preferred?: readonly string[];
   /** Guests that must be up before this guest starts. The dependencies contain no cycle. */
   readonly after?: readonly GuestId[];
-  /**
-   * When the guest counts as up for its dependents: once its guest agent has responded, or after this many
-   * milliseconds. @default when it runs
-   */
+  /** Up for its dependents once its guest agent responds, or after this many milliseconds. @default when it runs */
   readonly up?: "agent" | number;
   /** Changes whenever the promised definition does, which resets the crash backoff. */
   readonly definition?: string;
   /** The guest's hypervisor supports live migration. @default false */
   readonly movable?: boolean;
-  /**
-   * Names of the disks that only this guest may write to, identical on every host that reaches them. @default none is
-   * known
-   */
+  /** Names of the disks that only this guest may write to, identical on every host. @default none is known */
   readonly disks?: readonly string[];
   /**
    * How a former owner is cut off from the guest's disks before another host starts it: by a configured command, or by
@@ -179,9 +165,7 @@ export interface PromisedGuest {
    * @default no disk fencing
    */
   readonly diskFence?: "command" | "confirmed";
-  /**
-   * The guest's start may have to take its disks from former owners, so its claim names them even without `diskFence`.
-   */
+  /** The start may have to take disks from former owners, so the claim names them even without `diskFence`. */
   readonly acquiresDisks?: true;
   /** How long the guest may take to shut down before it is destroyed. @default 60 s, enough for a database to flush */
   readonly shutdownMs?: number;
@@ -201,16 +185,10 @@ export interface GuestObservation {
   readonly uuid: string;
   /** `off` means that no process exists, and that was confirmed. */
   readonly state: "running" | "paused" | "off";
-  /**
-   * Why the hypervisor cannot determine the state. `state` is then `running`, so that every fencing rule assumes the
-   * worst.
-   */
+  /** Why the hypervisor cannot determine the state. `state` is then `running`, so that fencing assumes the worst. */
   readonly unknownReason?: string;
   readonly process?: ProcessIdentity;
-  /**
-   * The start time on the host's wall clock. It is advertised for the survivor order and never compared with a local
-   * clock.
-   */
+  /** On the host's wall clock. Advertised for the survivor order, and never compared with a local clock. */
   readonly startedAtMs?: number;
   readonly autostart?: boolean;
   /** The guest agent has responded since the guest started. Checked only if a promise waits for that. */

@@ -1,5 +1,3 @@
-/** Builds on-demand snapshots of a host's state machine for status and the planner. */
-
 import type { AgentRun } from "./agent-run.ts";
 import { shutdownMsOf } from "./guests/actions.ts";
 import type { ControllerContext } from "./guests/context.ts";

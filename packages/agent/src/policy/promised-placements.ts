@@ -11,17 +11,13 @@ type RulesByPromise = ReadonlyMap<GuestPromise, PlacementRules>;
 
 const cache = new WeakMap<PolicyInForce["promises"], RulesByPromise>();
 
-/**
- * Returns the rules of all guests, including those promised only on other hosts, so that every host makes the same
- * plan.
- */
+/** Includes guests that are promised only on other hosts, so that every host makes the same plan. */
 export function promisedPlacements({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): RulesByPromise {
   const rules = cache.get(promises) ?? computeRules([...promises, ...guarded]);
   cache.set(promises, rules);
   return rules;
 }
 
-/** Whether Berth is to start this guest. Only such guests take part in start ordering. */
 export function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
   return kind === "guest" && (state === "create" || state === "running") && action.policy === "fix";
 }
@@ -53,9 +49,7 @@ function tagsOf({ placement = {}, type }: GuestPromise): PlacementRules {
   };
 }
 
-/**
- * Hashes a guest's definition. Source positions are excluded, so that moving a promise within its file changes nothing.
- */
+/** Source positions are excluded, so that moving a promise within its file changes nothing. */
 function digestOf({ type, resources: { spec, ...sizes }, interface: nic }: GuestPromise): string {
   return hash("sha256", `${JSON.stringify([type, sizes, nic])}${spec?.xml ?? ""}`, "base64").slice(0, 12);
 }

@@ -1,7 +1,3 @@
-/**
- * Determines what a promised guest needs on this host: its existing or future UUID, its memory, and whether a
- * definition is available. Values that depend only on the promise are cached.
- */
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
@@ -12,23 +8,16 @@ import type { StartResources } from "./promised-guests.ts";
 
 export interface StartResourcesContext {
   readonly hypervisorUp: boolean;
-  /**
-   * Whether the hypervisors have been polled in this agent run. Until then their state is unknown and does not make a
-   * guest ineligible.
-   */
+  /** False until this run's first hypervisor poll. The unknown state does not make a guest ineligible. */
   readonly isPolled: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
   readonly recordOf: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
   readonly identitySeed: string;
-  /** Returns the UUID under which a cloud guest is managed. */
   readonly managedUuid: (guest: string) => string;
   readonly disks: DiskHost;
 }
 
-/**
- * Cached identities of a guest's disks, with the recorded XML that they came from and their expiry
- * (`performance.now()`).
- */
+/** `recorded` is the XML that the disk names came from. `expiresMs` is on the `performance.now()` clock. */
 interface CachedDiskNames {
   readonly names: readonly string[];
   readonly recorded: string | undefined;
@@ -42,7 +31,6 @@ const namedDisks = new WeakMap<GuestPromise, CachedDiskNames>();
 /** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
 const missingRetryMs = 30_000;
 
-/** Returns the memory that the promise or its definition specifies, if either does. */
 export function promisedMemoryKib(promise: GuestPromise): number | undefined {
   return promisedDefinition(promise).memoryKib;
 }
@@ -72,10 +60,7 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
   };
 }
 
-/**
- * Whether the state record has a disk that may have to be acquired. Includes manually attached disks that policy does
- * not name.
- */
+/** Includes manually attached disks that policy does not name. */
 export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefined): boolean {
   return record?.disks.some(({ source }) => mayBeAcquired(source)) === true;
 }

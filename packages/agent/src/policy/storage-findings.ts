@@ -20,7 +20,6 @@ export const storageFindingCodes: ReadonlySet<string> = new Set([
 ]);
 
 interface Settings extends ProtectionSettings, Pick<AgentConfig, "guestDefaults" | "guestRules"> {
-  /** This host's name in the fleet, if known. */
   readonly self?: string;
 }
 
@@ -29,11 +28,7 @@ interface Fault {
   readonly finding: Pick<Diagnostic, "severity" | "code" | "message">;
 }
 
-/**
- * Checks guests in quorum mode. Returns at most one finding per code and guest, at the first affected disk.
- *
- * @param isMember whether this host belongs to a fleet; without one there is no failover
- */
+/** Returns at most one finding per code and guest. Outside a fleet (`isMember` is false) there is no failover. */
 export function storageFindings(
   promises: readonly EnvironmentPromise[],
   agent: Settings,
@@ -109,9 +104,7 @@ interface Fences {
   readonly agentFaults: ReadonlyMap<string, string | undefined>;
 }
 
-/**
- * Reports a fence that cannot work. Otherwise the fault would surface only when a host is lost, and keep the guest off.
- */
+/** A fence that cannot work would otherwise be noticed only when a host is lost, and would keep the guest off. */
 function unusableFence({ name }: GuestPromise, disks: Disks, agent: Settings, fences: Fences): Fault | undefined {
   const written = disks.filter(({ disk }) => disk.exclusive);
   const [problem] = (written.length > 0 ? written : [undefined]).flatMap(

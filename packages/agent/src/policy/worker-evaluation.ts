@@ -1,7 +1,6 @@
 /**
- * Evaluates slow policies in a worker thread. Commands can block and list expansion can be large, while the main thread
- * must keep running the protocol. The main thread therefore evaluates only fast policies, and starts a worker for each
- * slow evaluation.
+ * Evaluates slow policies in a worker thread: commands can block and list expansion can be large, while the main thread
+ * must keep running the protocol.
  */
 import type { HostFacts, PolicyWorld } from "@berth/policy";
 import { diskHost, riskyMountOf } from "@berth/storage";
@@ -20,7 +19,6 @@ const workerMaxMib = 512;
 /** Aborts an evaluation on the main thread so that a worker can redo it. */
 export class EvaluationTooSlow extends Error {}
 
-/** Evaluates with hooks that throw {@link EvaluationTooSlow} before a command runs or when the time limit passes. */
 export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad): PolicyLoad {
   const began = performance.now();
   return evaluate({
@@ -33,7 +31,6 @@ export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad)
   });
 }
 
-/** Returns a world that throws {@link EvaluationTooSlow} instead of accessing a mount that can hang. */
 export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {
   const host = diskHost();
   return beforeEachPath(world, (path) => {
@@ -87,10 +84,7 @@ export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): 
   }
 }
 
-/**
- * Probes a path and lets the worker continue. If the path cannot be inspected, returns a failed load instead, because
- * the policy's result would be undefined.
- */
+/** Fails the load if the path cannot be inspected, because the policy's result would be undefined. */
 async function handleProbe({ path, responds }: ProbeRequest): Promise<WorkerResponse | undefined> {
   const status = await statPath(path);
   if (status.is !== "unknown") {

@@ -1,15 +1,10 @@
-/** The settings that determine what stops a failed host's writes to a guest's disks. */
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { type FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 
 export type ProtectionSettings = Pick<AgentConfig, "watchdog" | "diskFence" | "fencing"> &
   Partial<Pick<AgentConfig, "scsiReservations">>;
 
-/**
- * Lists the mechanisms that stop late writes to a disk. `disk_fence` is opaque to Berth and is assumed to cover all
- * storage.
- * @param disk undefined if the disk is unknown
- */
+/** `disk_fence` is opaque to Berth and is assumed to cover all storage. `disk` is undefined if it is unknown. */
 export function lateWriteStoppers(
   disk: FencedDisk | undefined,
   { watchdog, diskFence, scsiReservations }: ProtectionSettings,
@@ -29,7 +24,6 @@ export function hasLocks({ backend, location }: FencedDisk): boolean {
   return backend.locksReachPeers && location.file?.mount.localLocks === undefined;
 }
 
-/** Describes the protection in one sentence per kind of shared storage that the guest writes to. */
 export function describeProtection(
   disks: readonly FencedDisk[],
   settings: ProtectionSettings,

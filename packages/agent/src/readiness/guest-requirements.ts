@@ -1,7 +1,4 @@
-/**
- * Determines which definition a guest would start from on this host, and what that definition requires. Pure; mirrors
- * `converge/start-preparer.ts`.
- */
+/** Determines what a guest's definition would require on this host. Mirrors `converge/start-preparer.ts`. */
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
@@ -16,7 +13,6 @@ export interface StartBasis {
   readonly isWaived: boolean;
   /** Whether the guest was claimed before, in which case Berth would not create its disk. */
   readonly mayHaveRun: boolean;
-  /** Path of the disk that `env_disk` and `env_baseline` describe. */
   readonly volumePath: string | undefined;
 }
 
@@ -32,8 +28,7 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
   const recorded = record?.disks[0]?.source;
   if (recorded === undefined) return promised;
-  // The guest stays on its recorded disks. The policy's disks matter only with a waiver, if the recorded ones are
-  // missing.
+  // The guest stays on its recorded disks. The policy's disks matter only with a waiver, if those are missing.
   return promised.flatMap((each) => {
     if (!("disk" in each)) return each;
     const isFallback = isWaived && each.kind === "path" && recorded.place.startsWith("/");
@@ -41,9 +36,7 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   });
 }
 
-/**
- * Returns the recorded backing images as requirements, since an inactive definition may omit the running guest's chain.
- */
+/** Backing images come from the record, since an inactive definition may omit the running guest's chain. */
 function recordedBacking({ disks }: StateRecord): Requirement[] {
   return disks
     .filter(({ source }) => source.type !== "network")

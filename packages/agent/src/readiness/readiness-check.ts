@@ -21,10 +21,7 @@ export interface CheckDependencies extends Pick<HostContext, "config" | "policy"
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
-/**
- * The obstacle per guest; undefined for a guest that could start on this host. A guest is absent if it could not be
- * checked because the hypervisor did not respond.
- */
+/** Undefined means that the guest could start here. A guest is absent if the hypervisor did not respond. */
 export type Verdicts = ReadonlyMap<GuestId, StartObstacle | undefined>;
 
 interface Subject {
@@ -36,7 +33,6 @@ interface Subject {
 
 const pools = "\0pools";
 
-/** Checks whether this host could start guests. */
 export class ReadinessCheck {
   readonly #deps: CheckDependencies;
   /** Cache per promise, so that a definition is parsed again only when its basis has changed. */
@@ -52,9 +48,7 @@ export class ReadinessCheck {
     return fit?.applies(uriOf(type, this.#deps.config) ?? "") === true;
   }
 
-  /**
-   * Checks guests and reports the results in groups, so that a hung mount delays only the guests on it. Never rejects.
-   */
+  /** Reports the results in groups, so that a hung mount delays only the guests on it. Never rejects. */
   async run(guests: readonly GuestId[], report: (guests: readonly GuestId[], verdicts: Verdicts) => void) {
     const { policy, domains } = this.#deps;
     const runsHere = (guest: GuestId) => isActive(domains.byName.get(guest)?.state ?? "shutoff");

@@ -22,9 +22,7 @@ const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
 const batchMs = 100;
 const refreshMs = 2_000;
 
-/**
- * Periodically checks the guests that this host may receive, and passes its own and its peers' results to the protocol.
- */
+/** Periodically checks the guests that this host may receive, and passes all hosts' results to the protocol. */
 export class Readiness implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
@@ -80,10 +78,7 @@ export class Readiness implements Service {
     await settledWithin(refreshMs, checked);
   }
 
-  /**
-   * Updates the set of guests to check. Must run before the protocol learns of new guests, so that none is claimed
-   * before its first check.
-   */
+  /** Must run before the protocol learns of new guests, so that none is claimed before its first check. */
   onGuestsChanged(): void {
     const { policy, home, clock } = this.#deps;
     const candidates = [...policy.guests.values()].filter(({ guest, classMatch, wanted }) => {
@@ -106,7 +101,6 @@ export class Readiness implements Service {
     this.request(added, 0);
   }
 
-  /** Schedules a check of the given guests, by default all. */
   request(guests: Iterable<GuestId> = this.#guests, delayMs = batchMs): void {
     for (const guest of guests) if (this.#guests.has(guest)) this.#requested.add(guest);
     if (this.#requested.size === 0 || this.#isStopped) return;
@@ -114,10 +108,7 @@ export class Readiness implements Service {
     if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.checkRequested(), delayMs);
   }
 
-  /**
-   * Merges obstacles from the storage probes, which notice lost storage sooner than the checks and cover storage that
-   * the checks cannot see.
-   */
+  /** Storage probes notice lost storage sooner than the checks do, and cover storage that the checks cannot see. */
   onStoreObstacles(obstacles: readonly StartObstacle[]): void {
     const before = this.#storeObstacles;
     this.#storeObstacles = new Map(obstacles.map((each) => [each.guest, each]));
@@ -153,10 +144,7 @@ export class Readiness implements Service {
     clearTimeout(this.#timer);
   }
 
-  /**
-   * Clears a peer's obstacles if it was downgraded to a release that does not report them. Otherwise its last result
-   * stays until the next one arrives.
-   */
+  /** A peer's last result stays valid, unless the peer was downgraded to a release that reports no obstacles. */
   onPeerUp(host: HostId): void {
     this.#replicated.onPeerUp(host);
     const peer = this.#deps.network.members().find(({ member }) => member.hostId === host);
@@ -171,10 +159,7 @@ export class Readiness implements Service {
     }
   }
 
-  /**
-   * Returns the guests that started or stopped since the last call. They need a new check, since a running guest has no
-   * obstacle.
-   */
+  /** A guest that started or stopped since the last call needs a new check: a running guest has no obstacle. */
   #startedOrStopped(): GuestId[] {
     const { byName } = this.#deps.domains;
     const isUp = (guest: GuestId) => isActive(byName.get(guest)?.state ?? "shutoff");
@@ -188,7 +173,6 @@ export class Readiness implements Service {
     return changed;
   }
 
-  /** Returns the guests whose obstacle is new or may be keeping them off. */
   #urgent(nowMs: number): GuestId[] {
     const { network, ownership } = this.#deps;
     if (this.#obstacles.size === 0) return [];

@@ -14,7 +14,6 @@ export interface Findings {
 
 const lineMax = 600;
 
-/** Combines everything that keeps a guest from starting on this host into one obstacle with a one-line reason. */
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
   const isNamed = (each: Requirement) => data?.why.includes(`${sourceOf(each)} `) === true;
@@ -49,7 +48,6 @@ function clip(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, Math.max(0, length - 3))}...`;
 }
 
-/** Shortens the reasons until all obstacles fit into one notice. */
 export function fitIntoNotice(obstacles: readonly StartObstacle[]): readonly StartObstacle[] {
   let fitted = obstacles;
   for (let length = lineMax / 2; length > 4 && JSON.stringify(fitted).length > maxNoticeLength - 100; length >>= 1)

@@ -25,10 +25,7 @@ export interface Aged<T> {
   readonly ageMs: number;
 }
 
-/**
- * A point-in-time copy of everything that the local API shows, taken without waiting for anything. A new CLI reads it
- * as JSON from an older agent, so its field names are fixed.
- */
+/** Everything that the local API shows. A new CLI reads it as JSON from an older agent, so field names are fixed. */
 export interface AgentSnapshot {
   readonly fleet: string;
   readonly self: HostId;
@@ -49,10 +46,7 @@ export interface AgentSnapshot {
   readonly portFaults?: readonly PortFault[];
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
-  /**
-   * Peers whose wall clock is known to differ. `offsetMs` is the peer's clock minus this host's. Absent from older
-   * releases.
-   */
+  /** `offsetMs` is the peer's wall clock minus this host's. Absent from older releases. */
   readonly clockSkew?: readonly { readonly host: HostId; readonly offsetMs: number }[];
   readonly counters: Readonly<Record<PeerCounter, number>>;
   readonly facts: ReadonlyMap<HostId, Aged<HostFactsNotice> & { readonly hypervisorDownMs?: number }>;
@@ -62,7 +56,6 @@ export interface AgentSnapshot {
   /** Why the hypervisor does not respond. Absent while it responds. */
   readonly hypervisorProblem?: string;
   readonly lastPass?: PassReport;
-  /** The hypervisor actions in progress. */
   readonly acts: readonly Aged<Action>[];
   readonly draining: boolean;
   /** The location of managed guests by guest type, such as `ec2:eu-central-1`. Absent if unknown. */
@@ -85,14 +78,9 @@ export interface AgentSnapshot {
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** Each host's latest report on holds, including this host's. */
   readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
-  /**
-   * The watchdog device of each host whose dead-man runs, including this host. Absent from releases up to
-   * 0.2.0+500fbbe.
-   */
+  /** Covers each host whose dead-man runs, including this one. Absent from releases up to 0.2.0+500fbbe. */
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
-  /**
-   * Builds the placement snapshot. Few responses need it, so it is built on demand and is not in the snapshot's JSON.
-   */
+  /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;
   /** Describes what protects the guest on each kind of shared storage that it writes to. */
   readonly protectionOf?: (guest: string) => readonly string[];

@@ -16,10 +16,7 @@ export interface AcquiredDisk {
 const location = z.custom<DiskLocation>((value) => typeof value === "object" && value !== null);
 const schema = z.array(z.tuple([z.string(), z.array(z.object({ place: z.string(), backend: z.string(), location }))]));
 
-/**
- * The disks that this host must release, by guest and in the order of acquisition. Stored in tmpfs, because a reboot
- * releases everything.
- */
+/** The disks to release, in the order of acquisition. Stored in tmpfs, because a reboot releases everything. */
 export class AcquiredDisks {
   readonly #path: string;
   readonly #byGuest: Map<GuestId, readonly AcquiredDisk[]>;
@@ -62,9 +59,7 @@ export class AcquiredDisks {
     }
   }
 
-  /**
-   * A missing or invalid file counts as empty. The disks of guests that are still active are rediscovered by polling.
-   */
+  /** A missing or invalid file counts as empty. Polling rediscovers the disks of guests that are still active. */
   #read(): z.infer<typeof schema> {
     try {
       return schema.parse(JSON.parse(readUtf8(this.#path, "state")));

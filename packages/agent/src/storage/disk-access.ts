@@ -50,10 +50,7 @@ export interface BackendTable {
 /** Acquires those disks of a definition that the current `use` call has not acquired yet. @throws DiskAccessError */
 export type AcquireDisks = (xml: string) => Promise<void>;
 
-/**
- * How long a poll waits for a stopping guest's disks to be released before the protocol sees the guest as off and gives
- * up its claim. The wait delays the poll for all guests.
- */
+/** How long a poll, and so every guest, waits for a disk release before the stopped guest's claim is given up. */
 const releaseWaitMs = 1_000;
 const releaseRetryMs = 10_000;
 const reviewMs = 300_000;
@@ -79,10 +76,7 @@ export class DiskAccess {
     this.#table = table ?? { backends: storageBackends, classify };
   }
 
-  /**
-   * Disk problems that did not keep a guest off. A warning stays until its cause is corrected or the disks are
-   * released.
-   */
+  /** Problems that did not keep a guest off. Each stays until its cause is corrected or the disks are released. */
   get warnings(): ReadonlyMap<GuestId, string> {
     return this.#warnings;
   }
@@ -97,10 +91,7 @@ export class DiskAccess {
     if (!this.holds(guest)) await this.#enqueue(guest, work);
   }
 
-  /**
-   * Runs `work`, during which none of the guest's disks is released. When `work` ends, the guest's process must have
-   * started or failed.
-   */
+  /** None of the guest's disks is released during `work`. By its end, the guest must have started or failed. */
   async use<Result>(
     guest: GuestId,
     purpose: Acquisition["purpose"],
@@ -158,10 +149,7 @@ export class DiskAccess {
     if (awaited.length > 0) await settledWithin(releaseWaitMs, ...awaited);
   }
 
-  /**
-   * Acquires a disk layer by layer. Once available, a disk may turn out to need another back end, as with a logical
-   * volume on a SAN.
-   */
+  /** Once available, a disk may turn out to need another back end, as with a logical volume on a SAN. */
   async #acquire(disk: GuestDisk, acquisition: Acquisition): Promise<void> {
     const called = new Set<StorageBackend>();
     for (;;) {
@@ -185,10 +173,7 @@ export class DiskAccess {
     return classified;
   }
 
-  /**
-   * Records the disks of a running guest for release even if they were activated manually, before adoption or while the
-   * guest ran.
-   */
+  /** A running guest's disks must be released even if they were activated manually, before or after adoption. */
   #adopt(guest: GuestId): void {
     const { policy, records, ownership } = this.#deps;
     const [promise, record] = [policy.promises.get(guest), records.get(guest)];
@@ -198,10 +183,7 @@ export class DiskAccess {
     for (const disk of disks) this.#track(guest, disk);
   }
 
-  /**
-   * Consults the back ends about a guest with an I/O error or a warning. Their advice may explain the error, and no
-   * advice means that the warning's cause was corrected.
-   */
+  /** A back end's advice may explain an I/O error. No advice means that a warning's cause was corrected. */
   #review(guest: GuestId, hasIoError: boolean, nowMs: number): void {
     if (!hasIoError && !this.#warnings.has(guest)) return;
     const review = this.#reviews.get(guest);

@@ -27,16 +27,12 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
   readonly replicaReader: ReplicaReader;
 }
 
-/**
- * The response to DRBD's `fence-peer` handler. Only `recorded` lets writes continue; after `pending` the handler
- * retries.
- */
+/** The response to DRBD's `fence-peer` handler. Only `recorded` lets writes continue; `pending` causes a retry. */
 export type PeerFenceResponse =
   | { readonly kind: "recorded" }
   | { readonly kind: "pending" | "refused"; readonly why: string };
 
 const responseTimeoutMs = 2_000;
-/** How long a start waits for the voters. */
 const confirmMs = 10_000;
 const pollMs = 10;
 
@@ -59,7 +55,6 @@ export class ReplicaController implements Service {
     this.onPolicyChanged();
   }
 
-  /** The guests that have a replicated disk, on whichever host they run. */
   get guests(): ReadonlySet<GuestId> {
     return this.#watched;
   }
@@ -89,10 +84,7 @@ export class ReplicaController implements Service {
     for (const guest of this.#watched) void this.#poll(guest);
   }
 
-  /**
-   * Returns replica obstacles for the readiness check. Runs a storage tool only if the record does not show this host's
-   * replica as current. Never rejects.
-   */
+  /** Runs a storage tool only if the record does not show this host's replica as current. Never rejects. */
   async obstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, string | undefined>> {
     const replicated = guests.filter((guest) => this.#watched.has(guest));
     return new Map(await Promise.all(replicated.map(async (guest) => [guest, await this.#obstacle(guest)] as const)));
@@ -140,10 +132,7 @@ export class ReplicaController implements Service {
     }
   }
 
-  /**
-   * Handles DRBD's `fence-peer` call: DRBD has lost a resource's peer and is holding back writes or a promotion.
-   * Responds within a few seconds.
-   */
+  /** DRBD has lost the resource's peer and is holding back writes or a promotion. Responds within a few seconds. */
   async fencePeer(resource: string): Promise<PeerFenceResponse> {
     const beganMs = performance.now();
     for (;;) {
@@ -174,8 +163,7 @@ export class ReplicaController implements Service {
     if (waiting === undefined) return { kind: "recorded" };
     const replicas = this.#replicas(waiting);
     const isRefused = replicas.mayRecord && replicas.mark(resource, this.#grounds(waiting)) === undefined;
-    // A guest that has just started or migrated here appears only in the next hypervisor poll, so its request stays
-    // pending.
+    // A guest that has just started or migrated here appears only in the next poll, so its request stays pending.
     if (
       isRefused &&
       (this.#promoting.has(waiting) ||
@@ -186,9 +174,7 @@ export class ReplicaController implements Service {
     return { kind: "pending", why: `no quorum has recorded yet that ${waiting} writes on ${home.self} alone` };
   }
 
-  /**
-   * Whether some guest's resources are still unknown, as just after the agent starts or while a guest is being adopted.
-   */
+  /** A guest's resources may be unknown just after the agent starts, or while the guest is being adopted. */
   #hasUnrecordedGuest(): boolean {
     const { policy, domains, ownership, records } = this.#deps;
     if (policy.inForce.generation === 0 || domains.observation === undefined) return true;
@@ -266,10 +252,7 @@ export class ReplicaController implements Service {
     }
   }
 
-  /**
-   * Reads the replicas' state and updates the record. The read happens inside the recorder's queue, so that an older
-   * observation cannot undo a later `#recordAlone`.
-   */
+  /** Reads inside the recorder's queue, so that an older observation cannot undo a later `#recordAlone`. */
   async #observe(
     guest: GuestId,
     disks: readonly ClassifiedDisk[],

@@ -11,21 +11,15 @@ import {
 } from "@berth/storage";
 import { disksOf } from "./records/start-check.ts";
 
-/** The combined state of a guest's disks on one replicated resource. */
 export interface ReplicaPair extends ObservedReplicas {
   readonly disk: ClassifiedDisk;
   readonly state: ReplicationState;
-  /**
-   * Whether an operator or a hook promotes the resource. Its state is then recorded but never keeps a guest from
-   * starting.
-   */
+  /** Whether an operator or a hook promotes the resource. Its state is then recorded but never blocks a start. */
   readonly isUnmanaged: boolean;
 }
 
-/** Replica pairs by resource name. */
 export type ReplicaPairs = ReadonlyMap<string, ReplicaPair>;
 
-/** Queries the storage back ends for the state of replicated disks. */
 export class ReplicaReader {
   readonly #host: StorageHost;
   readonly #classify: (source: DiskSource) => ClassifiedDisk;
@@ -48,17 +42,12 @@ export class ReplicaReader {
     return this.#replicated(sourcesOf(xml));
   }
 
-  /**
-   * Whether the guest has a replicated disk. Parses no XML, so it is cheap enough for every record of a large fleet.
-   */
+  /** Parses no XML, so it is cheap enough for every record of a large fleet. */
   isReplicated({ replicas, disks }: StateRecord): boolean {
     return replicas !== undefined || this.#replicated(disks.map(({ source }) => source)).length > 0;
   }
 
-  /**
-   * Returns a record's replicated disks without running a storage tool. Includes disks attached only to the running
-   * guest.
-   */
+  /** Runs no storage tool. Includes disks that are attached only to the running guest. */
   disksOfRecord(record: StateRecord): readonly ClassifiedDisk[] {
     const sources = this.#sources.get(record) ?? [
       ...sourcesOf(record.xml),
@@ -68,14 +57,12 @@ export class ReplicaReader {
     return this.#replicated(sources);
   }
 
-  /** Reads the current state. @throws the storage tool's error */
+  /** @throws the storage tool's error */
   read(disks: readonly ClassifiedDisk[]): Promise<ReplicaPairs> {
     return this.recent(disks, 0);
   }
 
-  /**
-   * Like {@link read}, but may return a cached reading up to `maxAgeMs` old. Do not use it for decisions about data.
-   */
+  /** May return a cached reading. Do not use it for decisions about data. */
   async recent(disks: readonly ClassifiedDisk[], maxAgeMs: number): Promise<ReplicaPairs> {
     const pairs = new Map<string, ReplicaPair>();
     for (const disk of disks) {

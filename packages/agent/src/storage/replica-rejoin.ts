@@ -17,10 +17,7 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
   readonly replicas: Pick<ReplicaController, "guests" | "usersOf">;
 }
 
-/**
- * Reconnects replicas to their peers. A replica discards its data only if no guest uses it on this host and the state
- * record shows it as stale.
- */
+/** A rejoining replica discards its data only if no guest uses it here and the state record shows it as stale. */
 export class ReplicaRejoin implements Service {
   readonly tickMs = 2_000;
   readonly #deps: Dependencies;
@@ -62,8 +59,7 @@ export class ReplicaRejoin implements Service {
       const rejoin = async (isStale: boolean) => backend.rejoin?.(location, storageHost, isStale);
       const isStale = [...users].every((user) => replicasOf(this.#deps, user).mayDiscard(resource));
       if (![...users].some((user) => this.#isInUse(user))) await diskAccess.whileIdle(guest, () => rejoin(isStale));
-      // Reconnect without discarding data. The owner's side must reconnect too, and a killed guest cannot exit while
-      // its I/O is suspended.
+      // Keep the data. The owner's side must reconnect too, and a killed guest cannot exit while its I/O is suspended.
       else await rejoin(false);
     }
   }

@@ -15,10 +15,7 @@ interface Dependencies extends Pick<HostContext, "clock" | "network"> {
   readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "recent">;
 }
 
-/**
- * Maximum age of a reading. Slightly above the replica controller's poll interval, so that status needs no extra tool
- * runs.
- */
+/** Slightly above the replica controller's poll interval, so that status needs no extra tool runs. */
 const maxAgeMs = 3_000;
 /** Limits that keep a notice within its maximum size. */
 const limits = { reports: 400, chars: 500 };
@@ -37,7 +34,6 @@ export class ReplicationMonitor implements Service {
     this.handlers = this.#replicated.handlers;
   }
 
-  /** Returns the replica reports by host, including this one. */
   reports(): ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }> {
     return this.#replicated.values();
   }

@@ -1,7 +1,4 @@
-/**
- * Implements `scsi_reservations`: keeps this host registered with its guests' SCSI units, and preempts the guests'
- * former owners.
- */
+/** Implements `scsi_reservations`: keeps this host registered with SCSI units, and preempts former owners. */
 
 import type { GuestId } from "@berth/claims";
 import { isActive } from "@berth/model";
@@ -53,7 +50,6 @@ export class ScsiFence implements Service {
     });
   }
 
-  /** Messages about the units with which this host cannot register. */
   get problems(): readonly string[] {
     return this.#problems;
   }
@@ -66,10 +62,7 @@ export class ScsiFence implements Service {
     });
   }
 
-  /**
-   * Returns the function that reserves devices for one start or incoming migration. Undefined without
-   * `scsi_reservations`.
-   */
+  /** The returned function serves one start or incoming migration. Undefined without `scsi_reservations`. */
   reserver(guest: GuestId, { formerOwners, requireClaim }: Acquisition): Acquisition["reserve"] {
     if (!this.#deps.agent.scsiReservations) return undefined;
     const incarnations = this.#deps.ownership.guest(guest)?.formerIncarnations ?? [];
@@ -104,10 +97,7 @@ export class ScsiFence implements Service {
     });
   }
 
-  /**
-   * Returns why registrations must not be changed now. Without a lease, guests that this host considers its own may be
-   * running elsewhere.
-   */
+  /** Registrations must not change without a lease: guests that this host considers its own may run elsewhere. */
   #blocker(): string | undefined {
     const { ownership, domains } = this.#deps;
     if (ownership.standing().leaseRemainingMs <= 0) return "this host has no lease";
@@ -139,10 +129,7 @@ export class ScsiFence implements Service {
     return isActive(this.#deps.domains.byName.get(guest)?.state ?? "shutoff");
   }
 
-  /**
-   * Returns the guest's devices on SCSI units, from its promise and from its state record, which includes manually
-   * attached disks.
-   */
+  /** The state record adds manually attached disks to those of the promise. */
   #devicesOf(guest: GuestId, host: DiskHost): readonly BlockDevice[] {
     const { policy, records } = this.#deps;
     const promise = policy.promises.get(guest);

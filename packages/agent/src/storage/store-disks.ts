@@ -1,7 +1,4 @@
-/**
- * Determines which stores a guest's disks are on, as seen from this host. A store is a unit of shared storage that can
- * be probed.
- */
+/** Maps a guest's disks to stores. A store is a unit of shared storage that can be probed. */
 import { dirname } from "node:path";
 import type { HostId, LateWrites } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
@@ -52,10 +49,7 @@ export interface StoreBasis {
   readonly isWaived: boolean;
 }
 
-/**
- * @param before the previous result, since a running guest keeps using a share that was unmounted or a device that has
- * vanished
- */
+/** @param before the previous result, since a running guest keeps using an unmounted share or a vanished device */
 export function storedDisks(basis: StoreBasis, host: FencedHost, before: readonly StoredDisk[]): readonly StoredDisk[] {
   const { record, runsHere, isWaived } = basis;
   return disksOf(basis).map((disk) => {
@@ -95,17 +89,13 @@ function lateWritesOf(
   return { lateWrites: stoppers.length > 0 ? "fenced" : "possible", ...(isSeverable && { isSeverable }) };
 }
 
-/** Returns the fencing configuration reduced to the devices that can fence this host. */
 function fencingOf({ settings: { fencing }, self }: FencedHost): ProtectionSettings["fencing"] {
   return fencing && { ...fencing, devices: fencing.devices.filter(({ hosts }) => Object.hasOwn(hosts, self)) };
 }
 
 const parsed = new WeakMap<StateRecord, readonly GuestDisk[]>();
 
-/**
- * Returns the disks to monitor. For a stopped guest a changed policy takes precedence over the record: the next start
- * follows the policy, which may have removed the disk whose store is lost.
- */
+/** For a stopped guest a changed policy overrides the record, since it may have removed the disk on a lost store. */
 function disksOf({ promise, record, runsHere }: StoreBasis): readonly GuestDisk[] {
   const promised = promisedDefinition(promise);
   if (record === undefined || (!runsHere && promised.isStated && record.policy?.stated !== statedText(promise)))
@@ -116,9 +106,7 @@ function disksOf({ promise, record, runsHere }: StoreBasis): readonly GuestDisk[
   return disks;
 }
 
-/**
- * Returns the recorded disks as the definition declares them, since the recorded sources lack the user and the secret.
- */
+/** Prefers the definition's disks, since the recorded sources lack the user and the secret. */
 function writtenDisksOf({ xml, disks }: StateRecord): readonly GuestDisk[] {
   const parse = parseXml(xml);
   const defined = parse.ok ? guestDisks(parse.root) : [];
@@ -132,10 +120,7 @@ function absentPool(volume: string): Store {
   return { name: `pool ${volume.split("/")[0]}`, probe: async () => ({ is: "lacks", why }), isAbsent: true };
 }
 
-/**
- * Returns a placeholder store for an unmounted share. Its probe succeeds on the share's own server, where the disk is a
- * local file.
- */
+/** A placeholder for an unmounted share. Its probe succeeds on the share's server, where the disk is a local file. */
 function absentShare(disk: RecordedDisk): Store {
   const directory = dirname(disk.source.place);
   const probe = async ({ self }: StorageHost): Promise<StoreState> => {

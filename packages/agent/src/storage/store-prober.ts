@@ -37,20 +37,14 @@ interface Probed {
   isBusy: boolean;
 }
 
-/**
- * A store without running guests on this host is probed this many times less often, unless some host reports it as
- * failing.
- */
+/** A store without running guests here is probed this many times less often, unless a host reports it as failing. */
 const standbyFactor = 3;
 const devicesMs = 60_000;
 /** Limit on the stores and guests listed in one notice. */
 const listedMax = 200;
 const textMax = 600;
 
-/**
- * Probes the stores of the guests that this host runs or may receive, and passes its own and its peers' results to the
- * protocol.
- */
+/** Probes the stores of guests that this host runs or may receive, and passes all hosts' results to the protocol. */
 export class StoreProber implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
@@ -133,9 +127,7 @@ export class StoreProber implements Service {
     return isActive(this.#deps.domains.byName.get(guest)?.state ?? "shutoff");
   }
 
-  /**
-   * Rebuilds the list of guests and stores. A guest's disks are located again only if one of their inputs has changed.
-   */
+  /** A guest's disks are located again only if one of their inputs has changed. */
   #locateDisks(nowMs: number): void {
     const { policy, startCheck, home, agent } = this.#deps;
     const bases = [...policy.guests.values()].flatMap(({ guest, classMatch, wanted }): StoreBasis[] => {
@@ -267,10 +259,7 @@ export class StoreProber implements Service {
     })),
   });
 
-  /**
-   * Whether this host can destroy QEMU's connections. Probed on first use, which is seconds before any guest is due to
-   * move.
-   */
+  /** The ability to destroy QEMU's connections is probed on first use, seconds before any guest is due to move. */
   #canSever(): boolean {
     if (this.#severs === undefined)
       void probeConnectionDestroy().then((problem) => {

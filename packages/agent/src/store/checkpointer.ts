@@ -1,7 +1,4 @@
-/**
- * Checkpoints changes from the write-ahead log into LevelDB, or into the spare files while the disk is full. A full
- * disk therefore blocks no commit, and so no claim, vote or lease.
- */
+/** Checkpoints go to LevelDB, or to the spare files while the disk is full, so that a full disk blocks no commit. */
 import { rm, statfs } from "node:fs/promises";
 import { isNoSpace } from "@berth/runtime/state/no-space";
 import { Level } from "level";
@@ -9,14 +6,12 @@ import type { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, encodeHead, headKey, type StoreContents } from "./store-contents.ts";
 
 /**
- * LevelDB's memory limits, in bytes. The store keeps all records in memory itself, so LevelDB needs almost no cache.
- * @default a minimal cache and a 1 MiB write buffer (a few thousand claim changes), instead of 8 and 4 MiB
+ * In bytes, instead of LevelDB's 8 and 4 MiB: the store keeps all records in memory, and 1 MiB buffers a few thousand
+ * claim changes.
  */
 export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 };
 
-/**
- * Free space needed to rebuild LevelDB, in addition to four times the data size. @default 4 MiB, for its log and tables
- */
+/** Free space to rebuild LevelDB, in addition to four times the data size. @default 4 MiB, for its log and tables */
 const freeBytesMin = 4_194_304;
 
 export interface CheckpointerDependencies {
@@ -39,10 +34,7 @@ export class Checkpointer {
     this.#spare = spare;
   }
 
-  /**
-   * Writes the changes durably. LevelDB and file system errors propagate, except that a full disk falls back to the
-   * spare files.
-   */
+  /** Durable. LevelDB and file system errors propagate, except that a full disk falls back to the spare files. */
   async checkpoint(changes: readonly EntryChange[], contents: StoreContents): Promise<void> {
     if (this.#level === undefined) {
       if (!(await this.#tryRebuildLevel(contents))) await this.#save(contents);
@@ -62,7 +54,6 @@ export class Checkpointer {
     await this.reserveSpace(contents);
   }
 
-  /** Grows the spare files to hold all records, as far as the disk has space. */
   async reserveSpace({ bytes }: StoreContents): Promise<void> {
     await this.#spare.keepRoom(bytes);
   }
@@ -77,7 +68,7 @@ export class Checkpointer {
     this.#isSaved = true;
   }
 
-  /** Rebuilds LevelDB from the current contents. Returns false if there is not enough free space yet. */
+  /** Returns false if there is not enough free space yet. */
   async #tryRebuildLevel(contents: StoreContents): Promise<boolean> {
     const { bavail, bsize } = await statfs(this.#directory).catch(() => statfs(`${this.#directory}/..`));
     if (bavail * bsize < freeBytesMin + 4 * contents.bytes) return false;

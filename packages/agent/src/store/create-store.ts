@@ -23,8 +23,8 @@ export function storePaths(path: string): {
 }
 
 /**
- * Creates an empty store with a new disk ID. The store is built in a temporary directory and renamed, so that a crash
- * leaves no partial store. The caller holds the store's lock. LevelDB and file system errors propagate.
+ * Builds the store in a temporary directory, so that a crash leaves no partial store. The caller holds the store's
+ * lock. LevelDB and file system errors propagate.
  */
 export async function createStore(path: string): Promise<void> {
   const draft = `${path}.founding`;

@@ -114,9 +114,7 @@ export class LevelRecordStore implements RecordStore {
     await journal.append(entry);
   }
 
-  /**
-   * Commits a batch that is too big for the write-ahead log: it goes to LevelDB first, and then its number is logged.
-   */
+  /** A batch that is too big for the write-ahead log goes to LevelDB first, and then its number is logged. */
   async #commitToLevel(): Promise<void> {
     const { journal, contents } = this.#deps;
     await this.#checkpointing;
@@ -126,10 +124,7 @@ export class LevelRecordStore implements RecordStore {
     await journal.append(entry);
   }
 
-  /**
-   * Writes all pending changes to LevelDB. LevelDB may get at most one commit ahead of the log. That commit is
-   * unacknowledged, and complete if found after a crash.
-   */
+  /** LevelDB may get at most one commit ahead of the log. That commit is unacknowledged, but complete after a crash. */
   async #checkpoint(): Promise<void> {
     const { level, contents } = this.#deps;
     const changes = [...this.#uncheckpointed.values()];

@@ -5,9 +5,7 @@
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import type { EntryChange } from "./store-contents.ts";
 
-/**
- * The unit that a write can tear. Every entry starts at a multiple of it, so no write touches an acknowledged entry.
- */
+/** The unit that a write can tear. Entries start at multiples of it, so no write touches an acknowledged entry. */
 export const pageBytes = 4096;
 
 export interface LogEntry {
@@ -16,7 +14,7 @@ export interface LogEntry {
   readonly changes?: readonly EntryChange[];
 }
 
-/** Encodes an entry. The checksum covers `diskId`, so entries from another store are invalid. */
+/** The checksum covers `diskId`, so entries from another store are invalid. */
 export function encodeEntry(entry: LogEntry, diskId: string): Buffer {
   return Buffer.from(`${checksummedLine(JSON.stringify(entry), diskId)}\n`);
 }
@@ -25,7 +23,6 @@ export function pagesOf(bytes: number): number {
   return Math.ceil(bytes / pageBytes);
 }
 
-/** Returns every valid entry in a file, with the page at which it starts. */
 export function readEntries(
   file: Buffer,
   diskId: string,

@@ -18,7 +18,6 @@ import { type LogReading, WriteAheadLog } from "./write-ahead-log.ts";
 const lockWaitMs = 2_000;
 
 export interface StoreOpening {
-  /** How long to wait for another process that has the store open. */
   readonly waitMs?: number;
   /** A tmpfs directory in which to read a copy of LevelDB while the disk is full. @default /dev/shm */
   readonly scratch?: string;

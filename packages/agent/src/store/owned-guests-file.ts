@@ -13,7 +13,7 @@ export function ownedGuestsPath(stateDir: string): string {
   return join(stateDir, "owned-guests");
 }
 
-/** Reads the list. Never throws, so that the dead-man can continue without it. */
+/** Never throws, so that the dead-man can continue without the list. */
 export function readOwnedGuests(path: string): GuestNamesReading {
   return readGuestNames(path);
 }

@@ -16,7 +16,7 @@ export function writePromisedGuests(stateDir: string, guests: readonly GuestId[]
   writeGuestNames(promisedGuestsPath(stateDir), guests);
 }
 
-/** Reads the names that were last written. Never throws. */
+/** Never throws. */
 export function readPromisedGuests(stateDir: string): GuestNamesReading {
   return readGuestNames(promisedGuestsPath(stateDir));
 }

@@ -45,10 +45,7 @@ export function refuseRollback(store: RecordStore, path: string, runDir: string)
   };
 }
 
-/**
- * Marks the store as rolled back, so that no later agent opens it.
- * @returns the STORE_SET_BACK error for the current agent
- */
+/** No later agent opens a marked store. Returns the STORE_SET_BACK error for the current agent. */
 export function markRolledBack(path: string, why: string): AgentError {
   ifPossible(() => writeFileAtomically(join(path, verdictFile), why));
   return rollbackError(path, why);

@@ -16,7 +16,6 @@ const bytesMin = 524_288;
 /** Size of the first page. The snapshot starts in it, so zeroing it invalidates the snapshot. */
 const firstPage = 4_096;
 
-/** A snapshot: the records in LevelDB's encoding, and their commit number. */
 export interface SavedRecords {
   readonly commit: number;
   readonly entries: readonly (readonly [key: string, value: string])[];
@@ -57,9 +56,7 @@ export class SpareFiles {
     return newest;
   }
 
-  /**
-   * Preallocates space for records of the given total size, as far as the disk allows. A shortfall surfaces in `save`.
-   */
+  /** Preallocates as much as the disk allows. A shortfall surfaces in `save`. */
   async keepRoom(bytes: number): Promise<void> {
     // Double the size, because quotes are escaped inside JSON strings.
     const wanted = Math.max(bytesMin, Math.ceil((bytes * 2) / bytesMin) * bytesMin);
@@ -86,10 +83,7 @@ export class SpareFiles {
     this.#nextIndex = 1 - this.#nextIndex;
   }
 
-  /**
-   * Invalidates the snapshots once LevelDB has all records. The newest goes last, so that a crash cannot expose an
-   * older one.
-   */
+  /** Call once LevelDB has all records. The newest snapshot goes last, so that a crash cannot expose an older one. */
   async clear(): Promise<void> {
     const oldestFirst = this.#nextIndex === 0 ? this.#files : this.#files.toReversed();
     for (const file of oldestFirst) {

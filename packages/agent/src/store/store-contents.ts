@@ -11,10 +11,7 @@ import { createHash } from "node:crypto";
 import { type DurableRecord, recordKey } from "@berth/claims";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
-/**
- * Format version of the store, head and write-ahead log. A release that changes it must read the older format or refuse
- * it.
- */
+/** Covers the store, head and write-ahead log. A release that changes it must read the older format or refuse it. */
 export const storeSchema = 2;
 
 /** Key of the head in LevelDB. Keys of records begin with `r/`. */
@@ -36,7 +33,6 @@ export type EntryChange =
 interface StoredEntry {
   readonly record: DurableRecord;
   readonly hash: bigint;
-  /** Number of the commit that wrote the record. */
   readonly commit: number;
   readonly bytes: number;
 }
@@ -140,7 +136,6 @@ export function encodeHead(head: StoreHead): string {
   return checksummedLine(JSON.stringify(head), headKey);
 }
 
-/** Decodes a head. Returns undefined if it is damaged. */
 export function decodeHead(value: string): StoreHead | undefined {
   const text = readChecksummedLine(value, headKey);
   return text === undefined ? undefined : (JSON.parse(text) as StoreHead);

@@ -1,8 +1,6 @@
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
-/**
- * Matches the strerror(3) messages for a disk that is unusable for now. Any other LevelDB error counts as corruption.
- */
+/** The strerror(3) messages for a disk that is unusable for now. Any other LevelDB error counts as corruption. */
 const unusablePattern =
   /no space left|quota exceeded|permission denied|read-only file system|too many open files|cannot allocate memory|input\/output error/i;
 

@@ -1,7 +1,4 @@
-/**
- * The file outside LevelDB that marks a directory as a store. If it exists but LevelDB's directory is missing or empty,
- * records were lost. If neither exists, this disk never had a store.
- */
+/** This file is outside LevelDB: if it exists while LevelDB's directory is missing or empty, records were lost. */
 import { writeFile } from "node:fs/promises";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readBytesAsync } from "@berth/runtime/state/read-file";

@@ -1,7 +1,4 @@
-/**
- * Reads and verifies an existing store's records, before the write-ahead log is replayed. They come from LevelDB, or
- * from the spare files if the disk was full.
- */
+/** Reads and verifies a store's records from LevelDB or the spare files, before the write-ahead log is replayed. */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isNoSpace } from "@berth/runtime/state/no-space";
@@ -13,13 +10,12 @@ import { decodeHead, headKey, StoreContents, type StoreHead } from "./store-cont
 import { corrupt, levelFailure } from "./store-failures.ts";
 import type { StoreMarker } from "./store-marker.ts";
 
-/** The records, and the LevelDB instance if it is writable. */
 export interface StoredContents {
   readonly contents: StoreContents;
   readonly level: Level<string, string> | undefined;
 }
 
-/** Loads the snapshot from the spare files. @throws AgentError STORE_CORRUPT */
+/** @throws AgentError STORE_CORRUPT */
 export function savedContents(path: string, saved: SavedRecords, { diskId }: StoreMarker): StoredContents {
   const contents = new StoreContents({ diskId, commit: saved.commit });
   for (const [key, value] of saved.entries) {

@@ -17,9 +17,7 @@ import { encodeEntry, type LogEntry, pageBytes, pagesOf, readEntries } from "./l
 export const halfPages = 64;
 const fileBytes = 2 * halfPages * pageBytes;
 
-/**
- * The merged entries of both files by commit number, with the latest number in `last`; or why the files are unusable.
- */
+/** The merged entries of both files by commit number. `last` is the latest number. */
 export type LogReading =
   | { readonly kind: "entries"; readonly entries: ReadonlyMap<number, LogEntry>; readonly last: number }
   | { readonly kind: "damaged"; readonly why: string };
@@ -42,8 +40,7 @@ export class WriteAheadLog {
     for (const path of paths) {
       const file = await open(path, "wx", 0o600);
       try {
-        // Write zeros instead of only reserving space: the first write to reserved space still changes file system
-        // metadata.
+        // Write zeros, because the first write to merely reserved space still changes file system metadata.
         await file.write(Buffer.alloc(fileBytes), 0, fileBytes, 0);
         await file.sync();
       } finally {

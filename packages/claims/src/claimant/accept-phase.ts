@@ -1,7 +1,4 @@
-/**
- * The accept phase of a proposal: the previous owner is fenced first, and a claim is written together with its resource
- * claims.
- */
+/** The previous owner is fenced first, and a claim is written together with its resource claims. */
 
 import { reachedByMajority } from "../quorum.ts";
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
@@ -13,10 +10,8 @@ import type { Proposal } from "./proposal.ts";
 import { heldBy, resourceHolder } from "./resource-claims.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
-/** The failure reason when the list of unfenced hosts does not fit into a claim. */
 export const tooManyUnfenced = "too many hosts may still reach its disks";
 
-/** Fences the current owner before its claim or resource claim is replaced. */
 export function fenceFirst(
   claimant: Claiming,
   attempt: Attempt,
@@ -40,8 +35,7 @@ export function fenceFirst(
     return;
   }
   if (!fences.isAsked(owner, current.inc)) {
-    // Fencing this host's own older incarnation harms no other host. Lagging voters may not know that incarnation, and
-    // would never report it late.
+    // Fencing this host's own older incarnation harms nobody, and lagging voters may never report it late.
     const own = owner === claimant.deps.self && current.inc < claimant.deps.holder.identity.inc;
     const fromMs = own ? now.bootMs : fenceableFromMs(claimant, proposal, owner, current.inc);
     if (fromMs > now.bootMs) {
@@ -66,8 +60,8 @@ function askUndecidedVoters({ deps, fences }: Claiming, owner: string, inc: numb
 }
 
 /**
- * Returns the time from which a majority would fence the owner, according to the PREPARE and RENEW replies. Checking
- * this first keeps a minority from fencing a live host, which would lose those voters permanently.
+ * Judged from PREPARE and RENEW replies. Checking first keeps a minority from fencing a live host, which would lose
+ * those voters permanently.
  */
 export function fenceableFromMs(claimant: Claiming, proposal: Proposal, host: string, inc: number): number {
   const { membership, holder } = claimant.deps;
@@ -76,15 +70,11 @@ export function fenceableFromMs(claimant: Claiming, proposal: Proposal, host: st
   return Math.min(byPromises, holder.late.fenceableFromMs(membership.voterIds, host, inc));
 }
 
-/** Whether fewer than a majority of voters returned the highest accepted value. */
 export function isMinorityValue({ deps: { rules, membership } }: Claiming, { best }: Proposal): boolean {
   return !rules.isQuorum(membership.voterIds, best?.at ?? []);
 }
 
-/**
- * Marks a proposal as ready. Once a claim and all its resource claims are ready, the next flush sends them in one
- * ACCEPT.
- */
+/** Once a claim and all its resource claims are ready, the next flush sends them in one ACCEPT. */
 export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const { holder, rules, membership } = claimant.deps;
   proposal.phase = "ready";
@@ -117,7 +107,6 @@ function isTicketVoid({ intent, guest }: Proposal, resources: readonly Proposal[
   return resources.some(({ best }) => (resourceHolder(best?.value)?.guest ?? guest) !== guest);
 }
 
-/** Queues the values of a group for one ACCEPT, if all its proposals are ready. */
 export function write(claimant: Claiming, attempt: Attempt, group: readonly Proposal[]): void {
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;

@@ -26,7 +26,6 @@ export class Attempt {
     this.startedAt = startedAt;
   }
 
-  /** Adds a guest together with its resource claims. */
   addClaim(guest: GuestId, intent: Intent, resources: readonly ResourceId[]): void {
     this.add(guest, intent, resources);
     for (const resource of resources) this.add(resource, { kind: "hold", leader: guest });
@@ -67,7 +66,6 @@ export class Attempt {
     return names;
   }
 
-  /** Queues the guest's value for the next flush. */
   readyToAccept(guest: GuestId): void {
     this.#toAccept.add(guest);
   }
@@ -86,7 +84,6 @@ export class Attempt {
     }
   }
 
-  /** Sends the proposals that were added or became ready since the last flush. */
   flush(deps: ClaimantDependencies): void {
     if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (proposal) => this.#toPrepare.has(proposal.guest));
     this.#toPrepare.clear();
@@ -95,10 +92,7 @@ export class Attempt {
     this.#toAccept.clear();
   }
 
-  /**
-   * Resends to each voter what it has not answered. Large requests back off, because they may be what keeps the voter
-   * busy.
-   */
+  /** Sends each voter only what it has not answered. Large requests back off, as they may be what keeps it busy. */
   resend(deps: ClaimantDependencies, afterMs: number): void {
     if (
       this.proposals.size >= largeRequestFrom &&

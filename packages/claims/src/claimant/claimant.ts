@@ -24,7 +24,6 @@ import { type ResourceId, resourceHolder, resourceText } from "./resource-claims
 /** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
 
-/** Runs one host's claims, releases and repairs. */
 export class Claimant implements Claiming {
   readonly deps: ClaimantDependencies;
   readonly fences: Fences;
@@ -53,10 +52,7 @@ export class Claimant implements Claiming {
     return this.#attemptByRegister.has(guest);
   }
 
-  /**
-   * Queues a proposal for the guest's register. `owner` is the presumed owner, whose FENCE can then be sent with the
-   * PREPARE.
-   */
+  /** `owner` is the presumed owner, whose FENCE can then be sent with the PREPARE. */
   propose(guest: GuestId, intent: Intent, owner?: Owner): void {
     if (this.isProposing(guest)) return;
     this.#attemptByRegister.set(guest, undefined);
@@ -73,16 +69,12 @@ export class Claimant implements Claiming {
     this.#conflicts.delete(guest);
   }
 
-  /**
-   * Fences a host that an operator confirms to be off, regardless of its lease. The request is resent until a majority
-   * acknowledges it or it times out.
-   */
+  /** Fences the host regardless of its lease. Resent until a majority acknowledges the request or it times out. */
   confirmDead(host: HostId, inc: number, now: Now, operator: string): void {
     this.fences.ask(host, inc, now, operator);
     this.#nextResendMs = Math.min(this.#nextResendMs, now.bootMs + resendMs);
   }
 
-  /** Returns the outcomes of the proposals that ended since the last call. */
   takeOutcomes(): readonly Outcome[] {
     const outcomes = this.#outcomes;
     this.#outcomes = [];
@@ -130,7 +122,6 @@ export class Claimant implements Claiming {
     return batch;
   }
 
-  /** Returns a ballot above every ballot that this host has used or seen. */
   newBallot(): Ballot {
     const { holder, self, membership, rules } = this.deps;
     const floor = rules.ballotFloor(membership.config.number);
@@ -170,7 +161,6 @@ export class Claimant implements Claiming {
     onFenceStatus(this, reply, this.fences.onReply(reply, now), now);
   }
 
-  /** Remembers the highest ballot number, so that the next proposal is above it. */
   sawBallot(ballot: Ballot): void {
     this.#highestSeen = Math.max(this.#highestSeen, ballot.n);
   }
@@ -229,10 +219,7 @@ export class Claimant implements Claiming {
     this.deps.outbox.log({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
   }
 
-  /**
-   * Ends a proposal for a retry: immediately the first time, when the ballot was probably just outdated, then with
-   * randomized exponential backoff.
-   */
+  /** The first retry is immediate, as the ballot was probably just outdated. Later ones back off with jitter. */
   fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void {
     const leader = "leader" in failed.intent ? attempt.proposals.get(failed.intent.leader) : failed;
     if (leader === undefined || attempt.proposals.get(failed.guest) !== failed) return;
@@ -246,7 +233,6 @@ export class Claimant implements Claiming {
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason });
   }
 
-  /** Resends unanswered requests and fails proposals that have timed out. */
   tick(now: Now): void {
     this.lateAccepts.expire(now);
     if (this.attempts.size > 0) this.fences.askAgain(now);
@@ -296,19 +282,16 @@ export class Claimant implements Claiming {
   }
 }
 
-/** A proposal that waits for the next flush. */
 interface QueuedProposal {
   readonly guest: GuestId;
   readonly intent: Intent;
   readonly owner: Owner | undefined;
 }
 
-/** A queued proposal with the resource claims that it takes. */
 interface BatchedProposal extends QueuedProposal {
   readonly resources: readonly ResourceId[];
 }
 
-/** The presumed owner of a register. */
 export interface Owner {
   readonly host: HostId;
   readonly inc: number;

@@ -6,7 +6,6 @@ import type { Fences } from "./fences.ts";
 import type { LateAccepts } from "./late-accepts.ts";
 import type { Ended, Proposal, SideIntent } from "./proposal.ts";
 
-/** The part of the claimant that the reply handlers use. */
 export interface Claiming {
   readonly deps: ClaimantDependencies;
   readonly fences: Fences;

@@ -1,7 +1,4 @@
-/**
- * Records which policy a host follows: its own files or a pushed policy. This module stays small because every command
- * imports it.
- */
+/** Records whether a host follows its own files or a pushed policy. Kept small because every command imports it. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -28,10 +25,7 @@ export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   }
 }
 
-/**
- * Sets the policy to follow from the next load on; undefined selects the host's own files. File system errors
- * propagate.
- */
+/** Takes effect at the next load; undefined selects the host's own files. File system errors propagate. */
 export function follow(stateDir: string, followed: FollowedPolicy | undefined): void {
   if (followed === undefined) rmSync(followedPathOf(stateDir), { force: true });
   else writeFileAtomically(followedPathOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
@@ -42,7 +36,6 @@ export function withFollowedPolicy(config: BerthConfig): BerthConfig {
   return path === config.policyPath ? config : { ...config, policyPath: path };
 }
 
-/** The directory of all unpacked policies. */
 export function treesPath(stateDir: string): string {
   return join(pushedPolicyPath(stateDir), "files");
 }
@@ -51,10 +44,7 @@ export function treeName(digest: string): string {
   return digest.slice(0, 16);
 }
 
-/**
- * Rebases a stored path on the current state directory, which may have moved. The path is stored as absolute because
- * release 0.2.0+500fbbe requires that.
- */
+/** The state directory may have moved. The stored path is absolute because release 0.2.0+500fbbe requires that. */
 function relocated(path: string, stateDir: string, digest: string): string {
   const at = path.indexOf(`/${treeName(digest)}/`);
   return at < 0 ? path : join(treesPath(stateDir), path.slice(at));

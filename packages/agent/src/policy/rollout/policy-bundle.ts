@@ -16,10 +16,7 @@ export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digest
 /** Limit on the size of an unpacked bundle, in bytes. */
 export const unpackedMax = 64 * 1024 ** 2;
 
-/**
- * The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0+500fbbe unpacks it as an
- * ordinary file.
- */
+/** Lists a bundle's executable files, separated by NUL. Release 0.2.0+500fbbe unpacks it as an ordinary file. */
 const executablesEntry = ".berth-executables";
 
 /**
@@ -39,10 +36,7 @@ export function packPolicy(entry: string, paths: readonly string[]): PolicyConte
   return buildBundle(relative(directory, entry), texts, directory, files);
 }
 
-/**
- * Returns the bundle with text appended to its entry file. A policy without files gets a `promises.cf`.
- * @throws the same errors as `packPolicy`
- */
+/** Appends to the entry file. A policy without files gets a `promises.cf`. @throws the same errors as `packPolicy` */
 export async function withAppended({ entry, bundle }: PolicyContent, addition: string): Promise<PolicyContent> {
   const files = entry === null ? new Map<string, Buffer>() : await readBundle(bundle);
   const name = entry ?? "promises.cf";
@@ -73,10 +67,7 @@ interface SizedFile {
   readonly size: number;
 }
 
-/**
- * Reads the files. The receivers' size limit is checked before reading and before encoding, so that a stray disk image
- * cannot exhaust memory.
- */
+/** Checks the receivers' size limit before reading and encoding, so that a stray disk image cannot exhaust memory. */
 function readFiles(directory: string, names: readonly string[]) {
   const found = names.map((name) => {
     const { size, mode } = reading(join(directory, name), (path) => statSync(path));
@@ -114,9 +105,7 @@ function tooBig(directory: string, files: readonly SizedFile[], size: string): A
   });
 }
 
-/**
- * Lists the files under a directory recursively, except hidden and backup files. @throws AgentError OPERATION_FAILED
- */
+/** Skips hidden and backup files. @throws AgentError OPERATION_FAILED */
 export function filesBelow(directory: string): readonly string[] {
   try {
     const names = readdirSync(directory).filter((name) => !name.startsWith(".") && !name.endsWith("~"));
@@ -131,12 +120,7 @@ export function filesBelow(directory: string): readonly string[] {
   }
 }
 
-/**
- * Unpacks a bundle into a directory, which appears complete or not at all.
- *
- * @returns the path of the entry file
- * @throws AgentError FLEET_INVALID for an invalid bundle
- */
+/** Returns the entry file's path. The directory appears complete or not at all. @throws AgentError FLEET_INVALID */
 export async function unpackPolicy(
   { entry, bundle }: PolicyContent & { readonly entry: string },
   directory: string,

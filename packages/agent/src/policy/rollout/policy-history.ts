@@ -16,27 +16,22 @@ export function documentsPath(stateDir: string): string {
   return join(pushedPolicyPath(stateDir), "documents");
 }
 
-/** Returns the numbers of the stored policies, newest first. */
 export function storedNumbers(stateDir: string): readonly number[] {
   const numbers = namesIn(documentsPath(stateDir)).flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? []);
   return numbers.map(Number).sort((a, b) => b - a);
 }
 
-/** Reads a stored policy. @throws AgentError FLEET_INVALID if its file is damaged */
+/** @throws AgentError FLEET_INVALID if the file is damaged */
 export function readDocument(stateDir: string, number: number): PolicyDocument | undefined {
   return readJson(join(documentsPath(stateDir), `${number}.json`), policyDocumentSchema);
 }
 
-/** @throws the same errors as `readDocument` */
 export function newestDocument(stateDir: string): PolicyDocument | undefined {
   const [newest] = storedNumbers(stateDir);
   return newest === undefined ? undefined : readDocument(stateDir, newest);
 }
 
-/**
- * Returns the newest policy that is meant for all hosts, skipping trials on one host. Returns undefined if a damaged
- * file comes first.
- */
+/** Skips trials on one host. Returns undefined if a damaged file comes first. */
 export function newestForAll(stateDir: string): PolicyDocument | undefined {
   for (const number of storedNumbers(stateDir)) {
     const document = intactDocument(stateDir, number);
@@ -45,7 +40,6 @@ export function newestForAll(stateDir: string): PolicyDocument | undefined {
   return undefined;
 }
 
-/** Reads a stored policy. Returns undefined if its file is missing or damaged. */
 export function intactDocument(stateDir: string, number: number): PolicyDocument | undefined {
   try {
     return readDocument(stateDir, number);
@@ -63,11 +57,7 @@ export function storeDocument(stateDir: string, document: PolicyDocument): void 
   }
 }
 
-/**
- * Unpacks a policy into the state directory.
- * @returns the path of the entry file
- * @throws the same errors as `unpackPolicy`
- */
+/** Returns the path of the entry file. @throws the same errors as `unpackPolicy` */
 export function unpackDocument(
   stateDir: string,
   document: PolicyContent & { readonly entry: string },

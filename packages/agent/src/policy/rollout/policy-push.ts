@@ -1,4 +1,3 @@
-/** Signs a policy for the whole fleet on a host with the fleet key, and verifies it on other hosts. */
 import type { HostId } from "@berth/claims";
 import { canonicalJson } from "@berth/p2p/canonical-json";
 import type { PolicyDocument, PolicyDocumentBody, RolloutStatus } from "@berth/p2p/pushed-policy";
@@ -47,10 +46,7 @@ export async function pushPolicy(
   }
 }
 
-/**
- * @throws AgentError NOT_AUTHORISED on a host that cannot sign a policy, or cannot send one; FLEET_ABSENT,
- * FLEET_INVALID
- */
+/** @throws AgentError NOT_AUTHORISED if this host cannot sign or send a policy; FLEET_ABSENT, FLEET_INVALID */
 export function requirePusher(stateDir: string): void {
   const { self, members } = openFleetHome(stateDir);
   fleetKeyOf(stateDir, members);
@@ -99,7 +95,6 @@ export function signPolicy(body: PolicyDocumentBody, key: FleetKey): PolicyDocum
   return { ...body, signature: signText(policyText(body), key) };
 }
 
-/** Whether the fleet's current key signed the document. */
 export function isPolicyOf(
   document: PolicyDocument,
   known: { readonly fleet: string; readonly fleetKey: string },
@@ -118,10 +113,7 @@ export function versionOf(document: PolicyDocument | undefined): Pick<RolloutSta
   return { newest: document.number, isFirst: document.first !== undefined, mark: document.signature };
 }
 
-/**
- * Returns a positive number if `a` is newer. If two hosts sign the same number concurrently, the signature breaks the
- * tie, so that all hosts choose the same policy.
- */
+/** Positive if `a` is newer. The signature breaks a tie between concurrent pushes, so that all hosts agree. */
 export function compareVersions(a: ReturnType<typeof versionOf>, b: ReturnType<typeof versionOf>): number {
   if (a.newest !== b.newest) return a.newest - b.newest;
   if (a.isFirst !== b.isFirst) return a.isFirst ? -1 : 1;

@@ -81,7 +81,6 @@ export class RolloutController implements Service {
     return { newest, hosts };
   }
 
-  /** Picks up a policy that was pushed on this host. */
   refresh(): void {
     if (this.#watch.hasChanged()) this.#readHistory();
     this.#activateTarget();
@@ -141,10 +140,7 @@ export class RolloutController implements Service {
     }
   }
 
-  /**
-   * Sends the newest policy for all hosts to a peer that may lack it. Rate-limited, because a status does not show
-   * whether a peer stores a policy without following it, as a witness does.
-   */
+  /** Rate-limited: a status does not show whether a peer stores a policy without following it, as a witness does. */
   #offerForAll(peer: HostId, { inForce, mark }: RolloutStatus): void {
     const { network, membership } = this.#deps;
     const document = this.#forAll;
@@ -209,17 +205,13 @@ export class RolloutController implements Service {
     this.#deps.network.broadcastNotice(this.#statusNotice());
   }
 
-  /**
-   * Returns the policy that this host should follow. A host on an earlier trial does not roll back when another host's
-   * trial begins.
-   */
+  /** A host on an earlier trial does not roll back when another host's trial begins. */
   #target(): PolicyDocument | undefined {
     const first = this.#newest?.first;
     if (first === undefined || first === this.#deps.network.self) return this.#newest;
     return (this.#forAll?.number ?? 0) >= (this.#followed?.number ?? 0) ? this.#forAll : undefined;
   }
 
-  /** Starts activating the target policy, unless it is already followed or was refused recently. */
   #activateTarget(): void {
     const target = this.#target();
     if (target === undefined || !this.#deps.home.hypervisor || this.#activation !== undefined) return;

@@ -1,4 +1,3 @@
-/** Computes each host's progress in a policy rollout, as a pure function of the reported statuses. */
 import type { HostId } from "@berth/claims";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
@@ -16,7 +15,6 @@ export interface HostRollout {
   readonly state: RolloutState;
   /** Number of the policy that the host follows; null if it follows its own files or has not reported. */
   readonly number: number | null;
-  /** Explanation of the state, if it needs one. */
   readonly reason?: string;
 }
 
@@ -27,7 +25,6 @@ export interface RolloutSources {
   readonly rollout: RolloutView;
 }
 
-/** @returns one entry per member, in the order of the member list */
 export function rolloutStates(sources: RolloutSources): readonly HostRollout[] {
   return sources.members.map((member) => stateOf(member, sources));
 }

@@ -66,10 +66,7 @@ function difference(checked: PolicyLoad, unpacked: PolicyLoad): string | undefin
   return changed === undefined ? undefined : `the promise of ${changed} differs once the policy is unpacked`;
 }
 
-/**
- * Summarizes promises for comparison. Definition XML is omitted because it may contain the policy's own path or the
- * time.
- */
+/** Definition XML is left out of the comparison because it may contain the policy's own path or the time. */
 function outlines({ promises }: PolicyLoad): ReadonlyMap<string, string> {
   return new Map(
     promises.map(({ kind, name, type, state, hostClass, hostHolds, resources: { spec, cpus, memoryKib, diskMb } }) => [

@@ -2,10 +2,7 @@ import { shellWord } from "@berth/model";
 import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/**
- * Finds guests that no other host could start. Guests that policy confines to one host are excluded, because no
- * failover is expected.
- */
+/** Guests that policy confines to one host are excluded, because no failover is expected. */
 export function noFailover({ guests }: FindingInput): FindingResult | undefined {
   const blocked = [...Map.groupBy(guests, ({ name }) => name)].flatMap(([name, copies]) => {
     const failover = copies[0]?.failover;

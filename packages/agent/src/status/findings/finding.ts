@@ -1,7 +1,5 @@
-/** Types and text helpers for finding rules. */
 import type { FindingItem, GuestItem, StatusItem } from "../items/status-items.ts";
 
-/** The input of all finding rules: the fleet as one host sees it. */
 export interface FindingInput {
   readonly status: Omit<StatusItem, "findings">;
   readonly guests: readonly GuestItem[];
@@ -12,37 +10,28 @@ export interface FindingResult
   extends Partial<Pick<FindingItem, "title" | "level" | "what_to_do" | "command" | "on" | "guests">> {
   /** A one-sentence summary, without a final period. */
   readonly headline: string;
-  /** One line per affected guest, host or other item. */
   readonly lines: readonly string[];
   /** Set if the finding is shown but needs no attention. */
   readonly isQuiet?: boolean;
 }
 
-/** The definition of one kind of finding. */
 export interface FindingRule {
   readonly level: FindingItem["level"];
   readonly title: string;
   /** The remedy, in full sentences. */
   readonly whatToDo: string;
-  /**
-   * The alert rule: whether it fires once for the fleet or for each host that reports the finding, and after how long.
-   * Absent if the finding raises no alert.
-   */
+  /** Whether the alert fires once for the fleet or per reporting host, and after how long. Absent for no alert. */
   readonly alert?: { readonly of: "fleet" | "host"; readonly after: string };
-  /** Returns undefined if the condition does not apply. */
   readonly find: (input: FindingInput) => FindingResult | undefined;
 }
 
-/** Lines beyond this number are summarized as a count. */
 const linesMax = 20;
 
-/** Truncates a list of lines, and appends the number of omitted lines. */
 export function atMost(lines: readonly string[]): readonly string[] {
   if (lines.length <= linesMax) return lines;
   return [...lines.slice(0, linesMax), `and ${lines.length - linesMax} more`];
 }
 
-/** Formats a count with its noun: `3 voters`, `1 voter`. */
 export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
@@ -53,12 +42,10 @@ export function listed(names: readonly string[], limit = 4): string {
   return shown.length < 2 ? (shown[0] ?? "") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** Picks the singular or plural form according to the number of names. */
 export function verb(names: readonly unknown[], one: string, several: string): string {
   return names.length === 1 ? one : several;
 }
 
-/** Wraps non-empty text in parentheses, with a leading space. */
 export function remark(text: string): string {
   return text === "" ? "" : ` (${text})`;
 }

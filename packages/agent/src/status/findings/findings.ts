@@ -21,7 +21,6 @@ import * as replication from "./replication-findings.ts";
 import { stoppedGuests } from "./stop-findings.ts";
 import * as stores from "./store-findings.ts";
 
-/** All finding rules, most urgent first. */
 export const findingRules = {
   GUEST_TWICE: {
     level: "now",
@@ -335,12 +334,10 @@ export const findingRules = {
 
 export type FindingCode = keyof typeof findingRules;
 
-/** The section of the manual that explains a finding, relative to the installation. */
 export function manualSection(code: string): string {
   return `docs/troubleshooting.md#${code.toLowerCase()}`;
 }
 
-/** Evaluates all rules and returns their findings in the order of {@link findingRules}. */
 export function findingsOf(input: FindingInput): FindingItem[] {
   return Object.entries<FindingRule>(findingRules).flatMap(([code, { level, title, whatToDo, find }]) => {
     const found = find(input);

@@ -1,12 +1,9 @@
-/** Finding rules for guests: split brain, guests that do not run, and misplaced guests. */
-
 import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../items/status-items.ts";
 import { isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 
-/** Finds guests that run on several hosts with the same name and UUID. */
 export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
   const names = status.guests.duplicates;
   if (names.length === 0) return undefined;
@@ -41,10 +38,7 @@ function whereText(copies: readonly GuestItem[]): string {
   return `on ${listed(copies.map(({ host }) => host ?? ""))}; ${owned}`;
 }
 
-/**
- * Finds running guests with different names and the same UUID, as after copying a definition manually. They may well
- * share a disk.
- */
+/** Guests with the same UUID, as after copying a definition manually, may well share a disk. */
 export function sharesUuid({ guests }: FindingInput): FindingResult | undefined {
   const running = guests.filter(({ state, uuid }) => state === "running" && uuid !== "");
   const named = new Map<string, string>();
@@ -68,7 +62,6 @@ export function sharesUuid({ guests }: FindingInput): FindingResult | undefined 
   };
 }
 
-/** Finds guests that end soon after each start, or that are preserved in their crashed state. */
 export function crashes({ guests }: FindingInput): FindingResult | undefined {
   return conditionFinding(
     guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
@@ -76,7 +69,6 @@ export function crashes({ guests }: FindingInput): FindingResult | undefined {
   );
 }
 
-/** Finds guests that the hypervisor has paused after an I/O error. */
 export function lacksDisk({ guests }: FindingInput): FindingResult | undefined {
   return conditionFinding(
     guests.filter(({ condition }) => condition === "io-error"),
@@ -91,7 +83,6 @@ export function lacksUplink({ guests }: FindingInput): FindingResult | undefined
   );
 }
 
-/** Finds guests whose hypervisor responds but cannot determine their state. */
 export function hasUnknownState({ guests }: FindingInput): FindingResult | undefined {
   const found = conditionFinding(
     guests.filter((copy) => copy.condition === "state-unknown" && copy.protected),
@@ -114,7 +105,6 @@ function conditionFinding(
   };
 }
 
-/** Returns the guests that are not running and that no other finding explains. */
 function unexplained(input: FindingInput): readonly NotRunning[] {
   const explained = new Set([
     ...awaitingHold(input).keys(),
@@ -133,7 +123,6 @@ function isFailoverDue(input: FindingInput): boolean {
   return unreachable.some(({ age_seconds: age }) => age !== null && age < failoverSeconds(input));
 }
 
-/** Whether a guest is claimed by the host that is to run it, but not running yet. */
 export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
   return state === "off" && host !== null && host === owner && (condition ?? held_until) === undefined;
 }
@@ -192,10 +181,7 @@ function notRunningText({ name, state, reason }: NotRunning): string {
   return `${name}: ${state}${reason === "" ? "" : `; here: ${reason}`}`;
 }
 
-/**
- * Finds guests that stay outside their host class because no other host can take them. That is better than not running,
- * but the operator should know that they have no failover.
- */
+/** Finds guests that stay outside their host class because no other host can take them. They have no failover. */
 export function runsMisplaced({ status }: FindingInput): FindingResult | undefined {
   const found = status.guests.misplaced ?? [];
   if (found.length === 0) return undefined;

@@ -1,4 +1,3 @@
-/** Finding rules for holds and for the guests whose failover a hold delays. */
 import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { shortDuration } from "../views/reachability.ts";
@@ -41,10 +40,7 @@ export function endsWhileUnreachable({ status }: FindingInput): FindingResult | 
   };
 }
 
-/**
- * Maps each guest that is not seen running to its owner, if that owner is held and either unreachable or back without a
- * lease.
- */
+/** Maps each guest not seen running to its owner, if that owner is held and is unreachable or without a lease. */
 export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<string, HostItem> {
   const away = status.hosts.filter(
     ({ held_until, state, leased }) => held_until !== undefined && (state !== "up" || leased === false),
@@ -60,10 +56,7 @@ export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<stri
   );
 }
 
-/**
- * Finds guests whose failover a hold prevents. Their host may be dead or merely partitioned; this host cannot tell
- * which.
- */
+/** The held host may be dead or merely partitioned; this host cannot tell which. */
 export function waitsForHeldHost(input: FindingInput): FindingResult | undefined {
   const waiting = awaitingHold(input);
   if (waiting.size === 0) return undefined;

@@ -1,4 +1,3 @@
-/** Finding rules for hosts and the links between them. */
 import type { HostItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
@@ -6,15 +5,11 @@ import { uncertainPorts } from "./port-findings.ts";
 
 /** Time that a newly started agent gets to reach a peer before it reports being isolated. */
 const aloneSeconds = 15;
-/**
- * Hosts report their reachable peers every 10 s, so a more recent loss of contact does not prove that only the link is
- * broken.
- */
+/** Hosts report their reachable peers every 10 s, so a more recent loss does not prove that only a link is broken. */
 const peerReportSeconds = 15;
 /** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
 const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
 
-/** Reports that this host has no lease, so its guests are paused and it may start none. */
 export function noLease({ status }: FindingInput): FindingResult | undefined {
   if (status.lease.held || !status.hypervisor_host) return undefined;
   const { host, lease } = status;
@@ -39,7 +34,6 @@ export function noLease({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-/** Reports that the loss of one more voter would lose quorum, or that quorum is already lost. */
 export function noSpareVoter({ status }: FindingInput): FindingResult | undefined {
   const { voters = [], voters_needed: needed } = status.lease;
   const lost = status.hosts
@@ -80,14 +74,10 @@ function oneVoter({ status }: FindingInput): FindingResult | undefined {
 }
 
 const isUnreachable = ({ state }: HostItem): boolean => state !== "up";
-/**
- * Whether only the link to a host is broken: other hosts still reach it, and enough time has passed for their reports
- * to be current.
- */
+/** Other hosts still reach the host, and enough time has passed for their reports to be current. */
 const isLinkBroken = (host: HostItem): boolean =>
   isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
 
-/** Hosts that no other host can reach. */
 export function unreachableHosts({ status }: FindingInput): FindingResult | undefined {
   const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host));
   const cut = new Set(status.hosts.filter(isLinkBroken).map(({ name }) => name));
@@ -130,10 +120,7 @@ export function cutLinks({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-/**
- * Explains why this host reaches no peer. A host that was removed while it was away is refused by all others without a
- * reason, which looks like a partition, so the lines describe how to tell the causes apart.
- */
+/** A host that was removed while away is refused by all peers without a reason, which looks like a partition. */
 function isolationLines({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
   if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
   return [
@@ -143,13 +130,10 @@ function isolationLines({ host, peers, fleet, up_seconds }: FindingInput["status
   ];
 }
 
-/**
- * The prefix of the health condition that the host with the fleet key reports. It is compared across releases and must
- * not change.
- */
+/** The prefix of a reported health condition. It is compared across releases and must not change. */
 const keyIsAlone = "the fleet key is on this disk only";
 
-/** Reports that the fleet key has no backup. If the only copy is lost, the membership can never change again. */
+/** If the only copy of the fleet key is lost, the membership can never change again. */
 export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const [owner] = troubles.filter(({ text }) => text.startsWith(keyIsAlone));
   if (owner === undefined) return undefined;
@@ -161,7 +145,7 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
   };
 }
 
-/** Lists the health conditions that hosts report, with identical ones merged. Older releases report none. */
+/** Older releases report no health conditions. */
 export function hostProblems({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const others = troubles.filter(({ text }) => !text.startsWith(keyIsAlone));
   if (others.length === 0) return undefined;
@@ -174,10 +158,7 @@ export function hostProblems({ status: { troubles = [] } }: FindingInput): Findi
   };
 }
 
-/**
- * Lists the conditions that weaken split-brain protection, as reported by this host and its reachable peers. Identical
- * ones are merged.
- */
+/** Lists the conditions that weaken split-brain protection on this host and its reachable peers. */
 export function weakenedProtection({ status }: FindingInput): FindingResult | undefined {
   const pairs = status.hosts
     .filter(({ state }) => state === "up")
@@ -201,7 +182,6 @@ function gossipSides({ guests, hosts }: FindingInput["status"]): readonly string
   );
 }
 
-/** Finds unresponsive hypervisors, on this host and on the peers that report one. */
 export function unresponsiveHypervisors({ status }: FindingInput): FindingResult | undefined {
   const { hypervisor, host, hypervisor_host: runsGuests } = status;
   const others = status.hosts.filter(({ self, hypervisor_up: up, state }) => !self && state === "up" && up === false);
@@ -220,7 +200,6 @@ export function unresponsiveHypervisors({ status }: FindingInput): FindingResult
   };
 }
 
-/** Reports a dead-man that is not responding, or that is stopping guests although this host has a lease. */
 export function deadMan({ status }: FindingInput): FindingResult | undefined {
   const { dead_man: sign, lease, hypervisor_host: runsGuests, host } = status;
   // Before the first policy is in force, the dead-man gets no deadline and has no guests to stop.
@@ -244,7 +223,7 @@ export function cordoned({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-/** Reports hosts that are being drained. A completed drain is intentional and only a note. */
+/** A completed drain is intentional and only a note. */
 export function draining({ status, guests: items }: FindingInput): FindingResult | undefined {
   const busy = status.hosts.filter(
     ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,

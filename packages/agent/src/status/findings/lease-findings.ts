@@ -1,10 +1,7 @@
 import { atMost, type FindingInput, type FindingResult } from "./finding.ts";
 import { portLines } from "./port-findings.ts";
 
-/**
- * Reports that the lease thread cannot use UDP. The finding needs no attention, so that a fleet whose firewalls admit
- * only TCP stays healthy after an upgrade.
- */
+/** Blocked UDP needs no attention, so that a fleet whose firewalls admit only TCP stays healthy after an upgrade. */
 export function leaseChannelBlocked({ status }: FindingInput): FindingResult | undefined {
   const problems = status.lease_channel?.problems ?? [];
   if (problems.length === 0) return undefined;

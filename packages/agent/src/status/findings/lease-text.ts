@@ -1,8 +1,6 @@
-/** One-line descriptions of this host's lease and dead-man, for findings and for `berth status`. */
 import type { StatusItem } from "../items/status-items.ts";
 import { shortDuration } from "../views/reachability.ts";
 
-/** Describes this host's lease and how many voters it reaches. */
 export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
   const { held, remaining_seconds: left, incarnation, voters_heard, voters_needed, voters_total } = lease;
   const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
@@ -12,12 +10,10 @@ export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
     : `none, incarnation ${incarnation}; ${voters}`;
 }
 
-/** Formats the remaining lease time: normally in seconds, in larger units during a hold. */
 export function leaseLeftText(seconds: number): string {
   return seconds < 120 ? `${seconds} s` : shortDuration(seconds * 1_000);
 }
 
-/** Describes the state of the dead-man and its watchdog device. */
 export function deadManText({ dead_man: deadMan }: Pick<StatusItem, "dead_man">): string {
   const { sign, expired, watchdog, hypervisor_up } = deadMan;
   if (sign !== "alive")

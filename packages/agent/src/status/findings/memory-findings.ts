@@ -1,7 +1,5 @@
-/** Finding rules for memory that is short now or would be after the next host failure, as each host reports it. */
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/** Finds hosts with a guest that would fit on no other host after a failure. */
 export function noSpareCapacity({ status }: FindingInput): FindingResult | undefined {
   const short = status.hosts.flatMap(({ name, no_room_for: lack }) => (lack === undefined ? [] : [{ name, ...lack }]));
   const lines = short.map(({ name, guests, largest, largest_bytes: bytes }) => {
@@ -17,7 +15,7 @@ export function noSpareCapacity({ status }: FindingInput): FindingResult | undef
   );
 }
 
-/** Finds hosts with overcommitted memory. If all guests use their memory, the kernel kills one of them. */
+/** If all guests of an overcommitted host use their memory, the kernel kills one of them. */
 export function overcommitted({ status }: FindingInput): FindingResult | undefined {
   const over = status.hosts.flatMap(({ name, overbooked }) =>
     overbooked === undefined ? [] : [{ name, ...overbooked }],

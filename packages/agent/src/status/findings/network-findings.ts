@@ -1,10 +1,8 @@
-/** Finding rules for network faults between this host and peers that it still reaches. */
 import type { PeerAddressItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
 const unique = (names: readonly string[]) => [...new Set(names)];
 
-/** The IP address or name in a multiaddr. */
 const ipOf = (address: string) => /\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? address;
 
 /** Returns the host that dials a path: the end that does not own the address. */

@@ -1,9 +1,7 @@
-/** Finding rules for policy, promises and recent alarms. */
 import { operands } from "@berth/model";
 import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, remark, verb } from "./finding.ts";
 
-/** Reports that the newest policy was rejected or has warnings. */
 export function policyFindings({ status: { policy, host } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
   const lines = findingLines(policy);
@@ -21,7 +19,6 @@ export function policyFindings({ status: { policy, host } }: FindingInput): Find
   };
 }
 
-/** Reports that no policy is in force, so this host accepts no guests. */
 export function noPolicy({
   status: { policy, hypervisor_host: runsGuests, host },
 }: FindingInput): FindingResult | undefined {
@@ -36,7 +33,6 @@ function findingLines({ findings }: FindingInput["status"]["policy"]): readonly 
   return findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
 }
 
-/** Finds hosts whose policy differs from this host's or was rejected. */
 export function policiesDiffer({ status: { hosts, policy } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0) return undefined;
   const lines = hosts.flatMap(({ name, self, policy_digest: digest, policy_problem: problem, hypervisor, state }) => {
@@ -73,7 +69,6 @@ export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingR
   };
 }
 
-/** Finds promises that the last convergence run of a reachable host did not keep. */
 export function notKept({ status }: FindingInput): FindingResult | undefined {
   const own = status.not_kept.map((promise) => ({ ...promise, host: status.host }));
   const failures = [...own, ...(status.not_kept_elsewhere ?? [])];

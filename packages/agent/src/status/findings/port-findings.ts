@@ -2,7 +2,6 @@ import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
 import type { PortFaultItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
 
-/** Describes the faults, with advice on opening each port that a firewall may block. */
 export function portLines(faults: readonly PortFaultItem[]): readonly string[] {
   const closed = faults.filter(({ text }) => text.includes("firewall"));
   return atMost([
@@ -11,7 +10,6 @@ export function portLines(faults: readonly PortFaultItem[]): readonly string[] {
   ]);
 }
 
-/** Describes unreachable peer ports where a firewall is not certainly the cause. */
 export function uncertainPorts({ network }: FindingInput["status"], hosts: readonly string[]): readonly string[] {
   const faults = (network?.ports ?? []).filter(({ firewall, purpose }) => !firewall && purpose === "peers");
   return portLines(faults.filter(({ host, from }) => hosts.includes(host) || hosts.includes(from)));

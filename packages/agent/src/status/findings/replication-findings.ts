@@ -3,10 +3,7 @@ import type { ReplicationItem } from "../items/status-items.ts";
 import { replicationText } from "../views/replication.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/**
- * Finds guests with only one current replica. An unreadable state counts too, because nothing then shows that there are
- * two.
- */
+/** An unreadable state counts too, because nothing then shows that there are two current replicas. */
 export function oneReplica({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
   const items = replication.filter(({ state }) => state !== "in-sync");
   const isUnsure = items.some(({ state }) => state === "unknown");

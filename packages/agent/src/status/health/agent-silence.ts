@@ -1,7 +1,4 @@
-/**
- * Pure logic that decides whether a guest agent has been unresponsive for long enough to restart its guest. Any
- * uncertainty resets the timer.
- */
+/** Decides when an unresponsive guest agent justifies restarting its guest. Any uncertainty resets the timer. */
 import type { PingResult } from "@berth/drivers/guest-probes";
 
 /** The timer state for one boot of one guest. Times are on the boot-time clock. */

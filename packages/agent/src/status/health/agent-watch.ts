@@ -1,7 +1,4 @@
-/**
- * Pings the guest agents of guests with the tag `agent_timeout`, and reports a fault to the protocol when
- * `agent-silence.ts` decides on a restart.
- */
+/** Pings the guest agents of guests with the tag `agent_timeout`. `agent-silence.ts` decides on a restart. */
 import type { GuestId } from "@berth/claims";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
@@ -55,10 +52,7 @@ export class AgentWatch implements Service {
     if (watched !== undefined) watched.wasInterrupted = true;
   }
 
-  /**
-   * Resets the watch after a reboot. A boot may take arbitrarily long, so the timer starts only once the guest agent
-   * has responded again.
-   */
+  /** A boot may take arbitrarily long, so the timer starts only once the guest agent has responded again. */
   onRebooted(guest: GuestId): void {
     this.#watched.delete(guest);
   }

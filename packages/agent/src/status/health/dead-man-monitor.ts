@@ -2,7 +2,6 @@ import type { HostEvent, Now } from "@berth/claims";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "../../dead-man/dead-man-link.ts";
 
-/** Reads the dead-man's heartbeat, for the protocol and for status. */
 export class DeadManMonitor {
   readonly #link: DeadManLink;
   #sign: DeadManLiveness["kind"] = "absent";
@@ -17,12 +16,10 @@ export class DeadManMonitor {
     return this.#sign;
   }
 
-  /** The last heartbeat seen. */
   get heartbeat(): DeadManHeartbeat | undefined {
     return this.#heartbeat;
   }
 
-  /** Reads the heartbeat and returns a protocol event if it is new. */
   poll(clock: HostClock): Extract<HostEvent, { kind: "dead-man-alive" }> | undefined {
     // Read the clocks once, and after the file, so that a heartbeat never appears to come from the future.
     let at: Now | undefined;

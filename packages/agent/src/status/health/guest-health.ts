@@ -6,9 +6,7 @@ import type { DiskAccess } from "../../storage/disk-access.ts";
 
 type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
 
-/**
- * The report is recomputed on every refresh for `activeMs` after an event in the fleet, and otherwise every `idleMs`.
- */
+/** The report is recomputed on every refresh for `activeMs` after an event in the fleet, otherwise every `idleMs`. */
 const activeMs = 3_000;
 const idleMs = 15_000;
 /** The pause after a computation, as a multiple of its duration. */
@@ -20,10 +18,7 @@ type Context = Pick<HostContext, "home" | "domains" | "ownership"> & {
   readonly diskAccess: Pick<DiskAccess, "warnings">;
 };
 
-/**
- * Computes what only a guest's owner knows: which guests are unhealthy, and which would fit on no other host if this
- * one failed.
- */
+/** Computes what only the owner knows: which guests are unhealthy, and which would fit on no other host. */
 export class GuestHealth {
   latest: Report = {};
   readonly #context: Context;
@@ -72,7 +67,7 @@ export class GuestHealth {
   }
 }
 
-/** Reports memory shortages. Guests of priority 0 may stay off after a failure, so they need no capacity elsewhere. */
+/** Guests of priority 0 may stay off after a failure, so they need no capacity elsewhere. */
 function memoryOutlook(placement: PlacementSnapshot, self: HostId): Report {
   const own = placement.guests.filter(({ host }) => host === self);
   const promisedKib = own.reduce((sum, { memoryKib }) => sum + memoryKib, 0);

@@ -1,7 +1,4 @@
-/**
- * Finds the addresses and dead uplinks of the promised guests that run here, and replicates them to peers. Used only
- * for status.
- */
+/** Finds the addresses and dead uplinks of this host's guests and replicates them to peers. Used only for status. */
 import type { GuestId } from "@berth/claims";
 import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
 import { isActive } from "@berth/model";
@@ -28,14 +25,10 @@ interface Tracked {
 }
 
 const readsPerTick = 8;
-/**
- * Limit on concurrent calls without a timeout. A hung guest agent occupies one of libvirtd's 20 workers until it
- * responds or its guest stops.
- */
+/** Without a timeout, a hung guest agent occupies one of libvirtd's 20 workers until it responds or stops. */
 const unlimitedCallsMax = 3;
 /**
- * Once all calls without a timeout are this old, one further call at a time is made with a timeout. That is a last
- * resort, because it taints the domain.
+ * Once all calls without a timeout are this old, one at a time gets a timeout: a last resort, as it taints the domain.
  */
 const hungMs = 10_000;
 /** How long a guest without an address is assumed to be booting. */
@@ -81,7 +74,6 @@ export class GuestNetworks implements Service {
         this.#tracked.set(guest, { guest, run, found: { agent: [], lease: [], arp: [] }, sinceMs, dueMs: 0 });
   }
 
-  /** Reads a guest's addresses again after a resume or reboot, which may change them. */
   onRestarted(guest: GuestId): void {
     const tracked = this.#tracked.get(guest);
     if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
@@ -148,17 +140,14 @@ export class GuestNetworks implements Service {
     }
   }
 
-  /**
-   * Queries the guest agent. A hung call would block the pings of `AgentWatch`, so a watched guest must first respond
-   * to a ping.
-   */
+  /** A hung call would block the pings of `AgentWatch`, so a watched guest must first respond to a ping. */
   async #findByAgent(tracked: Tracked, probes: GuestProbes, hasTimeLimit: boolean): Promise<void> {
     const isWatched = this.#deps.policy.promises.get(tracked.guest)?.placement?.agentTimeoutSeconds !== undefined;
     if (isWatched && (await probes.ping(tracked.guest)) !== "answered") return;
     await this.#find(tracked, probes, "agent", hasTimeLimit);
   }
 
-  /** Queries one address source. If it fails, its last result is kept. */
+  /** If the source fails, its last result is kept. */
   async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
     const { guest, wiring: { macs = [] } = {} } = tracked;
     const call = hasTimeLimit ? probes.agentAddressesWithTimeout(guest, macs) : probes.addresses(guest, source, macs);
@@ -195,7 +184,6 @@ function addressesOf({ found }: Tracked): readonly string[] {
   return [...new Set([...found.agent, ...found.lease, ...found.arp])].slice(0, addressesMax);
 }
 
-/** Builds as many reports as fit into one notice. */
 function reportsOf(all: readonly Tracked[]): readonly GuestNetworkReport[] {
   let remaining = maxNoticeLength - 100;
   return all.flatMap((tracked) => {

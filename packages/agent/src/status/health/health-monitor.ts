@@ -22,10 +22,7 @@ const deadManStates = {
   "other-clocks": "using different clocks than the agent",
 };
 
-/**
- * Passes the dead-man's heartbeat to the protocol, and logs each change of this host's lease, dead-man, hypervisor and
- * membership.
- */
+/** Passes the dead-man's heartbeat to the protocol, and logs each change in this host's health. */
 export class HealthMonitor implements Service {
   /** The heartbeat is read four times within the period for which the protocol trusts it. */
   readonly tickMs = 500;
@@ -41,7 +38,6 @@ export class HealthMonitor implements Service {
     this.#deps = dependencies;
   }
 
-  /** The conditions that weaken split-brain protection on this host. */
   get degraded(): readonly string[] {
     const { home, protocol, membership, hypervisors, deadMan, lag } = this.#deps;
     const unwatched = (uri: string) =>

@@ -3,10 +3,7 @@ import type { MemberStatus } from "@berth/p2p/peer-network";
 import { canonify } from "@berth/policy";
 import type { PolicyInForce } from "../../core/policy-in-force.ts";
 
-/**
- * Detects a renamed host. It keeps its name in the fleet, but loses the class of that name and with it the guests that
- * require the class.
- */
+/** A renamed host keeps its name in the fleet, but loses the class of that name and the guests that require it. */
 export function lostNameProblem(self: HostId, { classes, promises }: PolicyInForce): string | undefined {
   const name = canonify(self.toLowerCase());
   if (classes.has(name)) return undefined;

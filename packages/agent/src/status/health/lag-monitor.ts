@@ -9,10 +9,7 @@ const reportMs = 60_000;
 
 type Context = Pick<HostContext, "home" | "clock" | "eventLog" | "ownership">;
 
-/**
- * Reports event loop stalls of at least a quarter of the lease. Such a stall can cost the lease if the lease thread
- * reaches no quorum.
- */
+/** Reports stalls of a quarter of the lease or more, which can cost the lease if the lease thread has no quorum. */
 export class LagMonitor implements Service {
   readonly #context: Context;
   readonly #lag: LoopLag;

@@ -20,7 +20,6 @@ interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "n
 export interface LeaseChannelState {
   /** How often the lease thread extended this host's lease because a renewal was late. */
   readonly extensions: number;
-  /** Problems that disable or impair the lease thread. */
   readonly problems: readonly string[];
 }
 
@@ -29,7 +28,6 @@ const missedMax = 3;
 const retryMs = 1_000;
 const quietMs = 60_000;
 
-/** Gives the lease thread its addresses and peers, and checks that its datagrams reach the voters. */
 export class LeaseChannelMonitor implements Service {
   readonly tickMs = 5_000;
   readonly #deps: Dependencies;

@@ -20,14 +20,12 @@ interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "n
   readonly leaseChannel: Pick<LeaseChannelMonitor, "blocked">;
 }
 
-/** A port of `host` that `from` cannot reach. */
 export interface PortFault extends FleetPort, PortDiagnosis {
   readonly host: HostId;
   readonly from: HostId;
 }
 
 export interface PortCheck {
-  /** The peers that probed this host. */
   readonly checked_by: readonly HostId[];
   readonly faults: readonly (FleetPort & { from: HostId; host: HostId; firewall: boolean; text: string })[];
 }
@@ -36,18 +34,12 @@ interface Probe extends FleetPort {
   readonly outcome: PortOutcome;
 }
 
-/**
- * Consecutive probe rounds with the same outcomes. It takes two rounds to confirm a fault, because a single lost packet
- * does not prove a firewall.
- */
+/** Consecutive rounds with the same outcomes. A fault takes two, since one lost packet does not prove a firewall. */
 interface Streak {
   readonly probes: readonly Probe[];
   readonly sinceMs: number;
   readonly isConfirmed: boolean;
-  /**
-   * Whether the peer has sent anything since the first round. Its state is not enough: a peer that has just died is
-   * still `up`.
-   */
+  /** Whether the peer has sent anything since the first round. A peer that has just died is still `up`. */
   readonly isAlive: boolean;
 }
 
@@ -96,7 +88,6 @@ export class PortMonitor implements Service {
     retainMembers(this.#streaks, members);
   }
 
-  /** Probes the peers now, and asks them to probe this host. */
   async check(): Promise<PortCheck> {
     const upFirst = this.#peers().toSorted((a, b) => Number(b.state === "up") - Number(a.state === "up"));
     const peers = upFirst.slice(0, peersMax);
@@ -141,7 +132,7 @@ export class PortMonitor implements Service {
     if (last === undefined) await this.#watch(peer);
   }
 
-  /** Probes a peer's ports. The migration port is assumed to be the same on all hosts, and normally has no listener. */
+  /** The migration port is assumed to be the same on all hosts, and normally has no listener. */
   async #probe(peer: MemberStatus, { isRoutine = false } = {}): Promise<readonly Probe[]> {
     const { port, address } = this.#deps.agent.moves;
     const endpoints = (await endpointsOfPeer(peer)).filter((endpoint) => !isRoutine || !isLoopback(endpoint));
@@ -155,10 +146,7 @@ export class PortMonitor implements Service {
     return probes.flat();
   }
 
-  /**
-   * Probes a peer on behalf of its doctor. The peer opens its migration port for this, so that a firewall's forged
-   * reset is detected too.
-   */
+  /** The requesting peer opens its migration port for this, so that a firewall's forged reset is detected too. */
   async #probeFor(host: HostId) {
     const { exchange } = this.#deps.moves;
     const peer = this.#peer(host);

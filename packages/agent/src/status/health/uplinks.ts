@@ -1,7 +1,4 @@
-/**
- * Determines from sysfs whether a bridge or a macvtap's device still has a working uplink. A device that cannot be read
- * does not count as dead.
- */
+/** Finds dead uplinks of bridges and macvtap devices in sysfs. An unreadable device does not count as dead. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -19,20 +16,14 @@ export class Uplinks {
     this.#root = root;
   }
 
-  /**
-   * Describes the device's dead uplinks. Returns undefined if any uplink may still work, or for a bridge that never had
-   * one.
-   */
+  /** Returns undefined if any uplink may still work, or for a bridge that never had one. */
   problem(device: string): string | undefined {
     const faults = this.#faults(device);
     if (faults.length === 0) return undefined;
     return `${this.#has(device, "brif") ? "bridge" : "device"} ${device} has no uplink: ${faults.join(", ")}`;
   }
 
-  /**
-   * Returns no faults unless the device is certainly dead. The recursion ends because the kernel allows no cycle among
-   * lower devices.
-   */
+  /** Empty unless the device is certainly dead. The recursion ends: the kernel allows no cycle of lower devices. */
   #faults(device: string): readonly string[] {
     try {
       if (this.#has(device, "brif")) return this.#bridgeFaults(device);
@@ -45,7 +36,7 @@ export class Uplinks {
     }
   }
 
-  /** Checks a bridge's ports. The bridge's own state is useless, because any guest keeps it up. */
+  /** The bridge's own state is useless, because any guest keeps it up. */
   #bridgeFaults(bridge: string): readonly string[] {
     const index = this.#read(bridge, "ifindex");
     const ports = readdirSync(join(this.#root, bridge, "brif")).filter(

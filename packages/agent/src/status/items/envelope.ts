@@ -1,7 +1,4 @@
-/**
- * The envelope of API responses. It names the responding host and any hosts that could not be queried, so that a
- * partial response never looks complete.
- */
+/** API responses name the hosts that could not be queried, so that a partial response never looks complete. */
 
 /** Changes when a field is removed or changes its meaning. Fields may be added without a new version. */
 export const apiVersion = "berth/v1";
@@ -20,9 +17,7 @@ export interface Unreachable {
 /** The top-level object of every JSON and YAML response. */
 export interface Envelope<Item> {
   readonly apiVersion: typeof apiVersion;
-  /** The kind of list, such as `GuestList`. */
   readonly kind: string;
-  /** The responding host. */
   readonly asSeenBy: string;
   /** True when {@link unreachable} is not empty: items may be missing. */
   readonly partial: boolean;
@@ -30,7 +25,6 @@ export interface Envelope<Item> {
   readonly items: readonly Item[];
 }
 
-/** Wraps `items` in an envelope. */
 export function envelope<Item>(
   kind: string,
   asSeenBy: string,

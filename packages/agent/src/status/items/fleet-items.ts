@@ -20,16 +20,12 @@ export interface GuestItem {
   readonly condition_reason?: string;
   /** The guest's IP addresses, as far as its host knows them. Absent from older releases. */
   readonly addresses?: readonly string[];
-  /** Describes which of the guest's bridges has lost which uplink. */
   readonly dead_uplink?: string;
   /** When the guest's own hold ends. */
   readonly held_until?: string;
   /** Set while `berth stop` keeps the guest off. */
   readonly stopped?: Stopped;
-  /**
-   * The location of a managed guest, such as `ec2:eu-central-1`. `host` is then the managing host, and `state` shows
-   * whether that host is managing it.
-   */
+  /** A managed guest's location, such as `ec2:eu-central-1`. `host` and `state` then describe its managing host. */
   readonly place?: string;
   /** The state that the responding host's policy promises. Null if that policy does not name the guest. */
   readonly promised: string | null;
@@ -63,7 +59,6 @@ export interface Failover {
   readonly obstacles: readonly { readonly host: string; readonly why: string; readonly unknown: boolean }[];
 }
 
-/** A mirrored resource of a guest, as reported by the reachable hosts. */
 export interface ReplicationItem {
   readonly guest: string;
   readonly resource: string;
@@ -72,7 +67,6 @@ export interface ReplicationItem {
   readonly resync_percent?: number;
   /** `summary` describes the replica in the storage backend's own terms. */
   readonly replicas: readonly { readonly host: string; readonly role: string; readonly summary: string }[];
-  /** Why Berth does not manage the resource. Absent if it does. */
   readonly unmanaged?: string;
 }
 
@@ -82,10 +76,7 @@ export interface HostItem {
   /** `up`, `unknown`, or `incompatible`. */
   readonly state: string;
   readonly state_reason?: string;
-  /**
-   * Hosts that still reach this host although the responding host does not. If there are any, the link has failed and
-   * not the host.
-   */
+  /** Hosts that still reach this one although the responding host does not. If any do, only the link has failed. */
   readonly heard_by: readonly string[];
   readonly role: string;
   /** Whether the host last reported that it has the fleet key. Absent if it has not reported. */
@@ -105,7 +96,6 @@ export interface HostItem {
   /** The shared storage of the guests that the host runs or may receive. Absent if it has none or is unreachable. */
   readonly stores?: readonly StoreItem[];
   readonly incarnation: number | null;
-  /** The number of guests that the host reports owning. */
   readonly guests: number | null;
   /** Null if unknown, or if the host has no memory limit. */
   readonly memory_free_bytes: number | null;
@@ -118,10 +108,7 @@ export interface HostItem {
   readonly config_number: number | null;
   readonly profile: string | null;
   readonly degraded: readonly string[];
-  /**
-   * The host's wall clock minus the responding host's, from its last report. Rounded to whole seconds, the precision of
-   * such a report.
-   */
+  /** The host's wall clock minus the responding host's, rounded to whole seconds, the precision of its report. */
   readonly clock_offset_seconds: number | null;
   readonly addresses: readonly string[];
   readonly age_seconds: number | null;
@@ -135,7 +122,6 @@ export interface StoreItem {
   readonly reason?: string;
 }
 
-/** The newest known claim of one guest. */
 export interface ClaimItem {
   readonly guest: string;
   /** Null if the claim was released. */
@@ -166,7 +152,6 @@ export interface NetworkItem {
   readonly age_seconds: number;
 }
 
-/** One promise of the policy in force on the responding host, with its outcome. */
 export interface PromiseItem {
   readonly name: string;
   readonly kind: string;

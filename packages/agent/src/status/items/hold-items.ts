@@ -2,7 +2,6 @@
 import type { HoldSubject } from "@berth/claims";
 import type { Envelope } from "./envelope.ts";
 
-/** A hold that is in force. */
 export interface HoldItem {
   readonly subject: HoldSubject;
   /** When the hold ends, by the responding host's clock. */
@@ -12,10 +11,7 @@ export interface HoldItem {
   readonly serial: number;
 }
 
-/**
- * The holds in force, with each host's last report: the serial of each hold that it knows, and whether its lease
- * already has the length that those holds require (`settled`).
- */
+/** `serials` lists the holds that a host knows. `settled` means that its lease has the length that they require. */
 export interface HoldList extends Envelope<HoldItem> {
   readonly hosts: readonly {
     readonly host: string;
@@ -24,7 +20,6 @@ export interface HoldList extends Envelope<HoldItem> {
   }[];
 }
 
-/** The body of `POST /v1/holds`. */
 export interface HoldRequest {
   readonly subject: HoldSubject;
   /** The duration of the hold. 0 ends it. */
@@ -38,7 +33,6 @@ export interface HoldRequest {
 export interface HoldTaken {
   /** Null if the request ended the hold. */
   readonly hold: HoldItem | null;
-  /** The hosts that must acknowledge the order. */
   readonly hosts: readonly string[];
   /** The members that cannot acknowledge the order. */
   readonly left_out: readonly string[];

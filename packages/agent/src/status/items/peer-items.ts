@@ -1,11 +1,9 @@
 /** API items for peers and the network between them. They follow the conventions in `status-items.ts`. */
 
-/** Another agent, as seen by the responding host. */
 export interface PeerItem {
   readonly name: string;
   readonly role: string;
   readonly state: string;
-  /** Time since the state last changed. */
   readonly state_age_seconds: number;
   /** Not rounded, because a round trip takes less than a second. */
   readonly round_trip_seconds: number | null;
@@ -29,12 +27,8 @@ export interface PeerAddressItem {
   readonly address: string;
 }
 
-/** The network between this host and its peers. */
 export interface PeerNetworkItem {
-  /**
-   * The paths to peers that have several. `lost` means that a path is known to have worked and has been down for some
-   * seconds.
-   */
+  /** The paths to peers that have several. A `lost` path once worked and has been down for some seconds. */
   readonly paths: readonly (PeerAddressItem & { readonly state: "up" | "down" | "lost" })[];
   /** Paths that pass small packets and drop large ones. */
   readonly black_holes: readonly PeerAddressItem[];
@@ -51,7 +45,6 @@ export interface PeerNetworkItem {
   readonly ports?: readonly PortFaultItem[];
 }
 
-/** A port of `host` that `from` cannot reach. */
 export interface PortFaultItem {
   readonly host: string;
   readonly from: string;

@@ -22,7 +22,6 @@ export type {
 } from "./fleet-items.ts";
 export type { PeerAddressItem, PeerItem, PeerNetworkItem, PortFaultItem } from "./peer-items.ts";
 
-/** One entry of the event log. */
 export interface EventItem {
   readonly id: number;
   /** The number of the agent run that logged the event. */
@@ -45,7 +44,6 @@ export interface PolicyFinding {
   readonly place: string;
 }
 
-/** The policy in force. */
 export interface PolicyItem {
   readonly generation: number;
   readonly digest: string;
@@ -57,7 +55,6 @@ export interface PolicyItem {
   readonly findings: readonly PolicyFinding[];
 }
 
-/** A health condition for the operator, produced by the finding rules that all views share. */
 export interface FindingItem {
   /** A stable identifier, such as `GUEST_NOWHERE`. */
   readonly code: string;
@@ -67,9 +64,7 @@ export interface FindingItem {
    */
   readonly level: "now" | "itself" | "today" | "note";
   readonly title: string;
-  /** A one-sentence summary. */
   readonly headline: string;
-  /** One line per affected guest, host or other item. */
   readonly lines: readonly string[];
   readonly what_to_do: string;
   /** The page and anchor in the manual that explain the finding. Absent from releases up to 0.2.0+500fbbe. */
@@ -83,7 +78,6 @@ export interface FindingItem {
   readonly needs_look: boolean;
 }
 
-/** The summary that `berth status` shows. */
 export interface StatusItem {
   readonly fleet: string;
   readonly host: string;
@@ -104,14 +98,10 @@ export interface StatusItem {
     readonly voters_heard: number;
     readonly voters_needed: number;
     readonly voters_total: number;
-    /** The names of the voting hosts. */
     readonly voters?: readonly string[];
     readonly config_number: number;
     readonly profile: string;
-    /**
-     * Seconds after a host becomes unreachable at which its guests are certainly paused, and (`free_after_seconds`) at
-     * which other hosts may start them.
-     */
+    /** Seconds after a host becomes unreachable until its guests are certainly paused, or free to start elsewhere. */
     readonly paused_after_seconds?: number;
     readonly free_after_seconds?: number;
     readonly voter: {
@@ -126,7 +116,6 @@ export interface StatusItem {
   readonly policy: PolicyItem;
   readonly promises: Readonly<Record<string, number>> | null;
   readonly pass_age_seconds: number | null;
-  /** The promises that the last convergence run did not keep. */
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
   /** The promises that other reachable hosts did not keep. Absent from older releases. */
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
@@ -135,9 +124,7 @@ export interface StatusItem {
   /** Disks that policy no longer describes. Absent from older releases. */
   readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {
-    /** The number of guests on this host, by phase. */
     readonly by_phase: Readonly<Record<string, number>>;
-    /** The number of guests in the fleet, by state, as far as this host knows. */
     readonly by_state: Readonly<Record<string, number>>;
     readonly duplicates: readonly string[];
     /** Guests in gossip mode, which each side of a partition may run. */

@@ -2,10 +2,7 @@ import type { HostId } from "@berth/claims";
 
 /** The smallest reported skew: well above the error of NTP and the delay of a notice on a busy host. */
 const skewMinMs = 5_000;
-/**
- * Samples required to confirm a skew, at least `spacingMs` apart. A delayed notice, or a burst of them, looks like a
- * clock that is behind.
- */
+/** Several spaced samples confirm a skew, because a delayed notice or a burst looks like a clock that is behind. */
 const samplesMin = 3;
 const spacingMs = 5_000;
 
@@ -14,7 +11,6 @@ interface Sample {
   readonly offsetMs: number;
 }
 
-/** Compares the wall-clock times in peers' status notices with this host's. */
 export class ClockSkew {
   readonly #samples = new Map<HostId, readonly Sample[]>();
 

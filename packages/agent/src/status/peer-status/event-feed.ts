@@ -39,7 +39,6 @@ export class EventFeed implements Service {
     this.#init = init;
   }
 
-  /** Events of the other hosts, oldest first. */
   get received(): ReadonlyMap<HostId, readonly ReportedEvent[]> {
     return this.#received;
   }
@@ -50,7 +49,6 @@ export class EventFeed implements Service {
     const event = { id, atMs: Date.parse(at), level, code: code.slice(0, 64), text: text.slice(0, textMax), ...about };
     this.#own = [...this.#own.slice(1 - keptMax), event];
     this.#unsent.push(event);
-    // After a large burst, send only the newest events.
     if (this.#unsent.length > 5 * batchMax) this.#unsent = this.#unsent.slice(-batchMax);
   }
 

@@ -38,7 +38,6 @@ const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, chang
 
 const clip = (text: string) => text.slice(0, limits.text);
 
-/** Builds the status notices that this host publishes. */
 export class OwnStatus {
   readonly #sources: StatusSources;
   readonly #keyCopies: KeyCopyWatch;
@@ -119,10 +118,7 @@ export class OwnStatus {
     return { kind: "failed-promises", promises };
   }
 
-  /**
-   * Reports guests in an unknown state. Returns undefined until there has been one. Managed guests are observed only by
-   * convergence runs.
-   */
+  /** Returns undefined until a guest's state has been unknown. Managed guests are observed only by convergence runs. */
   unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
     const { domains, policy, reconciler } = this.#sources;
     const local = [...domains.byName.values()]
@@ -134,10 +130,7 @@ export class OwnStatus {
     return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
   }
 
-  /**
-   * Acknowledges the holds that this host knows; the holds themselves spread through the voters. Returns undefined if
-   * it has never known one.
-   */
+  /** Only acknowledges holds, which spread through the voters. Returns undefined if this host never knew one. */
   holds(): NoticeOf<"holds"> | undefined {
     const { holds } = this.#sources.ownership.standing();
     if (holds === undefined) return undefined;

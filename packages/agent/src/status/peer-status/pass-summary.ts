@@ -6,10 +6,7 @@ type PassSummary = ReturnType<typeof summarize>;
 
 const summaries = new WeakMap<PassReport["promises"], PassSummary>();
 
-/**
- * Extracts what status notices report about a convergence run. Notices are built every second, so the result is cached
- * per report.
- */
+/** Cached per report, because status notices are built every second. */
 export function summaryOf(report: PassReport | undefined): PassSummary {
   if (report === undefined) return summarize(undefined);
   const summary = summaries.get(report.promises) ?? summarize(report);

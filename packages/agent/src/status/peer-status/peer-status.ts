@@ -13,10 +13,7 @@ const refreshMs = 10_000;
 /** Facts older than this many refresh periods are stale, which allows for two missed refreshes. */
 const freshPeriods = 3;
 
-/**
- * Returns the publishing period in ticks. Every host sends its status to every other, so larger fleets publish less
- * often: every second with 12 hosts, every 9 s with 30.
- */
+/** Every host sends its status to every other, so the period grows with the fleet: 1 s for 12 hosts, 9 s for 30. */
 export function publishPeriodTicks(hosts: number): number {
   return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
 }
@@ -79,7 +76,6 @@ export class PeerStatus implements Service {
     ];
   }
 
-  /** How long a peer has been reporting an unresponsive hypervisor. Undefined if it reports none. */
   hypervisorDownMs(host: HostId): number | undefined {
     const atMs = this.#hypervisorDownAtMs.get(host);
     return atMs === undefined ? undefined : this.#context.clock.now().bootMs - atMs;
@@ -103,8 +99,7 @@ export class PeerStatus implements Service {
       this.failedPromises.publish();
       this.eventFeed.publish();
     }
-    // The protocol needs this to leave a running guest to libvirt some time after every host has dropped it from its
-    // policy.
+    // The protocol leaves a running guest to libvirt some time after every host has dropped it from its policy.
     this.#protocol.handle({ kind: "same-policy", everywhere: this.#allHavePolicy(freshPeriods * refreshMs * period) });
   }
 

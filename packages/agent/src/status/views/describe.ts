@@ -1,4 +1,3 @@
-/** Builds the output of `berth describe`: everything that this host knows about one guest, host or network. */
 import { hostTags } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import type { AgentEvent } from "../../core/events/event-file.ts";
@@ -13,12 +12,10 @@ import { reachabilityByHost, seconds } from "./reachability.ts";
 import { replicasText, replicationItems } from "./replication.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
-/** The number of recent events in a description. */
 const eventsMax = 10;
 
 export type DescribedKind = "guest" | "host" | "network";
 
-/** Returns the description, or undefined if the name is unknown to this host. */
 export function describeResource(
   kind: DescribedKind,
   name: string,
@@ -73,7 +70,6 @@ function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly A
   };
 }
 
-/** Picks the fields that differ between the copies of one guest. */
 function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dead_uplink }: GuestItem): object {
   return {
     host,

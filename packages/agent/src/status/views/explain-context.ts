@@ -9,6 +9,5 @@ export interface ExplainContext {
   readonly guest: GuestId;
   readonly known: KnownGuest | undefined;
   readonly heard: ReadonlyMap<HostId, Reachability>;
-  /** The host for which the guest is explained. */
   readonly on: Reachability;
 }

@@ -13,7 +13,7 @@ import { itemsOf, knownGuests } from "./fleet-guests.ts";
 import { type Reachability, reachabilityByHost, shortDuration } from "./reachability.ts";
 import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
 
-/** Returns the explanation, or undefined if `host` is unknown. */
+/** Returns undefined if `host` is unknown. */
 export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: HostId): ExplanationItem | undefined {
   const heard = reachabilityByHost(snapshot);
   const on = heard.get(host ?? snapshot.self);

@@ -11,7 +11,7 @@ import { blockedText, isBlocked } from "./failover-text.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { replicationItems, replicationText } from "./replication.ts";
 
-/** Returns the applicable steps. A step's verdict is "no" if it is the reason why the guest does not run at all. */
+/** A step's verdict is "no" if it is the reason why the guest does not run at all. */
 export function explainPlacement(context: ExplainContext): ExplainStep[] {
   return [holdStep, affinityStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
     (step) => step(context) ?? [],
@@ -73,10 +73,7 @@ function replicationStep({ snapshot, guest }: ExplainContext): ExplainStep | und
   return { check: "replication", verdict: "yes", text: items.map(replicationText).join("; ") };
 }
 
-/**
- * Shown only for the host on which the guest runs, so that it is never mistaken for the reason why the guest does not
- * run.
- */
+/** Shown only for the host that runs the guest, so that it is never mistaken for a reason why it does not run. */
 function failoverStep({ snapshot, known, heard, on }: ExplainContext): ExplainStep | undefined {
   const failover = known && failoverOf(known, snapshot);
   if (known === undefined || failover === undefined || failover.obstacles.length === 0) return undefined;

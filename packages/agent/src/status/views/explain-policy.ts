@@ -1,7 +1,4 @@
-/**
- * Explanation steps for whether a guest may and can run on a host: promise, class, definition, hypervisor, capacity and
- * the last start.
- */
+/** Explanation steps for whether a guest may and can run on a host, in order of precedence. */
 
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
@@ -20,7 +17,6 @@ import { freeMemory } from "./free-memory.ts";
 import { matchingHosts } from "./host-views.ts";
 import type { Reachability } from "./reachability.ts";
 
-/** Returns the steps in order of precedence. */
 export function explainPolicy(context: ExplainContext): ExplainStep[] {
   const promise = context.known?.promise;
   if (context.on.member?.hypervisor === false) return [hypervisorStep(context)];
@@ -43,10 +39,7 @@ function stopSteps({ snapshot, guest }: ExplainContext): ExplainStep[] {
   return [{ check: "stop", verdict: "no", text: `it is ${stoppedText(stopped)} (\`${startCommand(guest)}\`)` }];
 }
 
-/**
- * The step for a guest that this host's policy does not name. For another host that is inconclusive, because it may
- * have a different policy.
- */
+/** A missing promise is inconclusive for another host, which may have a different policy. */
 function noPromise({ known, snapshot: { policy, self }, guest, on }: ExplainContext): ExplainStep {
   const what = missingPromiseText(policy, self, guest);
   if (known === undefined) {
@@ -167,7 +160,6 @@ function readinessSteps({ guest, on: { host, heard }, snapshot }: ExplainContext
   return [{ check, verdict: isUnknown ? "unknown" : "no", text: obstacle.why }];
 }
 
-/** Checks what keeps an eligible host from taking another guest: a drain, a cordon or lack of memory. */
 function capacityStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainContext): ExplainStep {
   const check = "room";
   const { host } = on;
@@ -198,7 +190,6 @@ function capacityStep(promise: EnvironmentPromise, { on, snapshot, known }: Expl
   }
 }
 
-/** Reports a failed start, unless the guest now runs on that host. */
 function startSteps({ guest, on, snapshot, known, heard }: ExplainContext): ExplainStep[] {
   const fault = snapshot.troubles?.get(on.host)?.guests.find((each) => each.guest === guest);
   const copies = known === undefined ? [] : itemsOf(known, snapshot, heard);

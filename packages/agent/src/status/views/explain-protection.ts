@@ -1,7 +1,4 @@
-/**
- * Explanation steps for whether a host has the right to run a guest, and whether it does: claim, lease, fencing,
- * dead-man and hypervisor state.
- */
+/** Explanation steps for whether a host has the right to run a guest, and whether it does. */
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
@@ -71,10 +68,7 @@ function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
   return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
 }
 
-/**
- * Checks fencing. A guest leaves an unreachable owner only after that host is fenced, and a fenced host stops all its
- * guests before it rejoins.
- */
+/** A guest leaves an unreachable owner only once that is fenced. A fenced host stops all guests before it rejoins. */
 function fenceStep({ on, known, snapshot, heard }: ExplainContext): ExplainStep {
   const check = "fence";
   const claim = known?.claim?.claim;

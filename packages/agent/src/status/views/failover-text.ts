@@ -3,14 +3,12 @@ import type { Failover } from "../items/status-items.ts";
 
 type Blocked = Failover & { readonly ready: readonly [] };
 
-/** Whether policy allows another host for the guest, but every such host has an obstacle. */
 export function isBlocked(failover: Failover | undefined): failover is Blocked {
   return (
     failover !== undefined && failover.obstacles.length > 0 && failover.ready.length + failover.unknown.length === 0
   );
 }
 
-/** Describes the obstacles, grouping hosts that have the same one. */
 export function blockedText({ obstacles }: Failover): string {
   return [...Map.groupBy(obstacles, ({ why }) => why)]
     .map(([why, same]) => `on ${same.map(({ host }) => host).join(", ")}: ${why}`)

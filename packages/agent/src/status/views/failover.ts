@@ -1,5 +1,3 @@
-/** Determines which hosts could take a guest, from each host's own readiness check. */
-
 import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
 import { stoppedOf } from "../../membership/stops.ts";
@@ -33,14 +31,11 @@ export function startObstacle(snapshot: AgentSnapshot, host: HostId, guest: Gues
   return obstaclesByHost(snapshot).get(host)?.get(guest);
 }
 
-/** Whether a host reports its readiness. Hosts of older releases do not. */
 export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean {
   return obstaclesByHost(snapshot).has(host);
 }
 
-/**
- * Returns a guest's failover hosts, or undefined if the guest is stopped or this host's policy does not want it to run.
- */
+/** Returns undefined if the guest is stopped or this host's policy does not want it to run. */
 export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
   if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
   if (stoppedOf(snapshot, guest) !== undefined) return undefined;
@@ -48,8 +43,7 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
     const { host, heard, advert } = on;
     if (host === claim?.claim.owner || !heard) continue;
-    // A drain is brief, but a cordon may last: it counts as an obstacle, so that a guest without another host is
-    // reported.
+    // A drain is brief, but a cordon may last. It counts as an obstacle, so that a guest without failover is reported.
     if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
     if (advert?.draining === true) continue;
     const { why, kind } = startObstacle(snapshot, host, guest) ?? {};

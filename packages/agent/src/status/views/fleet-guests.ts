@@ -17,14 +17,12 @@ import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
 
-/** A claim, with the host that reported it. */
 export interface KnownClaim {
   readonly claim: ClaimValue;
   readonly saidBy: HostId;
   readonly ageMs: number;
 }
 
-/** One host's advert for one guest. */
 export interface AdvertisedCopy {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
@@ -72,10 +70,7 @@ function advertisedCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, Adverti
   return said;
 }
 
-/**
- * Returns the claim with the highest epoch; epochs never decrease. On a tie, this host's value from the registers wins
- * over gossip.
- */
+/** Epochs never decrease. On a tie, this host's value from the registers wins over gossip. */
 function newestClaim(
   view: GuestView | undefined,
   said: readonly AdvertisedCopy[],
@@ -94,12 +89,10 @@ function newestClaim(
   return newest;
 }
 
-/** The items of `berth get guests`. */
 export const guestItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly GuestItem[] =>
   [...guestItemsByName(snapshot).values()].flat(),
 );
 
-/** The items of `berth get guests`, grouped by guest. */
 export const guestItemsByName = memoizePerSnapshot(
   (snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
     const reachability = reachabilityByHost(snapshot);
@@ -109,10 +102,7 @@ export const guestItemsByName = memoizePerSnapshot(
   },
 );
 
-/**
- * Describes a copy: `running on h2`, `unknown (h3 unreachable 42s)`, or for a managed guest `at ec2:eu-central-1,
- * managed by h2`.
- */
+/** Examples: `running on h2`, `unknown (h3 unreachable 42s)`, `at ec2:eu-central-1, managed by h2`. */
 export function copyText({ host, state, state_reason, place, condition }: GuestItem): string {
   if (place !== undefined && condition !== "state-unknown") return `at ${place}, ${managedText({ host, state })}`;
   if (state === "unknown") return `unknown (${state_reason ?? ""})`;
@@ -124,7 +114,6 @@ function managedText({ host, state }: Pick<GuestItem, "host" | "state">): string
   return host !== null && state === "running" ? `managed by ${host}` : "currently managed by no host";
 }
 
-/** Builds the items for the copies of one guest. */
 export function itemsOf(
   known: KnownGuest,
   snapshot: AgentSnapshot,
@@ -145,9 +134,7 @@ export function itemsOf(
   );
 }
 
-/**
- * Marks a copy as unknown if its host reports that. An advert cannot express `unknown`, so it is reported separately.
- */
+/** An advert cannot express `unknown`, so hosts report that state separately. */
 function unlessUnknown({ guest }: KnownGuest, copy: Copy, { unknownGuests }: AgentSnapshot): Copy {
   const why = unknownGuests?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest)?.why;
   if (why === undefined || copy.state === "unknown") return copy;
@@ -180,8 +167,7 @@ function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSna
     if (domain === undefined && view?.owned !== true) return [];
     return [unknownCopy(self, uuid, ageMs)];
   }
-  // A promised guest that is defined but off does not count as a copy, because every eligible host may have that
-  // definition.
+  // A promised guest that is defined but off is not a copy, because every eligible host may have that definition.
   const isCopy = domain !== undefined && (isActive(domain.state) || (promise === undefined && said.length === 0));
   if (domain?.state === "unknown")
     return [{ host: self, uuid, state: "unknown", reason: whyUnknown(domain), isUnreadable: true, ageMs }];
@@ -194,13 +180,11 @@ function unknownCopy(host: HostId, uuid: string, ageMs: number): Copy {
   return { host, uuid, state: "unknown", reason, ageMs };
 }
 
-/** Returns libvirt's state name, with `blocked` shown as `running` and `shutoff` as `off`. */
 function stateOf({ state }: ObservedDomain): string {
   if (state === "blocked") return "running";
   return state === "shutoff" ? "off" : state;
 }
 
-/** Returns the copies that other hosts run or own. */
 function otherCopies(
   { said, claim, promise }: KnownGuest,
   { self, upMs, facts }: AgentSnapshot,
@@ -217,8 +201,7 @@ function otherCopies(
         ageMs: heardAgeMs,
       } = reachability.get(origin) ?? formerMember(origin, ageMs);
       const { uuid, state } = advert;
-      // A host with an unresponsive hypervisor still advertises the last state it saw. A cloud guest does not depend on
-      // that hypervisor.
+      // A host whose hypervisor is unresponsive advertises the last state it saw. Cloud guests do not depend on it.
       if (
         isReachable &&
         reachability.get(origin)?.advert?.hypervisor === false &&
@@ -232,15 +215,11 @@ function otherCopies(
     .filter((copy) => copy !== undefined);
 }
 
-/** The reachability shown for a former member whose advert is still known. */
 function formerMember(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
   return { heard: false, silence: `${host} is not a member`, ageMs };
 }
 
-/**
- * Whether an unreachable host's copy is known to be stopped: a reachable host has a quorum claim of a later epoch,
- * which is granted only after the old owner is fenced.
- */
+/** A quorum claim of a later epoch is granted only after the old owner is fenced, so the old copy has stopped. */
 function isFencedOff(
   advert: GuestAdvert,
   claim: KnownClaim | undefined,
@@ -287,7 +266,6 @@ const oldest = memoizePerSnapshot((reachability: ReadonlyMap<HostId, Reachabilit
   Math.max(0, ...[...reachability.values()].map(({ ageMs }) => ageMs ?? 0)),
 );
 
-/** The network reports, indexed by host and guest. */
 const networkReports = memoizePerSnapshot(
   ({ guestNetworks }: AgentSnapshot) =>
     new Map(

@@ -1,7 +1,4 @@
-/**
- * Builds the items for hosts, peers and claims from each host's own reports and its reachability. A field that a host
- * never reported is null, never a guess.
- */
+/** Builds the items for hosts, peers and claims. A field that a host never reported is null, never a guess. */
 import type { HostId } from "@berth/claims";
 import { hostHold } from "../../membership/holds.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -13,7 +10,6 @@ import { heldUntil } from "./holds.ts";
 import { ownerState } from "./owner-state.ts";
 import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
 
-/** The items of `berth get hosts`. */
 export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   const owned = ownedCounts(snapshot);
   return [...reachabilityByHost(snapshot).values()].map((reachability) => ({
@@ -26,10 +22,7 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   }));
 }
 
-/**
- * Whether a hold can apply to a host. A release without holds pauses its guests regardless. The guests of an
- * unreachable host wait for the hold, whatever its release.
- */
+/** A release without holds pauses its guests regardless. An unreachable host's guests wait, whatever its release. */
 function mayBeHeld({ self, heard, peer }: Reachability): boolean {
   return self || !heard || peer?.features.includes("holds") === true;
 }
@@ -56,7 +49,6 @@ function storesOf(host: HostId, snapshot: AgentSnapshot): Pick<HostItem, "stores
   return stores.length === 0 ? {} : { stores };
 }
 
-/** Counts the guests of each host, as that host reports them. */
 function ownedCounts({ claims, gossip, self }: AgentSnapshot): Map<HostId, number> {
   const counts = new Map([[self, claims.guests.filter(({ owned }) => owned).length]]);
   for (const { what } of gossip) {
@@ -111,7 +103,6 @@ function hypervisorUp(
   return heard ? (advert?.hypervisor ?? null) : null;
 }
 
-/** Returns `up`, `unknown` for an unreachable host, or `incompatible`. */
 function stateOf({ heard, peer }: Reachability): string {
   if (heard) return "up";
   return peer?.state === "incompatible" ? "incompatible" : "unknown";
@@ -122,10 +113,7 @@ type Facts = Pick<
   "memory_bytes" | "cpus" | "release" | "policy_digest" | "policy_problem" | "config_number" | "profile" | "degraded"
 >;
 
-/**
- * Returns the facts that a host publishes outside the protocol. This host's own facts come directly from the snapshot,
- * which is newer.
- */
+/** This host's own facts come directly from the snapshot, which is newer than what it published. */
 function factsOf(host: HostId, { facts, self, release, policy, claims, degraded }: AgentSnapshot): Facts {
   const heard = facts.get(host)?.what;
   const size = { memory_bytes: heard === undefined ? null : heard.memoryKib * 1024, cpus: heard?.cpus ?? null };
@@ -151,10 +139,7 @@ function factsOf(host: HostId, { facts, self, release, policy, claims, degraded 
   };
 }
 
-/**
- * Returns the host's clock minus this host's, in whole seconds; the transit time of the report makes more precision
- * meaningless.
- */
+/** The host's clock minus this host's, in whole seconds: the report's transit time allows no more precision. */
 function clockOffset(host: HostId, { facts, self, wallClockMs }: AgentSnapshot): number | null {
   if (host === self) return 0;
   const heard = facts.get(host);
@@ -163,7 +148,6 @@ function clockOffset(host: HostId, { facts, self, wallClockMs }: AgentSnapshot):
   return offset === 0 ? 0 : offset;
 }
 
-/** The items of `berth peers`, including one for this host with its own view of the others. */
 export function peerItems(snapshot: AgentSnapshot): PeerItem[] {
   return [...reachabilityByHost(snapshot).values()].map(({ host, self, member, peer, ageMs }) => ({
     name: host,

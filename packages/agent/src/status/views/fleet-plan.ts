@@ -1,7 +1,6 @@
 /**
- * Plans where guests would be placed: those that run nowhere now, and those of lost hosts. It is the same planner that
- * hosts use, run on one host's placement snapshot. The CLI runs it, so that no agent spends time on simulating the loss
- * of every host.
+ * Runs the hosts' own planner for guests that run nowhere and those of lost hosts. The CLI does this, so that no agent
+ * spends time on simulating the loss of every host.
  */
 import { type GuestId, type HostId, majority, type PlacementSnapshot, type Plan, plan, planLoss } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
@@ -13,10 +12,8 @@ import { reachabilityByHost } from "./reachability.ts";
 
 export { balance } from "@berth/claims";
 
-/** The planned placement of one guest that policy wants to run. */
 export interface PlannedGuest {
   readonly guest: GuestId;
-  /** A description of where the guest is now. */
   readonly now: string;
   /** The host that has the guest, or null if there is none. */
   readonly host: HostId | null;
@@ -28,17 +25,13 @@ export interface PlannedGuest {
   readonly isStopped?: boolean;
 }
 
-/** The planned placement of all guests, and the effect on the quorum. */
 export interface FleetPlan {
   readonly guests: readonly PlannedGuest[];
   /** The remaining, required and total numbers of voters. With fewer than `needed`, every guest is paused. */
   readonly voters: { readonly left: number; readonly needed: number; readonly total: number };
 }
 
-/**
- * @param without hosts that are assumed to fail together. If empty, each guest is shown with its destination if only
- * its own host fails.
- */
+/** @param without hosts assumed to fail together. If empty, each guest is planned for the loss of its own host. */
 export function fleetPlan(
   snapshot: AgentSnapshot,
   placement: PlacementSnapshot,
@@ -59,9 +52,7 @@ export function fleetPlan(
   return { guests, voters: votersLeft(snapshot, new Set(without)) };
 }
 
-/**
- * Plans the guests of the lost hosts together with the currently unplaced guests, which compete for the same capacity.
- */
+/** Unplaced guests are planned together with those of the lost hosts, since they compete for the same capacity. */
 function withUnplaced({ hosts, guests }: PlacementSnapshot, lost: readonly HostId[]): Plan {
   const left = hosts.filter(({ host }) => !lost.includes(host));
   return plan(
@@ -75,7 +66,6 @@ function eachLoss(placement: PlacementSnapshot): Plan {
   return new Map([...withUnplaced(placement, []), ...[...owners].flatMap((host) => [...planLoss(placement, [host])])]);
 }
 
-/** Whether a guest should run, or is protected and running under another host's policy. */
 function wantsToRun(items: readonly GuestItem[]): boolean {
   return items.some(({ promised, state, protected: isProtected }) =>
     promised === null || promised === "elsewhere"

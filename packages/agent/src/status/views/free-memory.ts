@@ -3,17 +3,13 @@ import type { Reachability } from "./reachability.ts";
 /** A host without a memory limit, as in a simulation, advertises at least this much free memory. */
 const unlimitedKib = 2 ** 50;
 
-/** The memory available for more guests on a host, according to its last advert. */
 export type FreeMemory =
   | { readonly kind: "known"; readonly kib: number }
   | { readonly kind: "unlimited" }
   /** The host is unreachable, has not reported, or runs no guests. */
   | { readonly kind: "unknown" };
 
-/**
- * Returns a host's free memory. It is unknown for an unreachable host, which may have allocated memory since its last
- * advert.
- */
+/** Unknown for an unreachable host, which may have allocated memory since its last advert. */
 export function freeMemory({ advert, member, heard }: Reachability): FreeMemory {
   if (advert === undefined || !heard || member?.hypervisor === false) return { kind: "unknown" };
   return advert.memoryFreeKib >= unlimitedKib ? { kind: "unlimited" } : { kind: "known", kib: advert.memoryFreeKib };

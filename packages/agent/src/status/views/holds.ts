@@ -4,7 +4,6 @@ import { envelope } from "../items/envelope.ts";
 import type { HoldItem, HoldList } from "../items/hold-items.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 
-/** Lists the holds in force. */
 export function holdItems(snapshot: AgentSnapshot): HoldItem[] {
   return (snapshot.claims.holds?.orders ?? []).map((order) => {
     const { subject, serial, remainingMs } = order;
@@ -12,7 +11,6 @@ export function holdItems(snapshot: AgentSnapshot): HoldItem[] {
   });
 }
 
-/** Builds the response to `GET /v1/holds`. */
 export function holdList(snapshot: AgentSnapshot): HoldList {
   const hosts = [...(snapshot.holdWords ?? [])].map(([host, { orders, isSettled }]) => {
     return {
@@ -27,7 +25,6 @@ export function holdList(snapshot: AgentSnapshot): HoldList {
   };
 }
 
-/** Returns the `held_until` field for a held host or guest. */
 export function heldUntil(
   order: HoldOrder | undefined,
   snapshot: AgentSnapshot,

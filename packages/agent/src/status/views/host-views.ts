@@ -1,4 +1,3 @@
-/** Views of this host's networks, which are local to each host, and of the hosts that are eligible for a promise. */
 import type { EnvironmentPromise, ObservedNetwork } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -6,7 +5,6 @@ import type { Unreachable } from "../items/envelope.ts";
 import type { NetworkItem } from "../items/status-items.ts";
 import { reachabilityByHost, seconds } from "./reachability.ts";
 
-/** The items of `berth get networks`. */
 export function networkItems(snapshot: AgentSnapshot): NetworkItem[] {
   const { observation, policy, self, hypervisorProblem } = snapshot;
   const promises = new Map(policy.promises.flatMap((one) => (one.kind === "network" ? [[one.name, one]] : [])));
@@ -40,7 +38,6 @@ export function networksElsewhere(snapshot: AgentSnapshot): Unreachable[] {
   );
 }
 
-/** Returns the reachable hosts, including this one, that advertise eligibility for the promise's host class. */
 export function matchingHosts({ hostClass }: EnvironmentPromise, snapshot: AgentSnapshot): readonly string[] {
   const key = placementKey(hostClass);
   return [...reachabilityByHost(snapshot).values()].flatMap(({ host, heard, advert }) =>
@@ -48,7 +45,6 @@ export function matchingHosts({ hostClass }: EnvironmentPromise, snapshot: Agent
   );
 }
 
-/** Seconds since the last convergence run ended, or null before the first. */
 export function passAgeSeconds({ lastPass, wallClockMs }: AgentSnapshot): number | null {
   if (lastPass === undefined) return null;
   return seconds(wallClockMs - Date.parse(lastPass.startedAt) - lastPass.durationSeconds * 1000);

@@ -1,7 +1,4 @@
-/**
- * Caches a value derived from a snapshot for as long as the snapshot exists. Snapshots are immutable, and one response
- * derives several views from the same one.
- */
+/** Snapshots are immutable, and one response derives several views from the same one. */
 export function memoizePerSnapshot<From extends object, Result>(
   compute: (from: From) => Result,
 ): (from: From) => Result {

@@ -1,7 +1,6 @@
 /**
- * Finds guests that run on a host where their class no longer holds. The host keeps such a guest while no other host
- * can take it, which is better than stopping it. A guest that another host can take is about to move and is not
- * reported.
+ * A host keeps a guest whose class no longer holds while no other host can take it, which is better than stopping it. A
+ * guest that another host can take is about to move and is not reported.
  */
 import type { GuestId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
@@ -13,7 +12,6 @@ import { knownGuests } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
 import { type Reachability, reachabilityByHost } from "./reachability.ts";
 
-/** Returns the misplaced guests in name order. */
 export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem["guests"]["misplaced"]> {
   const heard = reachabilityByHost(snapshot);
   return [...knownGuests(snapshot).values()].flatMap(({ guest, promise, said }) => {
@@ -28,7 +26,6 @@ export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem
   });
 }
 
-/** Whether placement would consider the host for the guest, according to the host's last advert. */
 function couldTake(reachability: Reachability, promise: GuestPromise): boolean {
   const { heard, advert } = reachability;
   if (!heard || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;

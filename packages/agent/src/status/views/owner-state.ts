@@ -1,7 +1,6 @@
 import type { HostId } from "@berth/claims";
 import type { Reachability } from "./reachability.ts";
 
-/** Briefly describes the state of a claim's owner. */
 export function ownerState(owner: HostId | null, reachability: ReadonlyMap<HostId, Reachability>): string {
   if (owner === null) return "released";
   const status = reachability.get(owner);

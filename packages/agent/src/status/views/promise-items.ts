@@ -1,4 +1,3 @@
-/** Builds the items for the promises of this host's policy in force, with their outcomes. */
 import { type EnvironmentPromise, formatPosition, hypervisorOf, isManagedType } from "@berth/model";
 import type { PromiseReport } from "../../converge/pass-report.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -8,7 +7,6 @@ import { matchingHosts, networkItems, passAgeSeconds } from "./host-views.ts";
 import { explainedMax, nowhereText, runsNowhere } from "./runs-nowhere.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
-/** The items of `berth get promises`. */
 export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
   const { policy, lastPass } = snapshot;
   const guests = guestItemsByName(snapshot);
@@ -49,7 +47,6 @@ function nowText(
 ): string {
   if (kind === "guest") return copies.map(copyText).join("; ") || "nowhere";
   if (!isManagedType(hypervisorOf(type))) return networkStates.get(name) ?? "unknown";
-  // vSphere networks are observed only during convergence. The report holds the goal state, which is the actual state
-  // only if the run succeeded.
+  // vSphere networks are observed only during convergence. The reported goal state is real only if the run succeeded.
   return report?.outcome === "kept" || report?.outcome === "repaired" ? report.here : "unknown";
 }

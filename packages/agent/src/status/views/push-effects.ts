@@ -1,4 +1,3 @@
-/** Pure functions that predict the effect of a policy push on the fleet's current guests and networks. */
 import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { type EnvironmentPromise, isManagedType } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
@@ -44,7 +43,7 @@ export function pushEffects(sources: PushSources): readonly PushEffect[] {
   return [...placed, ...unplacedEffects(sources, placed)];
 }
 
-/** Returns the effects on guests whose host is known. A guest in an unknown state counts as running. */
+/** A guest in an unknown state counts as running. */
 function placedEffects(sources: PushSources): readonly PushEffect[] {
   const { self, first, next, guests, placement } = sources;
   const byHost = new Map([...next].map(([host, { promises }]) => [host, guestsByName(promises)]));
@@ -85,10 +84,7 @@ function placedEffects(sources: PushSources): readonly PushEffect[] {
   });
 }
 
-/**
- * Returns the effects on networks, stopped guests and guests outside the policy. Hosts do not report those, so the
- * effect is inferred from the change of the promise.
- */
+/** Hosts do not report networks, stopped guests or guests outside the policy, so these effects are inferred. */
 function unplacedEffects({ first, next, current, guests }: PushSources, listed: readonly PushEffect[]) {
   const keyOf = ({ kind, name }: Pick<PushEffect, "kind" | "name">) => `${kind} ${name}`;
   const before = new Map(current.map((promise) => [keyOf(promise), promise]));

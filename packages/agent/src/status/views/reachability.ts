@@ -12,7 +12,6 @@ import type { Aged, AgentSnapshot } from "../agent-snapshot.ts";
 import type { Unreachable } from "../items/envelope.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 
-/** This host's view of one host, which may be itself. */
 export interface Reachability {
   readonly host: HostId;
   readonly self: boolean;
@@ -26,11 +25,9 @@ export interface Reachability {
   readonly heardBy: readonly HostId[];
   readonly member: FleetMember | undefined;
   readonly peer: MemberStatus | undefined;
-  /** The host's newest advert about itself. Undefined until one arrives. */
   readonly advert: HostAdvert | undefined;
 }
 
-/** The reachability of every member of the fleet, in name order. */
 export const reachabilityByHost = memoizePerSnapshot(computeReachability);
 
 function computeReachability(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
@@ -50,16 +47,9 @@ function computeReachability(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reach
   );
 }
 
-/**
- * Maximum age of a usable peer report. Hosts of a large fleet report rarely, so an older report may list a host that
- * has died since.
- */
+/** Hosts of a large fleet report rarely, so an older report may list a host that has died since. */
 const recentMs = 15_000;
 
-/**
- * Returns the peers that reach `host`, according to the peer network's indirect probes and the recent reports of
- * reachable hosts.
- */
 function peersThatReach(host: HostId, { facts, peers }: AgentSnapshot, peer: MemberStatus | undefined): HostId[] {
   const up = peers.flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
   const recent = up.filter((other) => (facts.get(other)?.ageMs ?? 0) < recentMs);
@@ -71,10 +61,7 @@ function peersThatReach(host: HostId, { facts, peers }: AgentSnapshot, peer: Mem
 
 type HostIdentity = Pick<Reachability, "host" | "self" | "peer">;
 
-/**
- * Determines reachability from direct contact only. Gossip does not count, because an entry of a long-dead host looks
- * new to an agent that has just started.
- */
+/** Gossip does not count as contact: an entry of a long-dead host looks new to an agent that has just started. */
 function verdict(
   { host, self, peer }: HostIdentity,
   heardBy: readonly HostId[],
@@ -89,7 +76,6 @@ function verdict(
   return { heard: false, ageMs, silence: `${silenceText(host, ageMs)}${others}` };
 }
 
-/** Returns `h3 unreachable 42s`, or `h3 never reached`. */
 export function silenceText(host: HostId, ageMs: number | undefined): string {
   return ageMs === undefined ? `${host} never reached` : `${host} unreachable ${shortDuration(ageMs)}`;
 }
@@ -114,14 +100,12 @@ function hostAdverts(gossip: readonly Aged<GossipEntry>[]): Map<HostId, HostAdve
   return adverts;
 }
 
-/** Lists the unreachable hosts for a response envelope. */
 export function unreachableItems(reachability: ReadonlyMap<HostId, Reachability>): readonly Unreachable[] {
   return [...reachability.values()].flatMap(({ host, heard: isReachable, silence, ageMs }) =>
     isReachable ? [] : [{ host, reason: silence, ...(ageMs === undefined ? {} : { age_seconds: seconds(ageMs) }) }],
   );
 }
 
-/** Converts milliseconds to whole seconds, rounding down. */
 export function seconds(ms: number): number {
   return Math.max(0, Math.floor(ms / 1000));
 }

@@ -1,4 +1,3 @@
-/** The state of each mirrored resource, from what its hosts report about their own replicas. */
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ReplicationItem } from "../items/status-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";

@@ -1,5 +1,3 @@
-/** Finds guests that should run but run on no host, and the obstacle on each host. */
-
 import type { GuestId, HostId } from "@berth/claims";
 import { shellWord } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -8,12 +6,8 @@ import { explainPolicy } from "./explain-policy.ts";
 import { copyText, knownGuests } from "./fleet-guests.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
-/**
- * Limit on the guests whose obstacles are included in a list, because each requires evaluating every host. `berth
- * explain` covers the others.
- */
+/** A list explains only this many guests, since each requires evaluating every host. `berth explain` has the rest. */
 export const explainedMax = 20;
-/** The promised states that require a running guest. */
 const wantsRunning: ReadonlySet<string> = new Set(["create", "running"]);
 
 /** Whether a guest should run but none of its copies is seen running. A held or stopped guest may be off. */
@@ -29,7 +23,6 @@ export function runsNowhere(items: readonly GuestItem[]): boolean {
   return isNotRunning(items) && !items.some(({ state }) => state === "unknown");
 }
 
-/** Returns the guest's obstacle on each reachable host that runs guests, grouping hosts with the same reason. */
 export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly Obstacle[] {
   const heard = reachabilityByHost(snapshot);
   const known = knownGuests(snapshot).get(guest);
@@ -57,12 +50,10 @@ function asOfAnyHost(text: string, host: HostId): string {
   return words.map((word) => (word === host ? "this host" : word)).join(" ");
 }
 
-/** Formats the obstacles as one line. */
 export function obstacleText(obstacles: readonly Obstacle[]): string {
   return obstacles.map(({ hosts, why }) => `${hosts.join(", ")}: ${why}`).join("; ");
 }
 
-/** Explains why the promise of a guest that runs nowhere is not kept. */
 export function nowhereText(snapshot: AgentSnapshot, items: readonly GuestItem[], isExplained: boolean): string {
   const name = items[0]?.name ?? "";
   const why = isExplained

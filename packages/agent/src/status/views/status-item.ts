@@ -1,8 +1,3 @@
-/**
- * Builds the `berth status` summary: this host's own protection (lease, voters, dead-man), whether all promises are
- * kept, and what needs the operator's attention. Risks are included even while everything works.
- */
-
 import { grantMs } from "@berth/claims";
 import { formatPosition } from "@berth/model";
 import { failedPromises } from "../../converge/pass-report.ts";
@@ -25,16 +20,14 @@ import { driftedDisks } from "./waiting-changes.ts";
 
 /** How far back alarms are shown. `berth events` has the older ones. */
 export const alarmsMs = 3_600_000;
-/** Maximum number of distinct alarms shown. */
 const alarmsMax = 10;
 
-/** Builds the item of `berth status`. @param events the events of the last {@link alarmsMs} */
+/** @param events the events of the last {@link alarmsMs} */
 export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): JudgedStatus {
   const status = statusFacts(snapshot, events);
   return { ...status, findings: findingsOf({ status, guests: guestItems(snapshot) }) };
 }
 
-/** A status item that includes its findings. */
 export type JudgedStatus = StatusItem & Required<Pick<StatusItem, "findings">>;
 
 function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Omit<StatusItem, "findings"> {
@@ -115,7 +108,6 @@ function voterOf({ claims: { voter } }: AgentSnapshot): StatusItem["lease"]["vot
   };
 }
 
-/** Converts the policy in force to its API item. */
 export function policyItem(policy: PolicyInForce): PolicyItem {
   const relevant = policy.diagnostics.filter(({ severity }) => severity !== "info");
   return {
@@ -197,7 +189,6 @@ function stateDiskOf({ stateDisk }: AgentSnapshot): StatusItem["state_disk"] {
   return { free_bytes: freeBytes, total_bytes: totalBytes, ...(problem === undefined ? {} : { problem }) };
 }
 
-/** Returns the alarms, newest first, with identical ones merged. */
 function alarms(events: readonly AgentEvent[]): StatusItem["alarms"] {
   const recent = events.filter(({ level }) => level === "alarm");
   const groups = Map.groupBy(recent.reverse(), ({ code, text }) => `${code} ${text}`);

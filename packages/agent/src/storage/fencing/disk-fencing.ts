@@ -30,10 +30,7 @@ interface Dependencies extends Pick<HostContext, "agent" | "home" | "network" | 
 const lockReleaseMs = 8_000;
 const noDevices: FencingConfig = { action: "off", devices: [], levels: [] };
 
-/**
- * Fences a guest's former host off from its disks, using fence devices or else `disk_fence`, and then releases that
- * host's NFS locks.
- */
+/** Fences a guest's former host with fence devices or else `disk_fence`, and then releases that host's NFS locks. */
 export class DiskFencing implements Service {
   readonly handlers: NoticeHandlers = { "powered-off": (_from, target) => this.#recordPoweredOff(target) };
   readonly #deps: Dependencies;
@@ -86,10 +83,7 @@ export class DiskFencing implements Service {
     return describeProtection(disks, this.#deps.agent, coverage);
   }
 
-  /**
-   * @returns a sentence describing what was done
-   * @throws AgentError if the host may still be able to write
-   */
+  /** Returns a sentence describing what was done. @throws AgentError if the host may still be able to write */
   async fence(target: FenceTarget, guest: GuestId): Promise<string> {
     const { host } = target;
     const { coverage, disks } = this.#storageOf(guest);
@@ -140,8 +134,7 @@ export class DiskFencing implements Service {
         "REFUSED",
         `no fence device lists ${host}; if it is off, run \`berth confirm-dead ${host}\``,
       );
-    // Only a registered host can preempt a SCSI reservation. If registration fails, the level fails too, with the fence
-    // agent's reason.
+    // Only a registered host can preempt a SCSI reservation. If registration fails, the fence agent reports why.
     if (levels[0]?.some(({ cuts }) => cuts === "san")) await this.#unfencing.settled();
     const level = await this.#fencer.fence(levels, request);
     this.#unfencing.onUsed(level);
@@ -170,8 +163,7 @@ export class DiskFencing implements Service {
     if (hostAdvert !== undefined && hostAdvert.inc > inc) return false;
     const isOff = (this.#poweredOff.get(host) ?? -1) >= inc;
     if (!level.some(({ cuts }) => cuts === "nfs-locks")) return !isOff;
-    // NFS locks survive a power-off. A live host that gave up only this guest still needs the locks of its other
-    // guests, though.
+    // NFS locks survive a power-off. But a live host that gave up only this guest still needs its other locks.
     return (
       isOff ||
       hostAdvert?.leased !== true ||

@@ -16,10 +16,7 @@ const verifiedForMs = 5_000;
  * a fenced host gets only after all its former guests are gone.
  */
 export class Unfencing {
-  /**
-   * The guests that the dead-man has frozen. One that this host no longer owns blocks unfencing, because its writes may
-   * still be queued in the kernel.
-   */
+  /** Guests frozen by the dead-man. One that is no longer owned blocks unfencing: its writes may still be queued. */
   frozen: readonly GuestId[] = [];
   readonly #deps: Dependencies;
   readonly #devices: FenceLevel;
@@ -45,11 +42,7 @@ export class Unfencing {
     if (leaseRemainingMs > 0) await Promise.allSettled(due.map((device) => this.#admit(device)));
   }
 
-  /**
-   * Verifies before a start that the devices still admit this host, since a peer's fence may have raced with its
-   * return.
-   * @throws AgentError with the fence agent's error
-   */
+  /** A peer's fence may have raced with this host's return, so a start verifies first. @throws AgentError */
   async verify(devices: FenceLevel): Promise<void> {
     const { inc } = this.#deps.ownership.standing();
     const isFresh = (device: FenceDevice) => {

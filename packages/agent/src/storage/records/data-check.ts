@@ -1,4 +1,3 @@
-/** Decides whether a start would use the state that the guest last wrote. Pure: `start-check.ts` gathers the facts. */
 import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
@@ -10,9 +9,7 @@ export interface StartFacts {
   readonly isOwn?: boolean;
   /** Set for a readiness check, in which the disks have not been acquired. */
   readonly isForecast?: boolean;
-  /** The newest record on this host. */
   readonly record: StateRecord;
-  /** The disks of the definition that would start. */
   readonly starting: readonly WrittenDisk[];
   /** What this host has at the paths of `record.disks` and `record.firmware`, in the same order. */
   readonly disks: readonly InspectedDisk[];
@@ -24,10 +21,7 @@ export function staleRecord(held: StateVersion | undefined, required: StateVersi
   return `its last state was recorded on ${required?.host}, and that record has not reached this host`;
 }
 
-/**
- * Returns why the guest's data is unavailable on this host, naming the host that has it. Undefined if the data is
- * available.
- */
+/** Names the host that has the guest's data. Undefined if the data is available here. */
 export function dataObstacle(facts: StartFacts): string | undefined {
   const { record, disks, firmware } = facts;
   const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], facts));
@@ -42,10 +36,7 @@ export function dataObstacle(facts: StartFacts): string | undefined {
   return [...ofDisks, ...ofFirmware].find((obstacle) => obstacle !== undefined);
 }
 
-/**
- * Whether the definition uses the recorded disk, directly or under an overlay. An operator may have detached or
- * replaced it.
- */
+/** A disk under an overlay counts as in use. An operator may have detached or replaced a recorded disk. */
 function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
   return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
 }

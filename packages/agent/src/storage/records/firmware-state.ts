@@ -17,10 +17,7 @@ export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as co
 const fileBytesMax = 128 * 1024 * 1024;
 /** Limit on the compressed and encoded state per path, so that a record fits into one notice. */
 const encodedMax = 180_000;
-/**
- * Matches files that are not copied: swtpm's lock, state that it is still writing, and volatile state that it saves for
- * a migration and must not resume at boot.
- */
+/** Not copied: swtpm's lock, its unfinished writes, and volatile migration state that must not resume at boot. */
 const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
 
 export interface InspectedFirmware extends InspectedDisk {
@@ -42,10 +39,7 @@ export async function inspectFirmware(
   return Promise.all(inspected);
 }
 
-/**
- * Returns the directory if it is not writable. For a directory that does not exist, its closest existing ancestor is
- * checked.
- */
+/** For a directory that does not exist, its closest existing ancestor is checked. */
 function readOnlyDirectory(directory: string): Promise<string | undefined> {
   return access(directory, constants.W_OK).then(
     () => undefined,
@@ -53,10 +47,7 @@ function readOnlyDirectory(directory: string): Promise<string | undefined> {
   );
 }
 
-/**
- * Reads the firmware state, skipping paths that do not exist yet. An entry without `files` is on shared storage, too
- * large or unreadable.
- */
+/** Skips paths that do not exist yet. An entry without `files` is on shared storage, too large or unreadable. */
 export async function readFirmware(
   locations: readonly FirmwareLocation[],
   host: DiskHost,
@@ -78,8 +69,7 @@ async function readFiles({ path, isDirectory }: FirmwareLocation): Promise<Recor
   const files: Record<string, string> = {};
   for (const file of names?.map((name) => join(path, name)) ?? [path]) {
     files[basename(file)] = (await promisify(gzip)(await readBytesAsync(file, "state"))).toString("base64");
-    // QEMU and swtpm do not sync. Without this sync a power cut could leave the original older than the record, which
-    // `hasOriginal` assumes cannot happen.
+    // QEMU and swtpm do not sync. `hasOriginal` assumes that even a power cut leaves no original older than its record.
     await sync(file);
   }
   if (isDirectory) await sync(path);
@@ -95,10 +85,7 @@ export function canInstall(recorded: RecordedFirmware, here: InspectedFirmware |
   return recorded.files !== undefined && here?.shared === false && here.readOnlyDirectory === undefined;
 }
 
-/**
- * Installs recorded firmware state atomically and durably. The previous state is kept as `PATH.replaced`, overwriting
- * any older backup.
- */
+/** Atomic and durable. The previous state is kept as `PATH.replaced`, overwriting any older backup. */
 export async function installFirmware({ path, isDirectory, files = {} }: RecordedFirmware): Promise<void> {
   const [parent, draft, replaced] = [dirname(path), `${path}.new`, `${path}.replaced`];
   await makeSearchableDirectory(parent);

@@ -95,10 +95,7 @@ export class FormerGuests implements Service {
     return generation > 0 && !bad;
   }
 
-  /**
-   * Returns the records whose guest is not promised, defined or reported by any host. Returns none while a member is
-   * unreachable, since it may still need a record.
-   */
+  /** Returns no records while a member is unreachable, since that member may still need one. */
   #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
     const { home, network, policy, domains, ownership } = this.#deps;
     const isFleetReachable = network
@@ -115,10 +112,7 @@ export class FormerGuests implements Service {
     return candidates.filter(({ guest }) => !isKnown(guest));
   }
 
-  /**
-   * Returns the records for which this host has no disk or firmware state, not even an older copy. A witness never has
-   * any.
-   */
+  /** Even an older copy of a disk or of firmware state counts as data. A witness never has any. */
   async #withoutData(candidates: readonly StoredRecord[]): Promise<readonly StoredRecord[]> {
     const { home, policy } = this.#deps;
     const locations = candidates.flatMap((record) => storageOf(record).map((location) => ({ ...location, record })));

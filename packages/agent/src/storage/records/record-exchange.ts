@@ -18,12 +18,8 @@ interface Dependencies extends Pick<HostContext, "home" | "network" | "policy" |
   readonly records: StateRecordStore;
 }
 
-/** Guests per request. */
 const requestMax = 500;
-/**
- * Characters sent to one host between two pauses: a quarter of its send queue, which drops the oldest message when
- * full.
- */
+/** Characters sent to a host between pauses: a quarter of its send queue, which drops the oldest when full. */
 const batchChars = 256 * 1024;
 const batchPauseMs = 100;
 
@@ -41,7 +37,6 @@ export class RecordExchange implements Service {
       ),
   };
   readonly #deps: Dependencies;
-  /** Per host, the records that it has requested and that are still to be sent. */
   readonly #queued = new Map<HostId, Set<GuestId>>();
 
   constructor(dependencies: Dependencies) {
@@ -53,7 +48,6 @@ export class RecordExchange implements Service {
     for (const host of this.#reachablePeers()) this.#send(host, record);
   }
 
-  /** Requests newer records from every reachable peer. */
   request(guests: readonly GuestId[] = this.#wanted()): void {
     for (const host of this.#reachablePeers()) this.#requestFrom(host, guests);
   }
@@ -62,7 +56,6 @@ export class RecordExchange implements Service {
     this.#requestFrom(host, this.#wanted());
   }
 
-  /** Requests newer records from each guest's owner, or from a random peer if the owner is unreachable. */
   tick(): void {
     const { ownership } = this.#deps;
     const peers = this.#reachablePeers();

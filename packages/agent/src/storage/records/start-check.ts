@@ -1,7 +1,4 @@
-/**
- * Checks a start against the guest's state record. Starts by the agent, manual starts and the readiness check all use
- * this one check.
- */
+/** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
@@ -38,7 +35,6 @@ export interface StartVerdict {
   /** Why the start would not use the state that the guest last wrote. */
   readonly obstacle?: string | undefined;
   readonly facts?: StartFacts;
-  /** Snapshot overlays that the definition lacks. */
   readonly overlays?: readonly Overlay[];
 }
 
@@ -57,17 +53,13 @@ const recordWaitMs = 1_000;
 export class StartCheck {
   readonly #deps: Dependencies;
   readonly #accepted = new Map<GuestId, Acceptance>();
-  /** Cache of each record's parsed disks. */
   readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /**
-   * Returns the guest's record. Undefined if the guest never ran, or if the record belongs to an earlier guest of that
-   * name.
-   */
+  /** Undefined if the guest never ran, or if the record belongs to an earlier guest of that name. */
   recordOf(guest: GuestId): StoredRecord | undefined {
     const record = this.#deps.records.get(guest);
     const promise = this.#deps.policy.promises.get(guest);
@@ -97,15 +89,11 @@ export class StartCheck {
     return acceptance && `${acceptance.operator} accepted other data`;
   }
 
-  /** Whether this host's hypervisor may have an older definition than the record. */
   awaitsRestore(guest: GuestId, required: StateVersion | undefined): boolean {
     return this.recordOf(guest)?.applied === false || !isRecordCurrent(this.#deps.records.get(guest), required);
   }
 
-  /**
-   * Rejects a start that has an obstacle, or logs the obstacle if it is waived.
-   * @throws AgentError REFUSED if the obstacle is not waived
-   */
+  /** Only logs an obstacle that is waived. @throws AgentError REFUSED if it is not waived */
   enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { eventLog, home } = this.#deps;
@@ -119,9 +107,7 @@ export class StartCheck {
     eventLog.write({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
   }
 
-  /**
-   * Returns, for the readiness check, why this host lacks the data of these guests. Costs one child process per mount.
-   */
+  /** Serves the readiness check. Costs one child process per mount. */
   async dataObstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
     const facts = await this.#gather(records);

@@ -52,7 +52,6 @@ export class StateRecordStore {
     return [...this.#records.keys(), ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
   }
 
-  /** Returns the sources of the disks that all other guests write. */
   places(except: GuestId): readonly string[] {
     return [...this.#records.values()].flatMap(({ guest, disks }) =>
       guest === except ? [] : disks.map(({ source }) => source.place),
@@ -80,10 +79,7 @@ export class StateRecordStore {
     return true;
   }
 
-  /**
-   * Deletes records, except those that were replaced meanwhile. A record stays visible until its removal is durable.
-   * File system errors propagate.
-   */
+  /** Skips replaced records. A record stays visible until its removal is durable. File system errors propagate. */
   async discard(records: readonly StoredRecord[]): Promise<void> {
     if (records.length === 0) return;
     const removed = this.#changes.then(async () => {
@@ -96,10 +92,7 @@ export class StateRecordStore {
     await removed;
   }
 
-  /**
-   * Marks a record as applied in memory only. The following start writes a new record, and after a crash the definition
-   * is simply restored again.
-   */
+  /** In memory only: the following start writes a new record, and after a crash the definition is restored again. */
   markApplied(record: StoredRecord): void {
     if (this.#records.get(record.guest) === record) this.#records.set(record.guest, { ...record, applied: true });
   }
@@ -109,10 +102,7 @@ export class StateRecordStore {
     await this.#changes;
   }
 
-  /**
-   * Writes a temporary file, syncs and renames it, so that readers and a restarted agent see either the old or the new
-   * record.
-   */
+  /** Atomic, so that readers and a restarted agent see either the old or the new record. */
   async #write(record: StoredRecord): Promise<void> {
     const file = this.#fileOf(record.guest);
     const draft = `${file}.new`;

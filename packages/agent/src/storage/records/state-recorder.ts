@@ -1,7 +1,4 @@
-/**
- * Runs on a guest's owner, and records the guest's definition, disks and firmware state at each start and after each
- * change.
- */
+/** Records an owned guest's definition, disks and firmware state at each start and after each change. */
 
 import { type FSWatcher, watch } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
@@ -53,7 +50,6 @@ type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
 const debounceMs = 20;
 /** How long the report of a stopped guest waits for the guest's final record. */
 const finalRecordMs = 2_000;
-/** Number of guests recorded concurrently. */
 const concurrency = 8;
 
 export class StateRecorder implements Service {
@@ -106,10 +102,7 @@ export class StateRecorder implements Service {
     for (const guest of [...this.#watchers.keys()]) this.#forget(guest);
   }
 
-  /**
-   * Records a guest that was just started paused. If its data changed, the guest is resumed only after a majority has
-   * stored the record's version.
-   */
+  /** The guest was started paused. If its data changed, it resumes only once a majority has the record's version. */
   async recordStart(guest: GuestId): Promise<void> {
     this.#inputs.delete(guest);
     if (this.#isRecorded(guest)) await this.#tryRecord(guest, true);
@@ -123,8 +116,7 @@ export class StateRecorder implements Service {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     const stopped = [...this.#watchers.keys()].filter((guest) => !active.has(guest));
     for (const guest of stopped) this.#forget(guest);
-    // The protocol also resumes a paused guest immediately, even if the agent that started it exited before recording
-    // it.
+    // The protocol also resumes a paused guest immediately, even if the agent exited before recording its start.
     const started = domains.filter(
       ({ name, state }) => state === "paused" && this.#deps.ownership.guest(name)?.needsRecord,
     );
@@ -182,10 +174,7 @@ export class StateRecorder implements Service {
       : this.#describe(guest, { epoch: 0, isLive: false, inactive, active: undefined });
   }
 
-  /**
-   * Whether this host records the guest. Embedded and test guests write no data, so they are recorded only if the
-   * policy lacks their definition.
-   */
+  /** Embedded and test guests write no data, so they are recorded only if the policy lacks their definition. */
   #isRecorded(guest: GuestId): boolean {
     const { policy, ownership, hypervisors } = this.#deps;
     if (!policy.promises.has(guest) || policy.isManaged(guest)) return false;
@@ -235,7 +224,7 @@ export class StateRecorder implements Service {
     }
   }
 
-  /** Reads the guest's definitions. Returns undefined while the hypervisor's copy may be older than the record. */
+  /** Returns undefined while the hypervisor's copy may be older than the record. */
   async #read(guest: GuestId, isStart: boolean): Promise<Inputs | undefined> {
     const { home, ownership, domains, records, hypervisors } = this.#deps;
     const view = ownership.guest(guest);
@@ -245,8 +234,7 @@ export class StateRecorder implements Service {
     const isLive =
       isStart || (state !== undefined && isActive(state) && !["starting", "isolated", "unknown"].includes(view.phase));
     const held = records.get(guest);
-    // A fenced owner may have learned of its successor's claim. A record under that epoch could outrank the
-    // successor's.
+    // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
     const epoch = view.claim?.owner === home.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(home.self);
     // Another host has recorded the guest under a later claim, which this host has not seen yet.
@@ -295,7 +283,7 @@ export class StateRecorder implements Service {
     return { ...base, disks, firmware: [...read, ...gone], ...addresses };
   }
 
-  /** Fingerprints the guest's disks. A disk that cannot be inspected keeps its previous fingerprint. */
+  /** A disk that cannot be inspected keeps its previous fingerprint. */
   async #inspect(guest: GuestId, live: XmlElement, before: readonly RecordedDisk[]): Promise<RecordedDisk[]> {
     const { home, policy } = this.#deps;
     const disks = writtenDisks(live);
