@@ -1,19 +1,17 @@
 import { environmentStates, guestTypes, networkTypes } from "./environment-type.ts";
 
 /**
- * A row in the table of `guest_environments` attributes. Validation, editor completion, the manual and the types of
- * evaluated promises all derive from this table, so a new row fails to compile until the evaluator reads it.
+ * Validation, completion, the manual and the promise types derive from these rows, so a new row fails to compile until
+ * the evaluator reads it.
  */
 export interface GuestAttribute {
   readonly name: string;
-  /** Name of the field in the evaluated promise. */
   readonly field: string;
   /** Where the attribute is written: in the promise itself, or in a body of this type. */
   readonly place: "promise" | "environment_resources" | "environment_interface" | "action" | "classes";
   readonly type: GuestAttributeType;
   /** For `int`: the lowest and highest value, inclusive. */
   readonly range?: readonly [min: number, max: number];
-  /** For `option`: the allowed values. */
   readonly options?: readonly string[];
   /** Description of the default value, for the manual. */
   readonly default: string;

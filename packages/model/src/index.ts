@@ -1,4 +1,3 @@
-/** Types, tables and formatting functions shared by all packages. */
 export * from "./diagnostic.ts";
 export * from "./doctor-domains.ts";
 export * from "./environment-promise.ts";

@@ -21,7 +21,6 @@ export type DomainState =
  */
 export type DomainCause = "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved" | "shutdown";
 
-/** A domain as the hypervisor's bulk statistics and list calls report it, whether or not policy names it. */
 export interface ObservedDomain {
   readonly name: string;
   /** Lower-case, with dashes. */
@@ -39,10 +38,7 @@ export interface ObservedDomain {
   readonly memoryKib: { readonly current: number; readonly maximum: number };
   /** Reason for the current state. Absent if the reason is irrelevant or the hypervisor does not report it. */
   readonly cause?: DomainCause;
-  /**
-   * The hypervisor's ID for this run of the domain, which changes with each start. Absent while the domain is off, and
-   * on hypervisors without such IDs.
-   */
+  /** Changes with each start. Absent while the domain is off, and on hypervisors without such IDs. */
   readonly run?: number;
 }
 
@@ -62,7 +58,6 @@ export interface GuestMemory {
   readonly totalKib: number;
 }
 
-/** Snapshot of the domains and networks on one hypervisor connection. */
 export interface Observation {
   readonly domains: readonly ObservedDomain[];
   readonly networks: readonly ObservedNetwork[];
@@ -75,7 +70,6 @@ export function isActive(state: DomainState): boolean {
   return state !== "shutoff" && state !== "crashed";
 }
 
-/** Returns the reason why a domain's state is `unknown`, as a clause without a final period. */
 export function whyUnknown({ unknownReason }: Pick<ObservedDomain, "unknownReason">): string {
   return unknownReason?.replace(/\.$/, "") ?? "the hypervisor gives no reason";
 }

@@ -10,10 +10,7 @@ export type Ownership =
       readonly kind: "holds";
       readonly epoch: number;
       readonly validUntilMs: number;
-      /**
-       * Whether the guest may already have data somewhere. If so, a missing disk is not created.
-       * @default true from the second epoch on
-       */
+      /** If the guest may have data somewhere, a missing disk is not created. @default true from the second epoch on */
       readonly mayHaveData?: boolean;
     }
   | { readonly kind: "elsewhere"; readonly owner?: string; readonly reason: string };

@@ -1,7 +1,4 @@
-/**
- * Removes secrets from output. Logs, events, API responses, the status page, the CLI and debug bundles all use these
- * rules.
- */
+/** Logs, events, API responses, the status page, the CLI and debug bundles all remove secrets with these rules. */
 
 export const hiddenSecret = "***";
 
@@ -11,13 +8,9 @@ const quote = String.raw`\\{0,7}["']|&quot;|&apos;`;
 const bareValue = String.raw`[^\s&"'\`\\<]+`;
 const absolutePath = String.raw`(?:^|[\s"'=(>])/[^\s"'?&,;:]{0,1024}`;
 
-/**
- * A rule keeps its first group and hides the rest of its match. A truncated value is hidden up to the end of the text.
- */
+/** A rule keeps its first group and hides the rest of its match. A truncated value is hidden to the end of the text. */
 const rule = (source: string): RegExp => new RegExp(source, "gis");
-/**
- * A join token is a JSON array in base64url, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret.
- */
+/** A join token is a base64url JSON array, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
 const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
 const rules = [
   rule(String.raw`(<cookie\b[^<>]*(?<!/)>)[^<]+`),

@@ -1,6 +1,4 @@
-/**
- * Quotes a string, if necessary, so that a shell passes it as one argument. Used for commands that messages suggest.
- */
+/** Shell quoting for the commands that messages suggest. */
 
 export function shellWord(text: string): string {
   return /^[\p{L}\p{N}_@%+=:,./-]+$/u.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
@@ -11,10 +9,7 @@ export function operands(...names: readonly string[]): string {
   return [...(names.some((name) => name.startsWith("-")) ? ["--"] : []), ...names.map(shellWord)].join(" ");
 }
 
-/**
- * Formats a guest name for `berth` or a fence command so that it is not parsed as an option. `--` cannot be used there,
- * because options may follow.
- */
+/** Keeps `berth` or a fence command from parsing the name as an option. `--` cannot be used, as options may follow. */
 export function guestArgument(name: string): string {
   return name.startsWith("-") ? `guest/${name}` : name;
 }

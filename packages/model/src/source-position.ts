@@ -7,7 +7,6 @@ export interface SourcePosition {
   readonly column: number;
 }
 
-/** Formats a position as `file:line:column`, as editors and compilers do. */
 export function formatPosition(position: SourcePosition): string {
   return `${position.file}:${position.line}:${position.column}`;
 }

@@ -47,7 +47,6 @@ interface PendingCall {
 export class CallQueue {
   readonly #write: (frame: Buffer) => void;
   readonly #deadlineMs: number;
-  /** Calls not sent yet, in order of submission. */
   readonly #waiting = new Set<PendingCall>();
   readonly #inFlight = new Map<number, PendingCall>();
   #lastSerial = 0;
@@ -58,7 +57,6 @@ export class CallQueue {
     this.#deadlineMs = deadlineMs;
   }
 
-  /** Whether a new call would be sent immediately. */
   get free(): boolean {
     return this.#failure === undefined && this.#inFlight.size < callsInFlightMaximum;
   }
@@ -100,10 +98,7 @@ export class CallQueue {
     });
   }
 
-  /**
-   * Settles the call that a reply frame belongs to.
-   * @throws LibvirtError `PROTOCOL` if no such call is in flight, since the stream can then no longer be trusted
-   */
+  /** @throws LibvirtError `PROTOCOL` if no such call is in flight, since the stream can then no longer be trusted */
   reply(header: FrameHeader, reader: XdrReader): void {
     const call = this.#inFlight.get(header.serial);
     if (call === undefined) {
@@ -117,7 +112,6 @@ export class CallQueue {
     this.#sendNext();
   }
 
-  /** Rejects all pending and future calls with `error`. */
   fail(error: LibvirtError): void {
     this.#failure ??= error;
     const calls = [...this.#inFlight.values(), ...this.#waiting];
@@ -163,7 +157,6 @@ function decodeReply(procedure: AnyProcedure, header: FrameHeader, reader: XdrRe
   }
 }
 
-/** Copies an error and attributes it to one procedure. */
 function errorForProcedure(error: LibvirtError, procedure: string, sent: boolean): LibvirtError {
   return new LibvirtError(error.code, `${procedure}: ${error.message}`, { cause: error, procedure, sent });
 }

@@ -1,7 +1,4 @@
-/**
- * One Unix socket to a daemon. Splits the input into frames and dispatches them to calls, event listeners and
- * keepalive. Any protocol violation ends the connection, because the rest of the stream cannot be trusted.
- */
+/** One socket to a daemon. A protocol violation ends the connection, since the rest of the stream cannot be trusted. */
 import { connect, type Socket } from "node:net";
 import { CallQueue } from "./call.ts";
 import type { CallOptions } from "./call-options.ts";
@@ -24,16 +21,10 @@ import { CallStream } from "./stream.ts";
 import { onTimeoutOrAbort, type Patience } from "./wait-limits.ts";
 import { XdrReader } from "./xdr.ts";
 
-/**
- * Receives the payload of each event with one procedure number. @throws LibvirtError `DECODE` if the payload is
- * malformed
- */
+/** @throws LibvirtError `DECODE` if the event's payload is malformed */
 export type EventHandler = (reader: XdrReader) => void;
 
-/**
- * Keepalive messages are dropped above this many unsent bytes, since such a backlog means that the daemon is not
- * reading.
- */
+/** Keepalive messages are dropped above this many unsent bytes, which show that the daemon is not reading. */
 const pongsBytesMaximum = 64 << 10;
 
 export class Channel implements Caller {
@@ -53,7 +44,6 @@ export class Channel implements Caller {
     this.#socket = socket;
     const write = (frame: Buffer) => void socket.write(frame);
     this.#calls = new CallQueue(write, deadlineMs);
-    // Pongs must not accumulate while the daemon is not reading.
     const writeIfRead = (frame: Buffer) => void (socket.writableLength < pongsBytesMaximum && socket.write(frame));
     this.#keepAlive = new KeepAlive(writeIfRead, (error) => this.#end(error));
     socket.on("data", (chunk) => this.#receive(chunk));
@@ -106,7 +96,6 @@ export class Channel implements Caller {
     this.#keepAlive.start(init);
   }
 
-  /** Ends the connection and rejects pending calls with `CONNECTION_CLOSED`. */
   close(): void {
     this.#end(clientError("CONNECTION_CLOSED", "the connection was closed by this side"));
   }
@@ -163,7 +152,6 @@ export class Channel implements Caller {
   }
 }
 
-/** Opens a socket. @throws LibvirtError `CONNECT_FAILED`, `ABORTED`, `DEADLINE` */
 export function dial(socketPath: string, waitOptions: Patience): Promise<Socket> {
   const { signal } = waitOptions;
   const cancellationError = (code: "ABORTED" | "DEADLINE") =>

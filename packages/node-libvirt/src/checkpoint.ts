@@ -1,7 +1,4 @@
-/**
- * Checkpoints, on which incremental backups are based. Procedure numbers are from libvirt's
- * `src/remote/remote_protocol.x`.
- */
+/** Checkpoints are the basis of incremental backups. Source: libvirt `src/remote/remote_protocol.x`. */
 import { bit, flags, nothing, struct, text, type Value } from "./codec.ts";
 import { domainHandle as domain, listed, listFilter } from "./handle.ts";
 import { procedure } from "./procedure.ts";
@@ -19,10 +16,7 @@ export const checkpointProcedures = {
     [domain, listFilter({ roots: bit(0), topological: bit(1), leaves: bit(2), noLeaves: bit(3) })],
     listed(checkpoint),
   ),
-  /**
-   * Creates a checkpoint. `redefine` only restores the metadata of an earlier one, and `validate` then requires intact
-   * bitmaps.
-   */
+  /** `redefine` only restores the metadata of an earlier checkpoint, and `validate` then requires intact bitmaps. */
   create: procedure(
     "DOMAIN_CHECKPOINT_CREATE_XML",
     411,

@@ -1,7 +1,4 @@
-/**
- * Composable XDR codecs. Each message is described once, for both encoding and decoding, and the TypeScript types of a
- * procedure's arguments and result are inferred from its codecs.
- */
+/** Composable XDR codecs, from which the types of a procedure's arguments and result are inferred. */
 import { clientError } from "./errors.ts";
 import type { XdrReader, XdrWriter } from "./xdr.ts";
 
@@ -40,13 +37,11 @@ export const intBoolean: Codec<boolean> = {
   decode: (reader) => reader.int32() !== 0,
 };
 
-/** XDR `void`, for procedures without a result. */
 export const nothing: Codec<void> = { bytesMinimum: 0, encode: () => {}, decode: () => {} };
 
 /** libvirt's `REMOTE_STRING_MAX`. */
 const textBytesMaximum = 4 << 20;
 
-/** A non-null string of at most 4 MiB of UTF-8. */
 export const text: Codec<string> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.string(value, textBytesMaximum),
@@ -123,7 +118,6 @@ export function nullable<T>(item: Codec<T>): Codec<T | null | undefined> {
   };
 }
 
-/** A variable-length array with at most `itemsMaximum` items. */
 export function array<T>(item: Codec<T>, itemsMaximum: number): Codec<readonly T[]> {
   return {
     bytesMinimum: 4,
@@ -162,7 +156,6 @@ export function struct<Fields extends Readonly<Record<string, Codec<unknown>>>>(
   };
 }
 
-/** Adapts a codec to another TypeScript type with the same encoding. */
 export function mapped<Wire, T>(wire: Codec<Wire>, toWire: (value: T) => Wire, fromWire: (wire: Wire) => T): Codec<T> {
   return {
     bytesMinimum: wire.bytesMinimum,
@@ -174,7 +167,6 @@ export function mapped<Wire, T>(wire: Codec<Wire>, toWire: (value: T) => Wire, f
 /** Named flags of a call. An omitted flag is false. */
 export type Flags<Name extends string> = { readonly [N in Name]?: boolean | undefined };
 
-/** Encodes named flags as a bit mask. */
 export function flags<Name extends string>(bits: Readonly<Record<Name, number>>): Codec<Flags<Name> | undefined> {
   const names = Object.keys(bits) as Name[];
   const toWire = (chosen: Flags<Name> | undefined) => {

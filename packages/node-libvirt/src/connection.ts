@@ -1,5 +1,3 @@
-/** Opens a connection (socket, authentication, keepalive, then the URI) and builds its public API. */
-
 import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { CallOptions } from "./call-options.ts";
@@ -32,7 +30,6 @@ export interface ConnectOptions {
   readonly deadlineMs?: number;
   /** Keepalive settings, or `false` to send no pings. @default a ping every 5 s, failing after 5 unanswered pings */
   readonly keepAlive?: KeepAliveInit | false;
-  /** Aborts the connection attempt. */
   readonly signal?: AbortSignal;
 }
 
@@ -40,7 +37,6 @@ const deadlineDefaultMs = 30_000;
 /** Timeout for `CONNECT_CLOSE`. The call is optional, since the daemon sees the socket close anyway. */
 const closeTimeoutMs = 1_000;
 
-/** A method for each procedure in {@link domainProcedures}, and domain events. */
 export interface Domains extends Methods<typeof domainProcedures> {
   /** Calls `listener` for each lifecycle event of `domain`, or of all domains. */
   onLifecycle(listener: (event: DomainLifecycleEvent) => void, domain?: Domain): Promise<Subscription>;
@@ -54,7 +50,6 @@ export interface Domains extends Methods<typeof domainProcedures> {
 
 /** An open connection to libvirt. Each method maps to one remote procedure. */
 export interface Connection {
-  /** The URI that was passed to {@link connect}. */
   readonly uri: string;
   readonly socketPath: string;
   readonly host: Methods<typeof hostProcedures>;
@@ -122,18 +117,14 @@ async function openChannel(
   return channel;
 }
 
-/** Resolves a URI to its candidate sockets for the current process. @throws LibvirtError `INVALID_URI` */
 export function targetOf(uri: string, options: ConnectOptions): Target {
   const runtimeDirectory = process.env.XDG_RUNTIME_DIR;
   return parseUri(uri, options.readOnly ?? false, { uid: process.geteuid?.() ?? 0, runtimeDirectory });
 }
 
-/**
- * libvirt's `VIR_DRV_FEATURE_PROGRAM_KEEPALIVE`. Querying this feature also lets the daemon start pinging the client.
- */
+/** libvirt's `VIR_DRV_FEATURE_PROGRAM_KEEPALIVE`. Querying it also lets the daemon start pinging the client. */
 const featureKeepAlive = 10;
 
-/** Names of libvirt's `remote_auth_type`, indexed by number. */
 const authTypes = ["none", "sasl", "polkit"];
 
 async function authenticate(channel: Channel, socketPath: string, options: CallOptions): Promise<void> {

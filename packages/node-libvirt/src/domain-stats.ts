@@ -1,7 +1,4 @@
-/**
- * Bulk domain statistics. libvirt sends typed parameters for each domain, and the most common ones are also exposed as
- * fields.
- */
+/** libvirt sends bulk statistics as typed parameters. The most common ones are also exposed as fields. */
 import { array, type Codec, mapped, struct, text } from "./codec.ts";
 import { type DomainStateReason, domainStateReason } from "./domain-state.ts";
 import { clientError } from "./errors.ts";
@@ -25,7 +22,6 @@ export interface DomainStats {
 /** libvirt's `VIR_TYPED_PARAM_*` constants. */
 const kind = { int: 1, uint: 2, llong: 3, ullong: 4, double: 5, boolean: 6, string: 7 } as const;
 
-/** Minimum encoded size of a value with its type tag. */
 const valueBytesMinimum = 8;
 
 function encodeTypedValue(writer: XdrWriter, value: TypedValue, isSigned: boolean): void {
@@ -69,18 +65,14 @@ function decodeTypedValue(reader: XdrReader): TypedValue {
 /** libvirt's `REMOTE_CONNECT_GET_ALL_DOMAIN_STATS_MAX`. */
 const paramsMaximum = 262_144;
 
-/**
- * A list of libvirt's typed parameters. The codec is inlined for speed, because polling 1000 domains decodes 8000
- * parameters.
- */
+/** Inlined for speed, because polling 1000 domains decodes 8000 parameters. */
 export const typedParameters: Codec<ReadonlyMap<string, TypedValue>> = {
   bytesMinimum: 4,
   encode: (writer, params) => {
     writer.uint32(params.size);
     for (const [name, value] of params) {
       text.encode(writer, name);
-      // libvirt requires the exact type. Quotas are signed because -1 means unlimited; all other settable integers are
-      // unsigned.
+      // libvirt requires the exact type. Of the settable integers only quotas are signed, since -1 means unlimited.
       encodeTypedValue(writer, value, name.endsWith("_quota"));
     }
   },

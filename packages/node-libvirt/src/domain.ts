@@ -79,10 +79,7 @@ const ofEveryDomain = mapped(
   ({ groups }) => groups,
 );
 
-/**
- * libvirt's `virConnectGetAllDomainStatsFlags`. `noWait` skips statistics that a busy guest would block, and `enforce`
- * fails on unsupported groups.
- */
+/** `virConnectGetAllDomainStatsFlags`. `noWait` skips what would block; `enforce` fails on unsupported groups. */
 const statsFlags = flags({
   active: filter.active,
   inactive: filter.inactive,
@@ -112,10 +109,7 @@ const stopMethods = flags({ acpi: bit(0), guestAgent: bit(1), initctl: bit(2), s
 
 const live = bit(0);
 const config = bit(1);
-/**
- * libvirt's `virDomainModificationImpact`. Without a flag, a change affects the domain's current state, whether running
- * or not.
- */
+/** `virDomainModificationImpact`. Without a flag, a change affects the current state, whether running or not. */
 const impact = flags({ live, config });
 /** libvirt's `virDomainVcpuFlags`. */
 const vcpuFlags = flags({ live, config, maximum: bit(2), guest: bit(3), hotpluggable: bit(4) });
@@ -135,13 +129,11 @@ const info = struct({
   cpuTimeNs: uint64,
 });
 
-/** A job's `virDomainJobType` and statistics. */
 const job = struct({
   type: enumeration(["none", "bounded", "unbounded", "completed", "failed", "cancelled"], "unbounded"),
   params: typedParameters,
 });
 
-/** A list of libvirt's `virDomainDiskError`, with at most 256 entries. */
 const diskErrors = struct({
   errors: array(struct({ disk: text, error: enumeration(["none", "unspecified", "no-space"], "unspecified") }), 256),
   count: int32,
@@ -153,7 +145,6 @@ const guestTime = struct({ seconds: uint64, nanoseconds: uint32 });
 /** libvirt's `virDomainInterfaceAddressesSource`, followed by unused flags. */
 const addressSource = withoutFlags(enumeration(["lease", "agent", "arp"], "lease"));
 
-/** A list of libvirt's `virDomainInterface`, with at most 2048 interfaces and 2048 addresses each. */
 const interfaces = array(
   struct({
     name: text,
@@ -184,7 +175,6 @@ export const domainProcedures = {
   ),
   /** Defines or redefines a domain. `validate` checks the XML against libvirt's schema. */
   define: procedure("DOMAIN_DEFINE_XML_FLAGS", 350, [text, flags({ validate: bit(0) })], domain),
-  /** Starts a transient domain from XML. */
   createXml: procedure("DOMAIN_CREATE_XML", 10, [text, startFlags], domain),
   /** Starts a defined domain. `forceBoot` drops a managed save image instead of restoring it. */
   create: procedure("DOMAIN_CREATE_WITH_FLAGS", 196, [domain, startFlags], domain),
@@ -228,7 +218,6 @@ export const domainProcedures = {
   /** Sets the number of vCPUs. `maximum` requires `config`. */
   setVcpus: procedure("DOMAIN_SET_VCPUS_FLAGS", 199, [domain, uint32, vcpuFlags], nothing),
   vcpus: procedure("DOMAIN_GET_VCPUS_FLAGS", 200, [domain, vcpuFlags], int32),
-  /** Pins a vCPU to a set of host CPUs. */
   pinVcpu: procedure("DOMAIN_PIN_VCPU_FLAGS", 225, [domain, uint32, cpuMap, impact], nothing),
   /** Pins the emulator threads, which are all except vCPU and I/O threads, to a set of host CPUs. */
   pinEmulator: procedure("DOMAIN_PIN_EMULATOR", 279, [domain, cpuMap, impact], nothing),
@@ -250,9 +239,7 @@ export const domainProcedures = {
     [domain, metadataKind, nullable(text), nullable(text), nullable(text), impact],
     nothing,
   ),
-  /**
-   * Takes the metadata type and, for `element`, the namespace URI. @throws LibvirtError `VIR_ERR_NO_DOMAIN_METADATA`
-   */
+  /** The last string is the namespace URI, for `element`. @throws LibvirtError `VIR_ERR_NO_DOMAIN_METADATA` */
   metadata: procedure("DOMAIN_GET_METADATA", 265, [domain, metadataKind, nullable(text), impact], text),
   autostart: procedure("DOMAIN_GET_AUTOSTART", 15, [domain], intBoolean),
   setAutostart: procedure("DOMAIN_SET_AUTOSTART", 29, [domain, intBoolean], nothing),
@@ -278,24 +265,17 @@ export const domainProcedures = {
   setMemoryParameters: procedure("DOMAIN_SET_MEMORY_PARAMETERS", 197, [domain, typedParameters, impact], nothing),
   /** Sets a disk's I/O limits, named as in `<iotune>`. Omitted parameters are unchanged. */
   setBlockIoTune: procedure("DOMAIN_SET_BLOCK_IO_TUNE", 252, [domain, text, typedParameters, impact], nothing),
-  /** Returns the sizes of a disk, given by target or path. */
   blockInfo: procedure(
     "DOMAIN_GET_BLOCK_INFO",
     194,
     [domain, withoutFlags(text)],
     struct({ allocationBytes: uint64, capacityBytes: uint64, physicalBytes: uint64 }),
   ),
-  /**
-   * Returns the progress of a migration, save or dump under libvirt's names, such as `memory_remaining`. With
-   * `completed`, returns the statistics of the last job.
-   */
+  /** Progress of a migration, save or dump, under libvirt's names. `completed` selects the last finished job. */
   jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
   /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` if no job is running */
   abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
-  /**
-   * Returns a guest's addresses from libvirt's DHCP leases, the guest agent (not on a read-only connection) or the
-   * host's ARP table.
-   */
+  /** The source is libvirt's DHCP leases, the guest agent (not on a read-only connection) or the host's ARP table. */
   interfaceAddresses: procedure("DOMAIN_INTERFACE_ADDRESSES", 353, [domain, addressSource], interfaces),
   /** Reads the guest's clock through its guest agent. */
   time: procedure("DOMAIN_GET_TIME", 337, [withoutFlags(domain)], guestTime),

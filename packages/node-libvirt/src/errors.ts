@@ -15,7 +15,6 @@ export type ClientErrorCode =
   | "ENCODE"
   | "QEMU_REFUSED";
 
-/** The numeric fields of a libvirt error, as defined in `virterror.h`. */
 export interface LibvirtErrorNumbers {
   /** The `virErrorNumber`. */
   readonly code: number;

@@ -1,7 +1,4 @@
-/**
- * Event subscriptions. The daemon assigns each a callback ID and includes it in every event. An event can arrive before
- * the reply with its ID, and is buffered until then so that the subscriber does not miss it.
- */
+/** An event can arrive before the reply that assigns its callback ID, so it is buffered until that reply. */
 import type { Channel } from "./channel.ts";
 import { type Codec, decodeWhole, int32, nothing } from "./codec.ts";
 import { type Procedure, procedure } from "./procedure.ts";
@@ -10,13 +7,10 @@ import { type Procedure, procedure } from "./procedure.ts";
 export const eventLifecycle = 0;
 
 export interface Subscription {
-  /**
-   * Stops calling the listener immediately. Resolves when the daemon has deregistered it, or the connection has ended.
-   */
+  /** Stops calling the listener at once. Resolves when the daemon has deregistered it, or the connection has ended. */
   unsubscribe(): Promise<void>;
 }
 
-/** Procedures and message format of one kind of event. */
 export interface EventKind<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
   readonly register: Procedure<Args, number>;
   readonly deregister: Procedure<[callbackId: number], void>;
@@ -25,12 +19,10 @@ export interface EventKind<Args extends readonly unknown[], Message extends { re
   readonly message: Codec<Message>;
 }
 
-/** Declares a deregistration procedure, whose signature is the same for all kinds of event. */
 export function deregistration(name: string, number: number): Procedure<[callbackId: number], void> {
   return procedure(name, number, [int32], nothing);
 }
 
-/** Maximum number of events buffered while registrations await their replies. */
 const earlyMaximum = 1024;
 
 export class EventHub<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
@@ -78,9 +70,7 @@ export class EventHub<Args extends readonly unknown[], Message extends { readonl
   }
 }
 
-/**
- * Calls a listener. If it throws, the error is rethrown as an uncaught exception instead of breaking the connection.
- */
+/** A listener's error is rethrown as an uncaught exception, so that it does not break the connection. */
 function notify<Message>(listener: (message: Message) => void, message: Message): void {
   try {
     listener(message);

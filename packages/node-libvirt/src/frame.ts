@@ -9,7 +9,6 @@ import { clientError } from "./errors.ts";
 import { XdrWriter } from "./xdr.ts";
 
 const lengthBytes = 4;
-/** Size of the length word and header, which is the minimum frame size. */
 export const headerBytes = 28;
 /** libvirt's `VIR_NET_MESSAGE_MAX`, plus the length word that it excludes. */
 export const frameBytesMaximum = (32 << 20) + lengthBytes;
@@ -21,7 +20,6 @@ export const remoteProgram = 0x20008086;
 export const qemuProgram = 0x20008087;
 /** `KEEPALIVE_PROGRAM`, for pings on the same socket. */
 export const keepAliveProgram = 0x6b656570;
-/** Protocol version of all three programs. */
 export const programVersion = 1;
 
 /** The values of `virNetMessageType` that this client supports. */
@@ -76,7 +74,6 @@ export class FrameSplitter {
   #partial = Buffer.alloc(0);
   #filled = 0;
 
-  /** Whether a partial frame is buffered. */
   get insideFrame(): boolean {
     return this.#filled > 0;
   }
@@ -109,7 +106,6 @@ export class FrameSplitter {
     }
   }
 
-  /** Copies the bytes that the partial frame or its length word still needs, and returns their number. */
   #collect(chunk: Buffer, offset: number): number {
     const goal = this.#filled < lengthBytes ? lengthBytes : frameLength(this.#partial);
     const taken = Math.min(goal - this.#filled, chunk.length - offset);

@@ -10,7 +10,6 @@ export const eventWatchdog = 3;
 
 const watchdogActions = ["none", "pause", "reset", "poweroff", "shutdown", "debug", "inject-nmi"] as const;
 
-/** The action that the hypervisor takes when a guest's watchdog device expires. */
 export type WatchdogAction = (typeof watchdogActions)[number] | "unknown";
 
 export const domainReboot = { ...domainLifecycle, number: 319, message: struct({ callbackId: int32, domain }) };

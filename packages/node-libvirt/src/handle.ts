@@ -1,7 +1,4 @@
-/**
- * Handles identify libvirt objects on the wire. They are plain data, hold no resources, and stay valid after a
- * reconnect.
- */
+/** Handles are plain data: they hold no resources and stay valid after a reconnect. */
 import {
   array,
   type Codec,
@@ -36,15 +33,10 @@ export type StoragePool = Value<typeof poolHandle>;
 /** Handle of a volume: the name of its pool, its name, and its key, which for a file is the path. */
 export type StorageVolume = Value<typeof volumeHandle>;
 
-/** libvirt's `remote_domain`. */
 export const nullableDomain = nullable(domainHandle);
-/** libvirt's `remote_network`. */
 export const nullableNetwork = nullable(networkHandle);
 
-/**
- * Arguments of a list call: `need_results`, which requests the items rather than only their count, and the filter
- * flags.
- */
+/** `need_results` requests the items rather than only their count. */
 export function listFilter<Name extends string>(bits: Readonly<Record<Name, number>>): Codec<Flags<Name> | undefined> {
   const wire = struct({ needResults: int32, filter: flags(bits) });
   return mapped(

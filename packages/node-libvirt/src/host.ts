@@ -69,17 +69,13 @@ export const hostProcedures = {
   hostname: procedure("CONNECT_GET_HOSTNAME", 59, [], text),
   uri: procedure("CONNECT_GET_URI", 110, [], text),
   capabilities: procedure("CONNECT_GET_CAPABILITIES", 7, [], text),
-  /** Returns the domain capabilities XML for one kind of domain. */
   domainCapabilities: procedure(
     "CONNECT_GET_DOMAIN_CAPABILITIES",
     342,
     [withoutFlags(domainCapabilitiesRequest)],
     text,
   ),
-  /**
-   * Checks whether the hypervisor can provide this `<cpu>`. With `failIncompatible`, an error names the missing
-   * features.
-   */
+  /** With `failIncompatible`, an error names the features of the `<cpu>` that the hypervisor lacks. */
   compareHypervisorCpu: procedure(
     "CONNECT_COMPARE_HYPERVISOR_CPU",
     393,

@@ -1,7 +1,6 @@
 /**
- * Automatic reconnection. Guests survive restarts of libvirtd, so a program that watches them must reconnect. A new
- * connection is opened whenever the previous one ends, with exponential backoff. Calls are never retried: the caller
- * must handle a call that was in flight.
+ * Guests survive restarts of libvirtd, so a program that watches them must reconnect. Calls are never retried: the
+ * caller must handle a call that was in flight.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Connection, type ConnectOptions, connect, targetOf } from "./connection.ts";
@@ -15,25 +14,15 @@ export interface KeepConnectedOptions extends Omit<ConnectOptions, "signal"> {
   readonly onLost?: (error: LibvirtError, retryInMs: number) => void;
   /** Delay after the first failure. @default 100, since libvirtd restarts in about half a second */
   readonly delayMinimumMs?: number;
-  /**
-   * Upper limit of the doubling delay. @default 10_000, which causes no load and reconnects within 10 s of the daemon's
-   * return
-   */
+  /** Limit of the doubling delay. @default 10_000, which causes no load and reconnects within 10 s */
   readonly delayMaximumMs?: number;
-  /**
-   * Source of jitter, from 0 to 1. Each delay is scaled to between half and all of its value, so that clients do not
-   * reconnect together.
-   */
+  /** Jitter from 0 to 1, which shortens each delay by up to half so that clients do not reconnect together. */
   readonly random?: () => number;
 }
 
-/** Maintains a connection by reconnecting whenever it is lost. */
 export interface ConnectionKeeper {
-  /** The open connection, or undefined while there is none. */
   readonly current: Connection | undefined;
-  /**
-   * Returns the open connection, or waits for the next. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED`
-   */
+  /** Waits while there is no open connection. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED` */
   connection(waitOptions?: Patience): Promise<Connection>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -44,9 +33,7 @@ const delayMaximumDefaultMs = 10_000;
 /** Caps the backoff exponent to prevent overflow. The delay has reached its maximum long before. */
 const doublingsMaximum = 32;
 
-/**
- * Connects immediately, and reconnects after each loss until closed. @throws LibvirtError `INVALID_URI`, synchronously
- */
+/** Connects at once, and again after each loss until closed. @throws LibvirtError `INVALID_URI`, synchronously */
 export function keepConnected(uri: string, options: KeepConnectedOptions = {}): ConnectionKeeper {
   targetOf(uri, options);
   const reconnector = new Reconnector(uri, options);
@@ -132,7 +119,6 @@ class Reconnector implements ConnectionKeeper {
     }
   }
 
-  /** Opens a connection and waits until it ends. Returns the reason and how long it was open. */
   async #connectOnce(): Promise<{ error: LibvirtError; livedMs: number }> {
     let connection: Connection;
     try {

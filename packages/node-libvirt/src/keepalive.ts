@@ -28,7 +28,6 @@ export const keepAliveDefault: KeepAliveInit = { intervalMs: 5_000, count: 5 };
 const ping = 1;
 const pong = 2;
 
-/** Answers the daemon's pings, and monitors the connection once {@link KeepAlive.start} is called. */
 export class KeepAlive {
   readonly #write: (frame: Buffer) => void;
   readonly #lost: (error: LibvirtError) => void;

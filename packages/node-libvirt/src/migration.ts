@@ -41,10 +41,7 @@ const migrationFlags = flags({
 /** Flags of a migration. All of its phases must get the same flags. */
 export type MigrationFlags = Value<typeof migrationFlags>;
 
-/**
- * Migration parameters under libvirt's names, such as `migrate_uri` and `bandwidth` (MiB/s). `migrate_disks` is
- * repeated for each disk.
- */
+/** Uses libvirt's names, such as `migrate_uri` and `bandwidth` (MiB/s). `migrate_disks` is repeated for each disk. */
 export type MigrationParameters = readonly (readonly [name: string, value: TypedValue])[];
 
 /** A migration cookie: NUL-terminated XML, or zero bytes if empty. */
@@ -72,10 +69,7 @@ function padded(length: number): number {
 }
 
 export const migrationProcedures = {
-  /**
-   * Checks that the domain can migrate. With `changeProtection`, the domain is locked against changes until `confirm`
-   * or the end of this connection.
-   */
+  /** With `changeProtection`, locks the domain against changes until `confirm` or the end of this connection. */
   begin: procedure(
     "DOMAIN_MIGRATE_BEGIN3_PARAMS",
     302,
@@ -99,10 +93,7 @@ export const migrationProcedures = {
     [domain, nullable(text), repeatedParameters, cookie, migrationFlags],
     cookie,
   ),
-  /**
-   * Waits for the transfer to complete, and resumes the domain unless `paused` is set. A true last argument cancels the
-   * migration.
-   */
+  /** Waits for the transfer, and resumes the domain unless `paused` is set. A true last argument cancels instead. */
   finish: procedure(
     "DOMAIN_MIGRATE_FINISH3_PARAMS",
     306,

@@ -6,7 +6,6 @@ import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, ne
 import { bind, type Methods } from "./procedure.ts";
 import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
 
-/** A method for each procedure in {@link networkProcedures}, and network events. */
 export interface Networks extends Methods<typeof networkProcedures> {
   /**
    * Calls `listener` for each lifecycle event of `network`, or of all networks. Events stop when the network daemon

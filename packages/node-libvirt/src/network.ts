@@ -49,7 +49,6 @@ export const networkProcedures = {
   /** Returns a network's live XML or, with `inactive`, the XML for its next start. */
   xml: procedure("NETWORK_GET_XML_DESC", 43, [network, flags({ inactive: bit(0) })], text),
   define: procedure("NETWORK_DEFINE_XML", 41, [text], network),
-  /** Starts a transient network from XML. */
   createXml: procedure("NETWORK_CREATE_XML", 40, [text], network),
   create: procedure("NETWORK_CREATE", 39, [network], nothing),
   destroy: procedure("NETWORK_DESTROY", 42, [network], nothing),

@@ -1,17 +1,12 @@
-/**
- * Remote procedures are described as data: a name, a number, and codecs for the arguments and the result. {@link bind}
- * turns a table of them, such as the one in `domain.ts`, into typed methods.
- */
+/** Remote procedures are described as data, and {@link bind} turns a table of them into typed methods. */
 import type { CallOptions } from "./call-options.ts";
 import type { Codec, Value } from "./codec.ts";
 import { remoteProgram } from "./frame.ts";
 
-/** An entry of a procedure table. Procedure numbers are from libvirt's `remote_protocol.x`. */
 export interface Procedure<Args extends readonly unknown[], Result> {
   /** The name without `REMOTE_PROC_`, for error messages. */
   readonly name: string;
   readonly number: number;
-  /** The RPC program that the procedure belongs to. */
   readonly program: number;
   readonly args: { readonly [Index in keyof Args]: Codec<Args[Index]> };
   readonly result: Codec<Result>;
@@ -19,7 +14,6 @@ export interface Procedure<Args extends readonly unknown[], Result> {
 
 export type AnyProcedure = Procedure<readonly unknown[], unknown>;
 
-/** Describes a procedure; argument and result types are inferred from the codecs. */
 export function procedure<const Codecs extends readonly Codec<unknown>[], Result>(
   name: string,
   number: number,
@@ -37,13 +31,11 @@ type OptionalTail<Args extends readonly unknown[]> = Args extends readonly [...i
     : [...Args]
   : [];
 
-/** Method type of a procedure: its arguments, followed by the call options. */
 export type Method<P> =
   P extends Procedure<infer Args, infer Result>
     ? (...args: [...OptionalTail<Args>, options?: CallOptions]) => Promise<Result>
     : never;
 
-/** One method for each procedure of a table. */
 export type Methods<Table> = { readonly [Name in keyof Table]: Method<Table[Name]> };
 
 export interface Caller {
@@ -54,7 +46,6 @@ export interface Caller {
   ): Promise<Result>;
 }
 
-/** Builds a method for each procedure in `table` that calls it through `caller`. */
 export function bind<Table extends Readonly<Record<string, AnyProcedure>>>(
   caller: Caller,
   table: Table,

@@ -1,7 +1,4 @@
-/**
- * libvirt's QEMU program, which passes commands to a guest's QEMU monitor (QMP). libvirt forwards them unchanged, and
- * marks the guest as tainted. Procedure numbers are from libvirt's `src/remote/qemu_protocol.x`.
- */
+/** libvirt forwards QMP commands unchanged and marks the guest as tainted. Source: `src/remote/qemu_protocol.x`. */
 import type { CallOptions } from "./call-options.ts";
 import { flags, int32, nullable, text } from "./codec.ts";
 import { clientError } from "./errors.ts";
@@ -21,7 +18,6 @@ export const monitorProcedure = procedure(
   qemuProgram,
 );
 
-/** The methods of `connection.guestAgent`. */
 export const guestAgentProcedures = {
   /** Takes a command as JSON and a timeout in seconds, and returns the guest agent's raw response. */
   command: procedure(

@@ -10,7 +10,6 @@ import { LibvirtError } from "./errors.ts";
 import type { Caller, Procedure } from "./procedure.ts";
 
 export interface SecondaryDriverInit {
-  /** Opens another channel to the same URI. */
   readonly open: (options?: CallOptions) => Promise<Channel>;
   /** Awaited before a new channel is used for calls. */
   readonly onReopened?: (channel: Channel) => Promise<void>;
@@ -86,10 +85,7 @@ export class SecondaryDriver implements Caller {
 /** libvirt's `VIR_FROM_RPC`. */
 const fromRpc = 7;
 
-/**
- * Whether a call failed before it reached the driver. libvirt's message "client socket is closed" is localized, so the
- * numeric codes are compared.
- */
+/** libvirt's message "client socket is closed" is localized, so the numeric codes are compared. */
 function missedDriver(error: unknown, channel: Channel): boolean {
   if (!(error instanceof LibvirtError)) return false;
   if (error.libvirt === undefined) return channel.ended && !error.sent;

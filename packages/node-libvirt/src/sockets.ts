@@ -1,12 +1,10 @@
 /**
- * Resolves a URI to the daemon's socket. A host runs either the monolithic `libvirtd` or modular daemons (`virtqemud`,
- * `virtnetworkd`, ...). The sockets that exist show which, and the modular daemon takes precedence, as in libvirt's
- * `src/remote/remote_sockets.c`. The rest of the URI is passed to the daemon unchanged.
+ * A host runs either the monolithic `libvirtd` or modular daemons such as `virtqemud`. The sockets that exist show
+ * which, and the modular daemon takes precedence, as in libvirt's `src/remote/remote_sockets.c`.
  */
 import { clientError, type LibvirtError } from "./errors.ts";
 
 export interface SocketDependencies {
-  /** Effective user id of this process. */
   readonly uid: number;
   /** `$XDG_RUNTIME_DIR`, where the session daemons of non-root users listen. */
   readonly runtimeDirectory?: string | undefined;
@@ -26,7 +24,6 @@ const hostedDrivers: ReadonlySet<string> = new Set(["esx", "gsx", "vpx", "hyperv
 
 const uriPattern =
   /^(?<driver>[a-z][a-z0-9-]*)(?:\+(?<transport>[a-z0-9]+))?:\/\/(?<authority>[^/?#]*)(?<path>[^?#]*)(?:\?(?<query>[^#]*))?$/i;
-/** Client-side URI parameters, which are not sent to the daemon. */
 const clientParameters: ReadonlySet<string> = new Set(["socket", "mode", "name"]);
 
 /**

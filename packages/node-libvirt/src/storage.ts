@@ -52,7 +52,6 @@ export const poolProcedures = {
   lookupByVolume: procedure("STORAGE_POOL_LOOKUP_BY_VOLUME", 86, [volume], pool),
   xml: procedure("STORAGE_POOL_GET_XML_DESC", 88, [pool, flags({ inactive: bit(0) })], text),
   define: procedure("STORAGE_POOL_DEFINE_XML", 77, [text, flags({ validate: bit(0) })], pool),
-  /** Starts a transient pool from XML. */
   createXml: procedure("STORAGE_POOL_CREATE_XML", 76, [text, startFlags], pool),
   /** Creates the pool's underlying storage, such as its directory, volume group or file system. */
   build: procedure(
@@ -61,7 +60,6 @@ export const poolProcedures = {
     [pool, flags({ repair: bit(0), resize: bit(1), noOverwrite: bit(2), overwrite: bit(3) })],
     nothing,
   ),
-  /** Starts a defined pool. */
   create: procedure("STORAGE_POOL_CREATE", 78, [pool, startFlags], nothing),
   refresh: procedure("STORAGE_POOL_REFRESH", 83, [withoutFlags(pool)], nothing),
   /** Stops the pool without deleting its volumes. */
@@ -81,7 +79,6 @@ export const poolProcedures = {
   isPersistent: procedure("STORAGE_POOL_IS_PERSISTENT", 155, [pool], intBoolean),
 } as const;
 
-/** Arguments for listing volumes: the pool, `need_results`, and a reserved flags word. */
 const volumesOf = mapped(
   withoutFlags(struct({ pool, needResults: int32 })),
   (of: StoragePool) => ({ pool: of, needResults: 1 }),

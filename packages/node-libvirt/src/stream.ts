@@ -31,10 +31,7 @@ export class CallStream extends Duplex {
     return type === messageType.stream && serial === this.#header.serial;
   }
 
-  /**
-   * Handles a stream frame. libvirt reports a console hangup as an error, which is treated as a normal end so that the
-   * last output can still be read.
-   */
+  /** libvirt reports a console hangup as an error. It counts as a normal end, so the last output can still be read. */
   receive({ status }: FrameHeader, frame: Buffer): void {
     if (this.#hasEnded) return;
     if (status !== messageStatus.continue || frame.length === headerBytes) this.#finish();

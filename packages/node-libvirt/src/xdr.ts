@@ -43,7 +43,6 @@ export class XdrReader {
     return this.#bytes.readUInt32BE(at) * twoTo32 + this.#bytes.readUInt32BE(at + unit);
   }
 
-  /** Signed variant of {@link uint64}. */
   int64(): number {
     const at = this.#take(2 * unit);
     return this.#bytes.readInt32BE(at) * twoTo32 + this.#bytes.readUInt32BE(at + unit);
@@ -53,7 +52,6 @@ export class XdrReader {
     return this.#bytes.readDoubleBE(this.#take(2 * unit));
   }
 
-  /** Reads an XDR Boolean, which must be 0 or 1. */
   bool(): boolean {
     const value = this.uint32();
     if (value > 1) throw this.#error(`a boolean is ${value}`);
@@ -66,7 +64,6 @@ export class XdrReader {
     return this.#bytes.toString("utf8", at, at + length);
   }
 
-  /** Reads fixed-length opaque data as lowercase hexadecimal. */
   fixedHex(length: number): string {
     const at = this.#take(padded(length));
     return this.#bytes.toString("hex", at, at + length);
@@ -156,7 +153,6 @@ export class XdrWriter {
     this.#bytes.write(value, at, length, "utf8");
   }
 
-  /** Writes fixed-length opaque data that is given as hexadecimal. */
   fixedHex(value: string, length: number): void {
     const at = this.#grow(padded(length));
     this.#clearPadding(length);
@@ -179,10 +175,7 @@ export class XdrWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /**
-   * Writes an already validated 32-bit value. Buffer's methods would validate it again, which would dominate the cost
-   * of a short call.
-   */
+  /** Buffer's methods would validate the value again, which would dominate the cost of a short call. */
   #put(at: number, value: number): void {
     const bytes = this.#bytes;
     bytes[at] = value >>> 24;
@@ -196,9 +189,7 @@ export class XdrWriter {
     if (length % unit !== 0) this.#put(this.#length - unit, 0);
   }
 
-  /**
-   * Reserves `length` bytes and returns their offset. It may replace `#bytes`, so call it before reading that field.
-   */
+  /** Returns the offset of the reserved bytes. It may replace `#bytes`, so call it before reading that field. */
   #grow(length: number): number {
     const at = this.#length;
     this.#length += length;

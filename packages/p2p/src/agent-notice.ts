@@ -1,7 +1,4 @@
-/**
- * Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be
- * renamed.
- */
+/** Messages outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
 
 import type {
   GuestId,
@@ -38,7 +35,6 @@ export interface HostFactsNotice {
   readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
 }
 
-/** A host's watchdog device, as its dead-man reports it. */
 export interface WatchdogReport {
   readonly state: "fed" | "stopped" | "failed" | "absent";
   /** Absent where the kernel does not report it. */
@@ -46,7 +42,6 @@ export interface WatchdogReport {
 }
 
 export interface HostHealth {
-  /** Problems of the host itself, one sentence each. */
   readonly host: readonly string[];
   readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
   readonly pending?: readonly DeferredChange[];
@@ -54,7 +49,6 @@ export interface HostHealth {
   readonly ailing?: readonly HealthCondition[];
   /** Guests for which no other host has enough free memory: their number, and the largest of them. */
   readonly roomless?: { readonly guests: number; readonly largest: GuestId; readonly largestKib: number };
-  /** Set if the host's memory is overcommitted. */
   readonly overbooked?: { readonly promisedKib: number; readonly capacityKib: number };
 }
 
@@ -110,7 +104,6 @@ export interface DeferredChange {
 /** Tag of a {@link DeferredChange} that needs a policy update instead of a restart. Its `why` is the remedy. */
 export const driftTag = "policy drift";
 
-/** An entry of the sender's event log. */
 export interface ReportedEvent {
   /** Unique within the sender's event log. */
   readonly id: number;
@@ -135,7 +128,6 @@ export type RemoteCommand =
   | Extract<OperatorCommand, { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }>
   | RebootCommand;
 
-/** Reboots a guest. `force` resets the guest instead of requesting a clean reboot. */
 export interface RebootCommand {
   readonly kind: "reboot";
   readonly guest: string;
@@ -163,9 +155,7 @@ export type AgentNotice =
     }
   | { readonly kind: "replication"; readonly replicas: readonly ReplicaReport[] }
   | ({ readonly kind: "holds" } & HoldReport)
-  /**
-   * The receiver's store was rolled back: it once reached position `disk`, and has just reported an earlier position.
-   */
+  /** The receiver's store was rolled back: it once reached position `disk`, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }
   /** Entries of the sender's event log. `wallClockMs` is read when the notice is sent. */
   | { readonly kind: "journal"; readonly wallClockMs: number; readonly events: readonly ReportedEvent[] }

@@ -1,6 +1,4 @@
-/**
- * Returns JSON with sorted keys and without undefined fields, so that a value has the same encoding in every release.
- */
+/** Sorts keys and omits undefined fields, so that a value has the same encoding in every release. */
 export function canonicalJson(value: unknown): string {
   if (value === null || typeof value !== "object") return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;

@@ -34,11 +34,7 @@ import { ProtocolNames } from "./transport/protocol-names.ts";
 
 const addressPollMs = 1_000;
 
-/**
- * Creates the peer network without starting it.
- *
- * @throws AgentError CONFIG_INVALID for an invalid fleet id or member list
- */
+/** @throws AgentError CONFIG_INVALID for an invalid fleet id or member list */
 export function createPeerNetwork(init: PeerNetworkInit): PeerNetwork & NoticeChannel {
   return new Libp2pNetwork(init);
 }
@@ -283,7 +279,6 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return this.#tally.read();
   }
 
-  /** Builds the member list and logs each invalid address that the previous list did not have. */
   #listOf(members: readonly Member[], before?: MemberList): MemberList {
     const list = new MemberList({ host: this.self, peerId: this.peerId }, members);
     for (const [host, fault] of list.faults) {
@@ -344,7 +339,6 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     else this.#tally.warn("role-refused", `${hostId} is an observer and sent a notice (${notice.kind})`, hostId);
   }
 
-  /** Checks a message's fleet and its sender's role before passing it to the protocol. */
   #accept(member: Member, message: Message): void {
     const { hostId } = member;
     this.#tally.count("received");

@@ -22,10 +22,7 @@ export const libp2pSource = /\/node_modules\/(@libp2p|libp2p)\/|\/p2p\/src\/patc
 export const libp2pChunk = "vendor-libp2p";
 
 const libp2pFrame = new RegExp(`${libp2pSource.source}|/${libp2pChunk}[^/]*\\.[cm]js:`);
-/**
- * Matches stack frames of Node, built-in functions and other packages. Berth's own files end in .ts, .mjs or .cjs, even
- * if installed below node_modules.
- */
+/** Frames of Node, built-ins and other packages. Berth's files end in .ts, .mjs or .cjs, even below node_modules. */
 const neutralFrame = /[ (]node:|\(<anonymous>\)$|\(index \d+\)$|\/node_modules\/.*\.js:\d+:\d+\)?$/;
 
 function isConnectionFault(error: unknown): error is Error {
@@ -35,10 +32,7 @@ function isConnectionFault(error: unknown): error is Error {
   return others.length < frames.length && others.every((frame) => neutralFrame.test(frame));
 }
 
-/**
- * Handles uncaught exceptions, and through Node's default also unhandled rejections, until the returned function is
- * called.
- */
+/** Also receives unhandled rejections, through Node's default. The returned function removes the handler. */
 export function watchUncaught(listeners: {
   readonly onConnectionFault: (error: Error) => void;
   readonly onBug: (error: unknown) => void;

@@ -1,6 +1,6 @@
 /**
- * A set of callbacks. Each listener runs in its own microtask, in order. An exception in a listener is therefore
- * treated as a bug that terminates the agent, and not as a failure of the stream that delivered the message.
+ * Each listener runs in its own microtask, in order, so that an exception terminates the agent as a bug and does not
+ * count as a failure of the stream that delivered the message.
  */
 export class Listeners<A extends readonly unknown[]> {
   readonly #listeners = new Set<(...args: A) => void>();
@@ -21,9 +21,7 @@ export class Listeners<A extends readonly unknown[]> {
     }
   }
 
-  /**
-   * Calls the listeners synchronously, for a caller that already runs in its own task and measures how long they take.
-   */
+  /** For a caller that already runs in its own task and measures how long the listeners take. */
   emitNow(...args: A): void {
     for (const listener of this.#listeners) listener(...args);
   }

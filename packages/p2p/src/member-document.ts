@@ -1,10 +1,7 @@
 import type { Configuration, HostId, VoterId } from "@berth/claims";
 import type { Member } from "./peer-network.ts";
 
-/**
- * An entry of the member list. The role only sets eligibility: a `voter` may vote, a `member` never does, and an
- * `observer` only reads. The voter configuration in force decides who votes.
- */
+/** The role `voter` only makes a host eligible. The voter configuration in force decides who votes. */
 export interface FleetMember extends Member {
   /** The host's `RecordStore.diskId`, which is its identity as a voter. */
   readonly disk: VoterId;
@@ -19,10 +16,7 @@ export interface FleetKeyRotation {
   readonly signature: string;
 }
 
-/**
- * The member list, signed by the fleet key. A higher number replaces a lower one. The document is stored and sent, so
- * its field names are fixed.
- */
+/** Signed by the fleet key. A higher number replaces a lower one. Stored and sent, so its field names are fixed. */
 export interface MemberDocument {
   readonly fleet: string;
   readonly number: number;
@@ -55,7 +49,6 @@ export interface FleetHome {
   /** The voter configuration at the time this host joined. A newer configuration in the store takes precedence. */
   readonly founding: Configuration;
   readonly members: MemberDocument;
-  /** Addresses to listen on for peers. */
   readonly listen: readonly string[];
   /** If set, replaces this host's addresses in the member list. */
   readonly advertise?: readonly string[];

@@ -30,10 +30,7 @@ import { PeerLinks } from "./transport/peer-links.ts";
 import { type ProtocolNames, smallPacketsRequest } from "./transport/protocol-names.ts";
 import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 
-/**
- * After this many consecutive gaps that only pulls filled, gossip with a peer counts as broken even if its streams are
- * open.
- */
+/** After this many consecutive gaps that only pulls filled, a peer's gossip counts as broken despite open streams. */
 const pullsWithoutGossipMax = 3;
 
 export interface PeerEngineDependencies {
@@ -174,7 +171,6 @@ export class PeerEngine {
     return member !== undefined && this.#clones.refuses(member, address, this.#record(member).state === "up");
   }
 
-  /** Applies the current member list: new members are dialed, and removed members are disconnected. */
   membersChanged(): void {
     const members = this.#deps.members();
     for (const member of members.others) this.#record(member).member = member;
@@ -259,7 +255,6 @@ export class PeerEngine {
     return paths;
   }
 
-  /** Whether both this host and a peer with these features support standby connections. */
   #sharesPaths(features: readonly string[]): boolean {
     return features.includes("paths") && this.#deps.internals.features.includes("paths");
   }
@@ -277,7 +272,6 @@ export class PeerEngine {
     return this.links.all().map(({ major }) => major);
   }
 
-  /** Returns the connections to a member, excluding standby and probe connections. */
   #connections(member: Member): readonly Connection[] {
     const paths = this.#paths(member);
     return this.#allConnections(member).filter((connection) => !paths.isAuxiliary(connection));
@@ -287,10 +281,7 @@ export class PeerEngine {
     return this.node.getConnections(this.#peerId(member));
   }
 
-  /**
-   * Returns the member's parsed peer id. It is cached because the stream guard checks every member twice a second, and
-   * parsing a key costs as much as a heartbeat.
-   */
+  /** Cached: the stream guard checks every member twice a second, and parsing a key costs as much as a heartbeat. */
   #peerId({ peerId }: Member): PeerId {
     const known = this.#peerIds.get(peerId);
     if (known !== undefined) return known;
@@ -326,8 +317,7 @@ export class PeerEngine {
     const { member, connection } = link;
     const previous = this.#connections(member).filter((other) => other !== connection);
     const wasStandby = this.#paths(member).opened(link, previous);
-    // In the remaining case, this host dialed a second connection to detect a clone, and the hello decides which
-    // connection stays.
+    // Otherwise this host dialed a second connection to detect a clone, and the hello decides which one stays.
     const replaces = wasStandby || connection.direction === "inbound";
     if (replaces && this.#deps.internals.guards.endOlder) abortConnections(previous, "replaced by a newer connection");
     // The identify exchange starts gossip on this connection. If it fails, the stream guard repairs the connection.
@@ -388,10 +378,7 @@ export class PeerEngine {
     return true;
   }
 
-  /**
-   * Finds out why a connected member has no link. This works across versions, because the identify protocol's name has
-   * the fleet's name and no version.
-   */
+  /** Finds out why a connected member has no link. The identify protocol is unversioned, so any release responds. */
   async #diagnose(member: Member): Promise<string | undefined> {
     const connection = this.#connections(member)[0];
     if (connection === undefined || this.links.get(member.hostId) !== undefined) return undefined;

@@ -4,14 +4,9 @@ import { negotiationMs } from "./peer-limits.ts";
 import { beatPeersMax } from "./peer-timing.ts";
 import { protocolFeatures, protocolMajors } from "./transport/protocol-names.ts";
 
-/**
- * Guards against the ways in which libp2p's gossip fails silently. All are enabled in production; tests disable one at
- * a time to show that it is needed.
- */
+/** Guards against silent failures of libp2p's gossip. Only tests disable one, to show that it is needed. */
 export interface PeerGuards {
-  /**
-   * Closes the older connection when a peer reconnects. Without this guard both stay open, and gossip uses only one.
-   */
+  /** Closes the older connection when a peer reconnects. Otherwise both stay open, and gossip uses only one. */
   readonly endOlder: boolean;
   /** Disconnects and redials a connected peer that lacks a stream or subscription. */
   readonly cutSilent: boolean;
@@ -19,10 +14,7 @@ export interface PeerGuards {
   readonly checkSize: boolean;
   /** Pulls lost batches from their origin. */
   readonly pullGaps: boolean;
-  /**
-   * gossipsub's score weight for peers that share an IP address. At -5, all hosts behind one NAT are ignored once there
-   * are 11 of them.
-   */
+  /** gossipsub's score weight for peers on one IP address. At -5, 11 or more hosts behind one NAT are all ignored. */
   readonly colocationWeight: number;
   /** Timeout for negotiating a stream's protocol. */
   readonly negotiationMs: number;
@@ -32,7 +24,6 @@ export interface PeerInternals {
   readonly guards: PeerGuards;
   readonly majors: readonly number[];
   readonly features: readonly string[];
-  /** Number of peers that get a heartbeat in one round. With more peers, heartbeats are spread over several rounds. */
   readonly beatPeersMax: number;
   readonly resolve: Resolve;
 }

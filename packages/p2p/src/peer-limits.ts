@@ -3,42 +3,28 @@ import { pathsMax } from "./schemas/path-schema.ts";
 import { frameBytesMax } from "./schemas/wire-codec.ts";
 
 /**
- * Initial timeout for a dial, including opening the link. A healthy host responds in milliseconds. The timeout doubles
- * after each dial that exceeds it, up to `dialMaxMs`, so that two overloaded hosts eventually connect instead of
- * repeating the handshake.
+ * Includes opening the link. A healthy host responds in milliseconds. The timeout doubles after each dial that exceeds
+ * it, so that two overloaded hosts eventually connect instead of repeating the handshake.
  */
 export const dialMs = 2_000;
 /** Maximum dial timeout. A dial can still succeed if the peer was suspended for up to this long. */
 export const dialMaxMs = 16_000;
-/**
- * Timeout from accepting a socket to an encrypted, multiplexed connection. It allows for a peer that is busy for
- * several seconds.
- */
+/** From accepting a socket to an encrypted, multiplexed connection. Allows for a peer that is busy for seconds. */
 export const upgradeMs = 8_000;
-/**
- * Timeout for a peer to negotiate the protocol of a stream that it opened and to send its hello. Waiting costs nothing.
- */
+/** Time for a peer to negotiate a stream that it opened and to send its hello. Waiting costs nothing. */
 export const helloTimeoutMs = 8_000;
-/**
- * Timeout for negotiating a stream's protocol. libp2p allows 10 s and opens gossip streams sequentially, so one frozen
- * peer would delay all others.
- */
+/** libp2p allows 10 s and opens gossip streams sequentially, so one frozen peer would delay all others. */
 export const negotiationMs = 2_000;
-/** Timeout for libp2p's own pings. */
 export const pingMs = 30_000;
-/**
- * Limit on concurrent handshakes, each lasting at most `upgradeMs`. `handshake-slots.ts` decides which one is evicted.
- */
+/** Concurrent handshakes, each lasting at most `upgradeMs`. `handshake-slots.ts` decides which one is evicted. */
 export const pendingConnectionsMax = 32;
 /** Additional handshake slots reserved for each member address: one for a connection and one for its replacement. */
 export const reservedSlots = 2;
 /** Limit on streams per connection and direction: messages, heartbeats, gossip, identify, pulls and ping. */
 export const streamsMax = 32;
-/** Limit on unread bytes per stream. */
 export const readBufferBytes = 4 * frameBytesMax;
 /** Limit on bytes queued for one peer, votes and gossip together. Beyond it the oldest frames are dropped. */
 export const queueBytesMax = 1024 * 1024;
-/** Limit on frames queued for one peer, however small they are. */
 export const queueFramesMax = 1_024;
 /** Limit on bytes that gossipsub buffers for one peer. libp2p's default is unlimited. */
 export const gossipBufferBytes = 1024 * 1024;
@@ -46,27 +32,19 @@ export const gossipBufferBytes = 1024 * 1024;
 export const gossipRpcBytes = 4 * frameBytesMax;
 /** Number of batches retained for pulls: about two minutes' worth on a busy host. */
 export const historyBatches = 256;
-/** Limit on the total size of the retained batches. */
 export const historyBytes = 4 * 1024 * 1024;
-/**
- * Timeout for a pull. A longer wait is pointless, because the digest exchange repairs the same gap two seconds later.
- */
+/** A longer wait is pointless, because the digest exchange repairs the same gap two seconds later. */
 export const pullMs = 2_000;
 
 /** Connection limits allow for at least this many members, so that a running fleet can grow. */
 const membersMin = 32;
 
-/**
- * Limit on concurrent connections: per member one for each path and one replacement or probe, plus pending handshakes.
- */
+/** Each member needs one connection per path, and one replacement or probe. */
 export function connectionsMax(members: number): number {
   return (pathsMax + 1) * Math.max(members, membersMin) + pendingConnectionsMax;
 }
 
-/**
- * Limit on new connections per second from one address. libp2p's default of 5 is too low for a fleet behind one NAT or
- * on loopback.
- */
+/** The limit is per address. libp2p's default of 5 is too low for a fleet behind one NAT or on loopback. */
 export function connectionsPerSecond(members: number): number {
   return 2 * Math.max(members, membersMin) + pendingConnectionsMax;
 }
@@ -76,10 +54,7 @@ export function pingIntervalMs(members: number): number {
   return Math.max(60_000, 10_000 * members);
 }
 
-/**
- * Factor by which the timeouts for dials, handshakes, streams and pulls grow with the size of the fleet. A booting host
- * connects to all peers at once, and every attempt that times out adds to its load.
- */
+/** Timeouts grow with the fleet: a booting host connects to all peers at once, and each timeout adds to its load. */
 export function timeoutScale(members: number): number {
   return Math.min(16, Math.max(1, (members - 4) / 4));
 }

@@ -17,33 +17,21 @@ export interface Member {
 /** This host's view of another member. `/v1/snapshot` returns it unchanged, so its field names are fixed. */
 export interface MemberStatus {
   readonly member: Member;
-  /**
-   * `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol
-   * version.
-   */
+  /** `up`: seen within the timeout, and votes can be sent. `incompatible`: no common major protocol version. */
   readonly state: "up" | "down" | "incompatible";
-  /** Time since the state last changed, or since `start`. */
   readonly stateAgeMs: number;
-  /**
-   * Time since the last valid frame received directly from the peer, if any. Stalls of this process are not counted.
-   */
+  /** Time since the last valid frame directly from the peer, if any. Stalls of this process are not counted. */
   readonly heardAgeMs?: number;
   /** Round-trip time of the last heartbeat, excluding the time until the peer echoed it. */
   readonly roundTripMs?: number;
   /** The features announced in the peer's hello. */
   readonly features: readonly string[];
   readonly queuedBytes: number;
-  /**
-   * Time since the peer became suspect and was probed, directly and through others. It stays `up` until the probes time
-   * out.
-   */
+  /** Time since the peer became suspect. It stays `up` until the direct and indirect probes time out. */
   readonly suspectedMs?: number;
   /** Hosts that reach the peer while this host does not. If there are any, the link has failed and not the peer. */
   readonly heardBy: readonly HostId[];
-  /**
-   * Set if two machines use the peer's key (a cloned host): the address of the accepted machine, then of the refused
-   * one.
-   */
+  /** Set if two machines use the peer's key (a cloned host): the accepted address, then the refused one. */
   readonly twins?: readonly [string, string];
   /** Set if the two hosts keep standby connections: the state of each address of the host that is dialed. */
   readonly paths?: readonly PathStatus[];
@@ -53,7 +41,6 @@ export interface MemberStatus {
   readonly flapping?: readonly ConnectionBreaks[];
 }
 
-/** A multiaddr of the peer or of this host. */
 export interface HostAddress {
   readonly host: HostId;
   readonly address: string;
@@ -100,11 +87,9 @@ export type SendOutcome =
         | "unknown-host"
         | "not-connected"
         | "oversize"
-        /** The peer reads too slowly and its send queue is full. */
         | "backlog"
         /** The peer's release does not support this kind of message. */
         | "unsupported"
-        /** The role of the sender or the receiver does not allow the message. */
         | "not-entitled";
     };
 
@@ -119,37 +104,29 @@ export type PeerCounter =
   /** A second machine with the key of a reachable member. */
   | "cloned"
   | "wrong-fleet"
-  /** A message above the size limit, inbound or outbound. */
   | "oversize"
-  /** A frame that fails decoding or schema validation. */
   | "malformed"
   /** A gossip batch or frame with a sequence number seen before, or from an earlier run of its origin. */
   | "replayed"
   /** A gossip entry that is not signed by its origin. */
   | "bad-proof"
-  /** A message that the sender's role does not allow. */
   | "role-refused"
   /** Gossip or messages above a member's rate limit. */
   | "flooded"
   /** Frames dropped or a stream reset because the peer did not read. */
   | "slow-reader"
-  /** An unresponsive peer was probed. */
   | "suspected"
-  /** A frame that was queued too long to be worth sending. */
   | "expired"
   /** A link moved to a standby connection. */
   | "path-switched"
   | "incompatible"
   /** A peer was disconnected and redialed because a stream or subscription was missing. */
   | "guard-cut"
-  /** Missing gossip batches that were requested. */
   | "gap-pulled"
   /** Missing batches that the origin no longer had; digests repair these. */
   | "gap-lost"
-  /** A host joined with a token issued here. */
   | "joined"
   | "join-refused"
-  /** A member's address found by multicast DNS. */
   | "discovered"
   | "dialled"
   | "dial-failed"
@@ -176,12 +153,8 @@ export interface PeerNetworkInit {
   readonly listen: readonly string[];
   /** T_fence of the fleet's profile. An unreachable peer is detected within half of it. */
   readonly fenceMs: number;
-  /** The private-network key, from `loadNetworkKey`. */
   readonly networkKey?: Uint8Array;
-  /**
-   * Also finds members' private addresses by multicast DNS. `missing`: only while members are unreachable. Off by
-   * default.
-   */
+  /** Finds members' private addresses by multicast DNS. `missing`: only while some are unreachable. @default false */
   readonly mdns?: boolean | "missing" | { readonly port: number; readonly always?: boolean };
   readonly log?: (line: PeerLogLine) => void;
 }
@@ -202,10 +175,7 @@ export interface PeerNetwork {
   stop(): Promise<void>;
   /** Sends a message to a peer. `host` must not be this host: the protocol driver delivers those messages itself. */
   send(host: HostId, message: Message): SendOutcome;
-  /**
-   * Publishes a message by gossip. An oversized `gossip-push` is split. Lost batches are pulled from their origin, so
-   * they may arrive out of order.
-   */
+  /** An oversized `gossip-push` is split. Lost batches are pulled from their origin, so may arrive out of order. */
   broadcast(message: Message): SendOutcome;
   onMessage(listener: (from: HostId, message: Message) => void): () => void;
   onPeerUp(listener: (event: PeerUp) => void): () => void;

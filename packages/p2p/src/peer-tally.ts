@@ -30,17 +30,11 @@ const names: readonly PeerCounter[] = [
   "sent",
   "published",
 ];
-/**
- * Minimum interval between log lines with the same cause. The table of causes is bounded too, so that a flood cannot
- * exhaust memory.
- */
+/** Applies per cause. The table of causes is bounded too, so that a flood cannot exhaust memory. */
 const logIntervalMs = 1_000;
 const causesMax = 1_024;
 
-/**
- * Counts network events and logs each cause at most once a second, so that an attacker cannot fill the disk with log
- * lines.
- */
+/** Logs each cause at most once a second, so that an attacker cannot fill the disk with log lines. */
 export class PeerTally {
   readonly #counts = new Map<PeerCounter, number>(names.map((name) => [name, 0]));
   readonly #log: (line: PeerLogLine) => void;
@@ -54,7 +48,6 @@ export class PeerTally {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + by);
   }
 
-  /** Increments a counter and logs a rate-limited warning. */
   warn(name: PeerCounter, text: string, host?: HostId): void {
     this.count(name);
     const now = performance.now();

@@ -27,7 +27,6 @@ export interface PeerTiming {
   /** For this long after a link is lost, leases depend on its return, and a SYN is sent every `synMs`. */
   readonly urgentMs: number;
   readonly synMs: number;
-  /** Ping interval of an idle standby connection. */
   readonly standbyMs: number;
 }
 

@@ -7,7 +7,6 @@ import type { HostId } from "@berth/claims";
 export interface PolicyDocument {
   readonly format: 1;
   readonly fleet: string;
-  /** Incremented with each push. */
   readonly number: number;
   /** The canary: if set, only this host applies it. */
   readonly first?: HostId;
@@ -43,8 +42,6 @@ export interface RolloutStatus {
 
 export interface RolloutView {
   readonly newest?: Omit<PolicyDocument, "bundle" | "signature">;
-  /**
-   * Status by host, including this host. A host is absent if it was never reached or its release lacks pushed policy.
-   */
+  /** Includes this host. A host is absent if it was never reached or its release lacks pushed policy. */
   readonly hosts: ReadonlyMap<HostId, RolloutStatus>;
 }

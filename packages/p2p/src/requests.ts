@@ -59,10 +59,7 @@ export class Requests<Response extends { readonly id: string }> {
     }
   }
 
-  /**
-   * Completes a pending request. Ignores a response that is late or comes from a different host than the request went
-   * to.
-   */
+  /** Ignores a response that is late or comes from a different host than the request went to. */
   receive(from: HostId, response: Response): void {
     const request = this.#pending.get(response.id);
     if (request?.host === from) request.end({ kind: "response", response });

@@ -7,10 +7,7 @@ interface Fingerprint {
   readonly inode?: string;
 }
 
-/**
- * A disk that the guest writes to. `ids` is empty if the owner could not inspect the disk. `source.place` is its path
- * or name.
- */
+/** A writable disk. `ids` is empty if the owner could not inspect it. `source.place` is its path or name. */
 export interface RecordedDisk extends Fingerprint {
   readonly target: string;
   readonly source: {
@@ -28,17 +25,11 @@ export interface RecordedFirmware extends Fingerprint {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
   readonly isDirectory: boolean;
-  /**
-   * File contents by name, gzipped and in base64. They are secret, so the copies sent to witnesses omit them. Also
-   * absent if the owner could not read them.
-   */
+  /** Contents by name, gzipped and in base64. Absent if unreadable, and on witnesses because they are secret. */
   readonly files?: Readonly<Record<string, string>>;
 }
 
-/**
- * The state that a guest last wrote, as its owner recorded it. The record is stored and sent, so its field names are
- * fixed.
- */
+/** Stored and sent, so its field names are fixed. */
 export interface StateRecord extends StateVersion {
   readonly guest: GuestId;
   readonly uuid: string;
@@ -51,9 +42,7 @@ export interface StateRecord extends StateVersion {
   readonly policy?: { readonly stated: string; readonly applied?: string };
   readonly disks: readonly RecordedDisk[];
   readonly firmware: readonly RecordedFirmware[];
-  /**
-   * Set for guests with network disks: the owner's IP addresses, by which the next owner recognizes the owner's locks.
-   */
+  /** The owner's IP addresses, by which the next owner recognizes its locks. Set for guests with network disks. */
   readonly addresses?: readonly string[];
   /** Set only if a disk is replicated between two hosts. */
   readonly replicas?: readonly RecordedReplicas[];

@@ -18,10 +18,7 @@ export interface RunningDefinition {
   /** The hypervisor's ID of the guest's run, or -1 if it has none. */
   readonly run: number;
   readonly definition: string;
-  /**
-   * Live changes that were attempted and rejected or not yet complete, each with the reason. No change is attempted
-   * twice.
-   */
+  /** Live changes that were rejected or are not yet complete, each with the reason. None is attempted twice. */
   readonly tried: Readonly<Record<string, string>>;
 }
 
@@ -31,11 +28,9 @@ export interface NormalizedDefinition {
   readonly now?: string;
   /** The normalized policy that was last applied. @default the XML as written */
   readonly before?: string;
-  /** The hypervisor's reason for rejecting the definition. */
   readonly refused?: string;
 }
 
-/** Applied and normalized definitions of guests or networks, by name. */
 export interface DefinitionRecords {
   readonly applied: ReadonlyMap<string, AppliedDefinition>;
   /** Empty in a dry run, which must not define anything. The policy versions are then compared as written. */

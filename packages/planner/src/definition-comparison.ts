@@ -31,13 +31,11 @@ import type { PolicyDrift } from "./plan-types.ts";
 export interface ComparisonRequest {
   /** The policy's definition as a string, as it is recorded in `AppliedDefinition`. */
   readonly stated: string;
-  /** The parsed form of `stated`. */
   readonly wanted: XmlElement;
   /** Set if `wanted` omits parts of `stated`. */
   readonly isRewritten?: boolean;
   /** Whether `wanted` is a complete definition rather than a few elements. */
   readonly complete: boolean;
-  /** The persistent definition. */
   readonly inactive: XmlElement;
   readonly inactiveXml: string;
   /** The live definition, if the guest or network is active. */
@@ -48,7 +46,6 @@ export interface ComparisonRequest {
   readonly redacted: boolean;
 }
 
-/** The definition with policy merged in, and the resulting differences. */
 export interface ComparedDefinition extends DefinitionEdit {
   /**
    * A fallback merged in the opposite direction: the policy's definition with the external changes applied. It is used
@@ -84,10 +81,7 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   return { ...compared, drift: images.drift };
 }
 
-/**
- * Restores what others changed, and then merges the policy's changes.
- * @param statedBefore what policy stated when `appliedBefore` was read back
- */
+/** `statedBefore` is what policy stated when `appliedBefore` was read back. */
 function changedSince(
   request: ComparisonRequest,
   statedBefore: XmlElement,
@@ -120,10 +114,7 @@ function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElem
   return redacted ? withoutSecretParts(parse.root) : parse.root;
 }
 
-/**
- * Merges a policy change into the existing definition. If the machine type changes, no device keeps its address, so the
- * operator's changes are merged into the policy's definition instead.
- */
+/** A new machine type invalidates device addresses, so the operator's changes are then merged into the policy's XML. */
 function mergePolicyChange(
   from: XmlElement,
   to: XmlElement,
@@ -147,8 +138,7 @@ function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): Definiti
   const normalized = read(reading?.now, request);
   const to = normalized === undefined ? wanted : inPolicy(normalized);
   const edit = editDefinition({ from: undefined, to, onto: inactive, stated: wanted }, "owned");
-  // Without normalization, differences that the live definition does not have are ignored: policy was probably copied
-  // from it.
+  // Without normalization, ignore differences that the live definition lacks: policy was probably copied from it.
   const differences =
     normalized === undefined && active !== undefined ? alsoIn(active, wanted, edit.differences) : edit.differences;
   const isSame = differences.length === 0;
@@ -158,10 +148,7 @@ function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): Definiti
   return { definition: withBalloon(edit.definition, to, wanted, inactive), differences };
 }
 
-/**
- * Carries devices that policy does not name over to a new machine type, without their addresses, which libvirt
- * reassigns.
- */
+/** Carries devices that policy does not name over to a new machine type. libvirt reassigns their addresses. */
 function withExtraDevices(definition: XmlElement, before: XmlElement): XmlElement {
   const [devices, existing] = [childNamed(definition, "devices"), childNamed(before, "devices")];
   if (devices === undefined || existing === undefined) return definition;
@@ -201,7 +188,6 @@ function isOtherMachine(wanted: XmlElement, now: XmlElement): boolean {
   );
 }
 
-/** Returns the XML to define, or an empty string if nothing changes. */
 export function xmlToDefine({ definition, differences }: DefinitionEdit): string {
   return differences.length === 0 ? "" : writeXml(definition);
 }

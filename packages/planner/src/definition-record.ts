@@ -7,18 +7,14 @@ import type { AppliedDefinition, RunningDefinition } from "./applied-definition.
 import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
-/** A plan item after it was executed. */
 export interface ExecutedItem {
   readonly item: PromisePlan;
   readonly done: ReadonlySet<Step["kind"]>;
-  /** The previous record. */
   readonly known: AppliedDefinition | undefined;
   /** The persistent definition before the convergence run; `now` is the definition after it. */
   readonly before: string | undefined;
   readonly now: string;
-  /**
-   * The hypervisor's ID of the guest's run at planning time: -1 if it has none, and `undefined` if the guest was off.
-   */
+  /** The hypervisor's ID of the guest's run at planning time: -1 if it has none, `undefined` if the guest was off. */
   readonly run: number | undefined;
   /** Live changes that were attempted and rejected or not yet complete, with the reason. */
   readonly asked: Readonly<Record<string, string>>;
@@ -59,10 +55,7 @@ function runningAfter({ item, done, known, before, now, run, asked }: ExecutedIt
   return { run, definition, tried: { ...earlier?.tried, ...asked } };
 }
 
-/**
- * Applies external changes to the recorded running definition, so that they do not count as pending. A snapshot, for
- * example, also affects the running guest.
- */
+/** External changes must not count as pending. A snapshot, for example, also affects the running guest. */
 function withExternalChanges(definition: string, change: readonly [string, string] | undefined): string {
   if (change === undefined || change[0] === change[1]) return definition;
   const [from, to, onto] = [...change, definition].map((xml) => parseXml(xml));

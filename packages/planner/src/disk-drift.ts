@@ -35,10 +35,7 @@ interface KeptImage {
   readonly hasMoved: boolean;
 }
 
-/**
- * @param before what policy stated when it was last applied; without it no policy change can be detected, and every
- * image is kept
- */
+/** `before` is the policy as last applied. Without it no policy change can be detected, and every image is kept. */
 export function keptImages(wanted: XmlElement, before: XmlElement | undefined, inactive: XmlElement): KeptImages {
   const current = writableDisks(inactive);
   const earlier = before && disksByTarget(before);

@@ -1,8 +1,6 @@
-/** Formats a plan for `-v`: each promise's initial state, its steps with their reasons, and its final state. */
 import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
-/** Returns the lines for one promise, without line endings. */
 export function explainPlan(item: PromisePlan): readonly string[] {
   const { promise } = item;
   const kind = promise.kind === "guest" ? "guest" : "network";
@@ -17,7 +15,6 @@ export function explainPlan(item: PromisePlan): readonly string[] {
   return lines;
 }
 
-/** Returns the state of the guest or network after the last step. */
 function endState(item: PromisePlan): string {
   switch (item.goal) {
     case "running":

@@ -30,7 +30,6 @@ import { volumeDrift } from "./disk-drift.ts";
 import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
 
 export interface GuestDefinitions {
-  /** The persistent definition. */
   readonly inactive: string | undefined;
   /** The live definition; `undefined` for a guest that is off. */
   readonly active: string | undefined;
@@ -45,7 +44,6 @@ export type GuestComparison =
   | { readonly ok: false; readonly failure: PlanFailure }
   | {
       readonly ok: true;
-      /** Differences between the persistent definition and policy. */
       readonly differences: readonly Difference[];
       /** The definition with policy merged in; empty if nothing changes. */
       readonly mergedXml: string;
@@ -80,10 +78,7 @@ export function compareGuest(
 
 const noDifference: GuestComparison = { ok: true, differences: [], mergedXml: "", usesVolume: false, drift: [] };
 
-/**
- * Returns the record with `inSync` set if a comparison finds no difference, so that later runs can skip parsing while
- * policy and definition are unchanged.
- */
+/** Sets `inSync` if nothing differs, so that later runs can skip parsing while policy and definition are unchanged. */
 export function withSync(promise: EnvironmentPromise, uuid: string, record: AppliedDefinition): AppliedDefinition {
   const { inSync: _earlier, ...applied } = record;
   if (promise.kind !== "guest" || promise.resources.spec?.xml !== applied.stated) return applied;
@@ -92,7 +87,6 @@ export function withSync(promise: EnvironmentPromise, uuid: string, record: Appl
   return found.ok && found.differences.length + found.drift.length === 0 ? { ...applied, inSync: true } : applied;
 }
 
-/** The failure for a guest or network that exists, but whose definition the hypervisor refused to return. */
 export function definitionUnavailable(name: string, reason: string): PlanFailure {
   return { code: "XML_NOT_FETCHED", message: `The definition of ${name} is not available: ${reason}` };
 }
@@ -102,10 +96,7 @@ function vanished(name: string): GuestComparison {
   return { ok: false, failure: { code: "XML_NOT_FETCHED", message } };
 }
 
-/**
- * Returns the policy's definition of a guest or network as one string: its XML, or JSON of the inputs of its partial
- * definition.
- */
+/** Returns the policy's XML or, without one, JSON of the inputs of the partial definition. */
 export function statedText(promise: EnvironmentPromise): string {
   const { cpus, memoryKib, spec } = promise.resources;
   if (spec !== undefined) return spec.xml;
@@ -140,7 +131,6 @@ function compare(
   return { ok: true, differences: edit.differences, mergedXml: xmlToDefine(edit), ...otherwise, usesVolume, drift };
 }
 
-/** The failure for a policy definition that the hypervisor rejects. */
 export function definitionRejected(name: string, reason: string): PlanFailure {
   return { code: "SPEC_INVALID", message: `The definition of ${name} was rejected: ${reason}` };
 }
@@ -150,7 +140,6 @@ function observedRoot(xml: string): XmlElement | string {
   return parse.ok ? parse.root : parse.problem.message;
 }
 
-/** Returns the root of the promise's XML, or the reason why it cannot be used. */
 export function specRoot(promise: {
   readonly name: string;
   readonly resources: GuestPromise["resources"];
@@ -171,10 +160,7 @@ export function uuidFailure(wanted: XmlElement, name: string, observedUuid: stri
   return { code: "UUID_MISMATCH", message };
 }
 
-/**
- * Builds a partial definition from the promise's resources and interface, for comparison with an existing guest. The
- * guest's disk is not included.
- */
+/** Used only for comparison with an existing guest. The guest's disk is not included. */
 function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElement {
   const { cpus, memoryKib } = promise.resources;
   const network = promise.interface?.network;
@@ -190,10 +176,7 @@ function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElem
   ]);
 }
 
-/**
- * Returns the elements that resize a guest with memory hot-plug. Its memory is the NUMA cell plus any persistent DIMMs,
- * and `maxMemory` is only ever raised.
- */
+/** With memory hot-plug, memory is the NUMA cell plus any persistent DIMMs, and `maxMemory` is only ever raised. */
 function cellElements(memoryKib: number, observed: XmlElement): readonly XmlElement[] {
   const numa = descend(observed, "cpu", "numa");
   const [cell, ...others] = numa === undefined ? [] : childrenNamed(numa, "cell");

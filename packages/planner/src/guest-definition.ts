@@ -26,7 +26,6 @@ import type { Step, VolumeStep } from "./step.ts";
 
 export interface DefinitionWork {
   readonly failure?: PlanFailure;
-  /** Steps that define the guest, create its disk and apply live changes. */
   readonly steps: readonly Step[];
   readonly pending: readonly PendingChange[];
   readonly warnings?: readonly string[];
@@ -79,10 +78,7 @@ export function definitionWork(
 const notNormalizedWarning =
   "the policy has not been applied here yet, and a dry run does not ask the hypervisor to normalize it: some of these differences may not be real";
 
-/**
- * Whether un-normalized policy XML was compared with the hypervisor's, as in a dry run. The hypervisor omits defaults
- * and unknown elements, so some differences may be spurious.
- */
+/** Normalization omits defaults and unknown elements, so without it, as in a dry run, differences may be spurious. */
 function isNotNormalized(
   { promise }: GuestIntent,
   { applied, reading }: GuestDefinitions,
@@ -138,7 +134,6 @@ export function lastSettled(stated: string, inactive: string, merged: string, ap
   return wasInterrupted ? applied.applied : inactive;
 }
 
-/** Plans the live changes from the definition with which the guest was started to the desired definition. */
 function planLiveChanges(
   name: string,
   stated: string,

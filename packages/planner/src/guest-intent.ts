@@ -13,7 +13,6 @@ import { defaultPlannerSettings, type Goal, type OwnershipMap, type PlannerSetti
 export interface GuestIntent {
   readonly promise: GuestPromise;
   readonly goal: Extract<Goal, "running" | "suspended" | "down" | "deleted" | "unchanged">;
-  /** Whether this host may start or resume the guest. */
   readonly mayRun: boolean;
   /** Whether this host has peers. The guest then starts paused, and its saved memory may be older than its disk. */
   readonly hasPeers: boolean;
@@ -23,10 +22,8 @@ export interface GuestIntent {
   readonly here: string;
 }
 
-/** Ownership of a guest that is missing from the ownership map. */
 const unknownOwnership: Ownership = { kind: "elsewhere", reason: "its owner is unknown" };
 
-/** Returns the guest's goal on this host, from its class and ownership alone. */
 export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, settings: PlannerSettings): GuestIntent {
   const owned = ownership.get(promise.name) ?? unknownOwnership;
   const mayRun = promise.hostHolds && owned.kind !== "elsewhere";
@@ -83,15 +80,10 @@ export function canBeBuilt(promise: GuestPromise): boolean {
   return promise.state === "create" ? describesGuest(promise) : promise.resources.memoryKib !== undefined;
 }
 
-/**
- * Whether the definition is compared with the promise. That requires that the guest may run here and the promise
- * describes it.
- */
 export function comparesDefinition(intent: GuestIntent): boolean {
   return intent.mayRun && intent.goal !== "deleted" && describesGuest(intent.promise);
 }
 
-/** Returns the absolute path at which a new guest's cloud-init seed image is expected. */
 export function seedPath(promise: GuestPromise, settings: PlannerSettings): string {
   return `${settings.volumeFolder}/${promise.name}.seed.iso`;
 }

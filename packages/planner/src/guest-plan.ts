@@ -51,7 +51,6 @@ export interface GuestContext {
   readonly cache: ComparisonCache | undefined;
 }
 
-/** Describes which files remain when a guest is deleted, and whether its saved memory is lost. */
 function describeRemainingFiles(inactive: string | undefined, { managedSave }: StartState): string {
   const parse = inactive === undefined ? undefined : parseXml(inactive);
   const files = parse?.ok === true ? filesOf(parse.root) : [];
@@ -258,10 +257,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
   };
 }
 
-/**
- * Returns the stated network, or else `default` if that is active or promised to be. An interface on an inactive
- * network would fail the start.
- */
+/** An inactive network fails the start, so `default` is implied only if it is active or promised to be. */
 function builtNetwork(intent: GuestIntent, context: GuestContext): string | undefined {
   const stated = intent.promise.interface;
   if (intent.promise.type === "esx") return stated?.network ?? portGroupDefault;

@@ -67,10 +67,7 @@ export function runningWork({ domain, from, last, to, active, tried }: RunningRe
   };
 }
 
-/**
- * Whether the difference only removes an alias or label that libvirt generates at each start. A transient guest's only
- * definition contains them.
- */
+/** A transient guest's only definition contains the aliases and labels that libvirt generates at each start. */
 function isGeneratedAtStart({ path, wanted }: Difference): boolean {
   return (
     wanted === undefined && (path.endsWith("/alias") || path === "seclabel/label" || path === "seclabel/imagelabel")
@@ -126,9 +123,7 @@ function partCall({ call, how, element }: PartChange, differences: readonly Diff
 
 const pinned = { "pin-vcpu": "vcpu", "pin-emulator": "emulator", "pin-iothread": "iothread" } as const;
 
-/**
- * Returns the call that sets a CPU limit. Shares cannot be removed live, because their default differs between hosts.
- */
+/** Shares cannot be removed live, because their default differs between hosts. */
 function cpuLimit(name: string, stated: number | undefined): GuestCall | string {
   const value = stated ?? (name.endsWith("quota") ? -1 : name.endsWith("period") ? periodDefault : undefined);
   const parameter = { shares: "cpu_shares", period: "vcpu_period", quota: "vcpu_quota" }[name] ?? name;
@@ -138,9 +133,7 @@ function cpuLimit(name: string, stated: number | undefined): GuestCall | string 
 /** libvirt's default scheduler period, in microseconds. */
 const periodDefault = 100_000;
 
-/**
- * Sets all memory limits in one call, because the combined memory and swap limit must never be below the memory limit.
- */
+/** One call sets all limits, because the combined memory and swap limit must never be below the memory limit. */
 function memoryLimits(how: PartChange["how"], element: XmlElement, differences: readonly Difference[]) {
   const stated = new Map(elementsOf(element).map((limit) => [limit.name, sizeKib(limit)]));
   const names =
@@ -186,10 +179,7 @@ function moreMemory({ memoryKib }: DomainSize, now: DomainSize): GuestCall | str
 /** The granularity of memory hot-plug in Linux on x86. */
 const dimmKib = 128 * 1024;
 
-/**
- * Whether the path is the size of the guest's only NUMA cell. That size follows the total memory, which is a separate
- * difference.
- */
+/** The size of a guest's only NUMA cell follows the total memory, which is a separate difference. */
 function isOnlyCell(path: string, wanted: XmlElement): boolean {
   const numa = descend(wanted, "cpu", "numa");
   return /^cpu\/numa\/cell.*@memory$/.test(path) && numa !== undefined && childrenNamed(numa, "cell").length === 1;
@@ -203,10 +193,7 @@ function iothreadsCall(wanted: ReadonlySet<number>, now: ReadonlySet<number>): G
   return add.length + remove.length === 0 ? "met" : { kind: "set-iothreads", add, remove };
 }
 
-/**
- * Returns the call that sets a metadata element. libvirt identifies the element by its namespace, taken from the new or
- * the existing element.
- */
+/** libvirt identifies a metadata element by its namespace, taken from the new or the existing element. */
 function metadataCall(note: XmlElement | undefined, { name }: XmlElement, now: XmlElement): GuestCall | string {
   const metadata = childNamed(now, "metadata");
   const prefix = name.includes(":") ? name.slice(0, name.indexOf(":")) : "";

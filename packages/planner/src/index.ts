@@ -1,7 +1,4 @@
-/**
- * Turns promises, ownership and the hypervisor's state into ordered steps, each with a reason. This package has no side
- * effects.
- */
+/** Turns promises, ownership and the hypervisor's state into ordered steps, without side effects. */
 export * from "./applied-definition.ts";
 export * from "./definition-record.ts";
 export * from "./explain.ts";

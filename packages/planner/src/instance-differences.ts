@@ -1,7 +1,4 @@
-/**
- * Finds the differences between an instance and its promise, apart from its type. Berth applies none of them; they stay
- * pending.
- */
+/** Berth applies none of these differences, so they stay pending. The instance type is not compared here. */
 import {
   type InstanceRequest,
   launchParameters,
@@ -47,10 +44,7 @@ export function instanceDifferences(wanted: InstanceRequest, now: InstanceReques
   return [...parameters, ...tags];
 }
 
-/**
- * Whether `have` matches everything that `want` states, or `undefined` if `have` does not report all of it. List order
- * is ignored.
- */
+/** Returns `undefined` if `have` does not report all that `want` states. List order is ignored. */
 function meets(have: unknown, want: unknown): boolean | undefined {
   if (have === undefined || have === null) return undefined;
   if (Array.isArray(want)) {

@@ -32,7 +32,6 @@ export interface InstanceWork {
 
 const noWork: InstanceWork = { steps: [], pending: [], warnings: [] };
 
-/** Plans the steps that make a new or existing instance match policy. */
 export function instanceWork(
   { promise, mayRun, goal }: GuestIntent,
   domain: ObservedDomain | undefined,
@@ -73,7 +72,6 @@ function instanceText(request: InstanceRequest): string {
   ].join("");
 }
 
-/** Formats a size, such as `2 CPUs and 2048 MiB`. */
 function sizeText({ cpus, memoryKib }: RequestedSize): string {
   return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }

@@ -12,18 +12,12 @@ import { parseRequest } from "./request-check.ts";
 /** RunInstances parameters. For an existing instance, some DescribeInstances fields are included too. */
 export type InstanceRequest = Readonly<Record<string, unknown>>;
 
-/** Tag with the size that policy requested. */
 export const sizeTag = "berth:size";
 
-/**
- * Tag with a digest of each parameter that policy stated at launch, because EC2 does not list all of them afterwards.
- */
+/** Tag with a digest of each parameter that policy stated at launch, because EC2 does not list them all afterwards. */
 export const launchTag = "berth:launch";
 
-/**
- * Returns the parameters that {@link launchTag} covers. Parameters that EC2 always lists are omitted, because the
- * digests must fit in a tag's 256 characters.
- */
+/** Omits the parameters that EC2 always lists, because the digests must fit in a tag's 256 characters. */
 export function launchParameters(request: InstanceRequest): InstanceRequest {
   const { ImageId: _image, InstanceType: _type, TagSpecifications = [], ...rest } = request;
   const others = (TagSpecifications as readonly TagSpecification[]).filter((one) => one.ResourceType !== "instance");
@@ -39,10 +33,7 @@ export function parameterDigest(key: string, value: unknown): string {
   return guestUuid(JSON.stringify(value, sorted), key).slice(-6);
 }
 
-/**
- * Whether an instance can be stopped. Spot instances may be one-time, and an instance store does not survive a stop;
- * such instances are terminated while running.
- */
+/** Spot instances may be one-time, and an instance store does not survive a stop. Both are terminated while running. */
 export function canStop(instance: {
   readonly InstanceLifecycle?: unknown;
   readonly RootDeviceType?: unknown;
@@ -50,7 +41,6 @@ export function canStop(instance: {
   return instance.InstanceLifecycle !== "spot" && instance.RootDeviceType !== "instance-store";
 }
 
-/** A size as recorded in {@link sizeTag}. */
 export interface RequestedSize {
   readonly cpus: number;
   readonly memoryKib: number;
@@ -100,7 +90,6 @@ function requestedSize({ resources: { cpus, memoryKib } }: GuestPromise): string
   return `${cpus ?? 1} cpus ${memoryKib ?? 0} KiB`;
 }
 
-/** Returns the size in a request's {@link sizeTag}, if it has one. */
 export function sizeOf(request: InstanceRequest): RequestedSize | undefined {
   const [, cpus, memoryKib] = /^(\d+) cpus (\d+) KiB$/.exec(tagOf(request, sizeTag) ?? "") ?? [];
   return cpus === undefined ? undefined : { cpus: Number(cpus), memoryKib: Number(memoryKib) };
@@ -111,7 +100,6 @@ interface TagSpecification {
   readonly Tags?: readonly { readonly Key?: string; readonly Value?: string }[];
 }
 
-/** Returns the request's tags for the instance itself. */
 export function tagsOf({ TagSpecifications = [] }: InstanceRequest): NonNullable<TagSpecification["Tags"]> {
   const own = (TagSpecifications as readonly TagSpecification[]).find(
     ({ ResourceType }) => ResourceType === "instance",

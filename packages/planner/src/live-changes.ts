@@ -7,29 +7,24 @@
 import { type Difference, editDefinition, type XmlElement } from "@berth/domain-xml";
 import { describeDifference } from "./difference-text.ts";
 
-/** The definitions of one running guest or network. */
 export interface LiveRequest {
   /** The definition with which the guest or network was started. */
   readonly from: XmlElement;
   /** The persistent definition before this convergence run. */
   readonly last: XmlElement;
-  /** The desired definition. */
   readonly to: XmlElement;
-  /** The live definition. */
   readonly active: XmlElement;
   /** Live changes that were already attempted without success, each with the reason. */
   readonly tried: Readonly<Record<string, string>>;
 }
 
 export interface LiveChange {
-  /** A description for the operator. */
   readonly what: string;
   /** A key that depends only on the desired values, not on the current ones. */
   readonly name: string;
   readonly differences: readonly Difference[];
 }
 
-/** The live changes to attempt, and the deferred changes with their reasons. */
 export interface LiveWork<Call> {
   readonly attempts: readonly { readonly change: LiveChange; readonly call: Call }[];
   readonly deferred: readonly { readonly change: LiveChange; readonly why: string }[];

@@ -31,10 +31,7 @@ export interface NetworkContext {
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
   readonly xml: FetchedXml;
   readonly cache: ComparisonCache | undefined;
-  /**
-   * Whether this host has peers. Guests then leave on the fleet's schedule, and may still use a network that is no
-   * longer promised here.
-   */
+  /** With peers, guests leave on the fleet's schedule and may still use a network that is no longer promised here. */
   readonly hasPeers: boolean;
 }
 
@@ -62,10 +59,7 @@ export function comparesNetwork(intent: NetworkIntent): boolean {
   return intent.goal === "active" && intent.promise.resources.spec !== undefined;
 }
 
-/**
- * Whether the network is to stop only because its class is not defined here. Its connected guests are then checked
- * first.
- */
+/** Whether the network is to stop only because its class is not defined here. Its guests are then checked first. */
 export function losesClass({ promise, goal }: NetworkIntent): boolean {
   return goal === "inactive" && (promise.state === "create" || promise.state === "running");
 }
@@ -126,7 +120,6 @@ function networkWork(
   }
 }
 
-/** Returns work without steps, with an optional failure. */
 function failed(failure: PlanFailure | undefined): NetworkWork {
   return { steps: [], pending: [], ...(failure === undefined ? {} : { failure }) };
 }
@@ -198,20 +191,14 @@ function inactiveNetwork(intent: NetworkIntent, network: ObservedNetwork, contex
   return { steps, pending: [] };
 }
 
-/**
- * The pending change for a vSphere switch that is promised to be down. It is not reported if only the class is
- * undefined, since the switch is then another host's concern.
- */
+/** Not reported if only the class is undefined, since the vSphere switch is then another host's concern. */
 const cannotStop: PendingChange = {
   what: "inactive wanted, active now",
   why: 'a vSphere switch is active as long as it exists; promise "delete" to remove it',
   tag: "network cut",
 };
 
-/**
- * Returns libvirt's count of interfaces on a network, promised or not. In a fleet a guest keeps running until another
- * host can take it, so its network is stopped only after the guest has left.
- */
+/** Counts all interfaces, promised or not. A guest runs until another host can take it, and needs its network. */
 function connectionsOf(name: string, context: NetworkContext): number {
   const xml = parseXml(context.xml.networks.active.get(name) ?? "");
   return xml.ok ? Number(attributeOf(xml.root, "connections") ?? 0) : 0;
@@ -232,10 +219,6 @@ function deletedNetwork(observed: ObservedNetwork): NetworkWork {
   return { steps, pending: [] };
 }
 
-/**
- * The differences between a network's persistent definition and policy, and the live changes that the active network
- * lacks.
- */
 interface NetworkComparison {
   readonly differences: readonly Difference[];
   readonly mergedXml: string;

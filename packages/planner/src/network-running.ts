@@ -1,7 +1,4 @@
-/**
- * Plans the live changes of an active network. DHCP and DNS entries are updated immediately. Other changes stay
- * pending, because they need a restart that would disconnect the network's guests.
- */
+/** Only DHCP and DNS entries change live. Other changes need a restart, which would disconnect the guests. */
 import { type NetworkSection, parseXml, writeXml } from "@berth/domain-xml";
 import { type LiveChange, liveWork } from "./live-changes.ts";
 import type { PendingChange } from "./plan-types.ts";

@@ -13,7 +13,6 @@ import type { Step } from "./step.ts";
 
 export interface PlanViolation {
   readonly code: PlanViolationCode;
-  /** The name of the guest or network. */
   readonly name: string;
   readonly message: string;
 }
@@ -67,7 +66,6 @@ export function checkPlan(plan: Plan, context: CheckContext): readonly PlanViola
   return check.violations;
 }
 
-/** A guest's simulated state during the check. */
 interface ModelGuest {
   running: boolean;
   active: boolean;
@@ -93,9 +91,7 @@ class PlanCheck {
   readonly #domains: ReadonlyMap<string, ObservedDomain>;
   readonly #networkUuids: ReadonlyMap<string, string>;
   readonly #ownership: OwnershipMap;
-  /** Guests and networks that already have steps, by kind and name. */
   readonly #planned = new Set<string>();
-  /** Promised states by kind and name, to detect conflicting promises. */
   readonly #states = new Map<string, Set<string>>();
 
   constructor(context: CheckContext) {
@@ -252,7 +248,6 @@ class PlanCheck {
     this.add("DEFINES_ANOTHER", name, "the request says how many instances it wants");
   }
 
-  /** Checks that the XML defines the promised guest or network, with its existing UUID. */
   #checkDefinition(name: string, xml: string, element: string, observedUuid: string | undefined): void {
     const parse = parseXml(xml);
     if (!parse.ok || parse.root.name !== element) {

@@ -1,7 +1,4 @@
-/**
- * The planner's inputs and outputs, as plain data. The caller does all I/O: it asks `neededXml` what the planner needs,
- * fetches that, and calls `plan` once. The planner reads no clock and no file.
- */
+/** The planner reads no clock and no file: the caller fetches what `neededXml` lists, and calls `plan` once. */
 import type { ComparisonCache } from "@berth/domain-xml";
 import type { EnvironmentPromise, Observation, Outcome, Ownership } from "@berth/model";
 import type { DefinitionRecords } from "./applied-definition.ts";
@@ -9,27 +6,15 @@ import type { Disturbance, Step } from "./step.ts";
 
 /** Configuration that affects plans but is not part of any promise. */
 export interface PlannerSettings {
-  /**
-   * How long a guest may take to power off before it is destroyed. @default 60000, which is enough for common operating
-   * systems
-   */
+  /** Time to power off before a guest is destroyed. @default 60000, which is enough for common operating systems */
   readonly shutdownTimeoutMs: number;
   /** The goal of `create` and `running` where the guest may not run. @default "down", which frees the host's memory */
   readonly notOwnedState: "down" | "suspended";
-  /**
-   * Absolute path of the directory for disks of guests that are built from resources. @default
-   * "/var/lib/libvirt/images", as in libvirt
-   */
+  /** Absolute path for the disks of guests built from resources. @default "/var/lib/libvirt/images", as in libvirt */
   readonly volumeFolder: string;
-  /**
-   * The vSphere datastore for disks of guests that are built from resources. @default "datastore1", as on a new ESX
-   * host
-   */
+  /** vSphere datastore for the disks of guests built from resources. @default "datastore1", as on a new ESX host */
   readonly datastore: string;
-  /**
-   * Mixed into the UUIDs and MAC addresses that Berth derives from guest names, so that two fleets on one network
-   * differ. @default ""
-   */
+  /** Mixed into derived UUIDs and MAC addresses, so that two fleets on one network differ. @default "" */
   readonly identitySeed: string;
 }
 
@@ -50,7 +35,6 @@ export interface XmlNames {
   readonly active: readonly string[];
 }
 
-/** What the caller must fetch to complete a {@link PlanInput}. */
 export interface NeededXml {
   readonly domains: XmlNames;
   readonly networks: XmlNames;
@@ -74,7 +58,6 @@ export interface XmlTexts {
   readonly redacted?: ReadonlySet<string>;
 }
 
-/** The data that {@link NeededXml} asked for. */
 export interface FetchedXml {
   readonly domains: XmlTexts;
   readonly networks: XmlTexts;
@@ -102,33 +85,25 @@ export interface PlanInput {
   readonly cache?: ComparisonCache;
 }
 
-/**
- * The state that a promise's steps lead to. `unchanged` means that the guest is neither started nor stopped, as when
- * its owner is unknown.
- */
+/** `unchanged` means that the guest is neither started nor stopped, as when its owner is unknown. */
 export type Goal = "running" | "suspended" | "down" | "deleted" | "unchanged" | "active" | "inactive";
 
 /** A difference that this plan does not apply to the running guest or network. */
 export interface PendingChange {
   /** The difference, such as `vcpu: 4 wanted, 2 now`. */
   readonly what: string;
-  /** Why the change is pending. */
   readonly why: string;
   /** What it takes for the change to take effect. */
   readonly tag: Disturbance;
 }
 
-/**
- * A disk of the guest no longer matches policy, and is left as it is. A restart does not resolve that: policy must be
- * updated.
- */
+/** A disk that no longer matches policy and is left as it is. A restart does not help: policy must be updated. */
 export interface PolicyDrift {
   /** The difference, such as `vda is on /ssd/db.img, not on /hdd/db.img`. */
   readonly what: string;
   readonly remedy: string;
 }
 
-/** Why a promise cannot be planned. Codes are stable, messages are not. */
 export interface PlanFailure {
   readonly code: PlanFailureCode;
   readonly message: string;
@@ -166,15 +141,10 @@ export type PlanFailureCode =
 /** The plan for one promise. It is printed as JSON, so its field names are fixed. */
 export interface PromisePlan {
   readonly promise: EnvironmentPromise;
-  /**
-   * 0: networks start; 1: guests stop; 2: guests start or change; 3: networks stop. Items of one stage are independent.
-   */
+  /** Networks start (0), guests stop (1), start or change (2), networks stop (3). A stage's items are independent. */
   readonly stage: 0 | 1 | 2 | 3;
   readonly goal: Goal;
-  /**
-   * The goal on this host, with the reason if it differs from the promised state, such as `down, because class
-   * web1_host is not defined here`.
-   */
+  /** The goal on this host for output, such as `down, because class web1_host is not defined here`. */
   readonly here: string;
   /** The observed state for output, such as `absent`, `off` or `paused (transient)`. */
   readonly from: string;
@@ -183,11 +153,8 @@ export interface PromisePlan {
   /** Set by `action_policy`: the steps are only reported, and never performed. */
   readonly withheld?: "warn" | "nop";
   readonly pending: readonly PendingChange[];
-  /** Absent if no disk has drifted. */
   readonly drift?: readonly PolicyDrift[];
-  /**
-   * The policy's definition that is in effect once the steps are done. It is recorded together with the resulting XML.
-   */
+  /** The policy's definition that is in effect once the steps are done. It is recorded with the resulting XML. */
   readonly inForce?: string;
   readonly failure?: PlanFailure;
   /** The outcome to report if `steps` is empty. */

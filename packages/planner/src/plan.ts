@@ -117,10 +117,7 @@ export function plan(input: PlanInput): Plan {
   }
 }
 
-/**
- * Like {@link plan}, but yields after each promise, so that the agent can do urgent work such as renewing its lease.
- * The plan reflects the time at which its input was taken.
- */
+/** Yields after each promise, so that the agent can renew its lease. The plan reflects the time of its input. */
 export function* planIncrementally(input: PlanInput): Generator<undefined, Plan> {
   const context = guestContext(input);
   const conflicts = conflictingPromises(input.promises);
@@ -164,7 +161,6 @@ function guestContext(input: PlanInput): GuestContext & NetworkContext {
 /** A repeated promise. `failure` is set if the promises conflict, and `undefined` if they are equivalent. */
 type Repeated = { readonly failure: PlanFailure | undefined };
 
-/** Finds promises that are about the same guest or network as another promise. */
 function conflictingPromises(promises: readonly EnvironmentPromise[]): ReadonlyMap<EnvironmentPromise, Repeated> {
   const first = new Map<string, EnvironmentPromise>();
   const repeated = new Map<EnvironmentPromise, Repeated>();

@@ -10,7 +10,6 @@ import type { GuestIntent } from "./guest-intent.ts";
 import type { StartState } from "./start-state.ts";
 import type { DomainStep } from "./step.ts";
 
-/** Returns the steps that change whether the guest runs. Define, undefine and autostart are not included. */
 export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeoutMs: number): DomainStep[] {
   const transitions = new PowerTransitions(intent, start, shutdownTimeoutMs);
   switch (intent.goal) {
@@ -26,7 +25,6 @@ export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeo
   }
 }
 
-/** Whether these steps boot the guest or restore its saved memory. */
 export function startsGuest(steps: readonly { readonly kind: string }[]): boolean {
   return steps.some((step) => step.kind === "start-domain");
 }

@@ -11,10 +11,7 @@ interface RequestError {
   readonly hint?: string;
 }
 
-/**
- * Returns all diagnostics for the promise's launch request. Never throws.
- * @param source policy source by file name
- */
+/** Never throws. `source` returns policy source by file name. */
 export function checkRequest(promise: GuestPromise, source?: SourceLookup): readonly Diagnostic[] {
   const { spec } = promise.resources;
   if (spec === undefined) return [];
@@ -83,7 +80,6 @@ function kindOf(value: unknown): string {
   return typeof value === "number" ? "a number" : value === null ? "null" : "an object";
 }
 
-/** Parses a launch request, or returns the syntax error and its offset. */
 export function parseRequest(
   text: string,
 ): { readonly request: Readonly<Record<string, unknown>> } | { readonly fault: string; readonly offset: number } {
@@ -97,10 +93,7 @@ export function parseRequest(
   }
 }
 
-/**
- * JSON.parse does not report an offset for every error, so this bisects for the longest prefix that could still be
- * valid JSON.
- */
+/** JSON.parse does not report an offset for every error, so this bisects for the longest valid prefix. */
 function faultOffset(text: string): number {
   let [good, bad] = [0, text.length];
   while (bad - good > 1) {

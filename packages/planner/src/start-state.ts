@@ -5,14 +5,12 @@ export type PowerState = "absent" | "off" | "running" | "paused" | "crashed" | "
 
 export interface StartState {
   readonly power: PowerState;
-  /** Whether the guest has no persistent definition, and disappears when it stops. */
   readonly transient: boolean;
   /** The next start restores saved memory instead of booting. */
   readonly managedSave: boolean;
   readonly autostart: boolean;
 }
 
-/** Returns the start state of an observed domain, or of an absent one for `undefined`. */
 export function startState(domain: ObservedDomain | undefined): StartState {
   if (domain === undefined) return { power: "absent", transient: false, managedSave: false, autostart: false };
   return {
@@ -43,7 +41,6 @@ function powerOf(domain: ObservedDomain): PowerState {
   }
 }
 
-/** Describes the state for output, such as `paused (transient)`. */
 export function describeStart(start: StartState): string {
   const saved = start.managedSave && start.power === "off" ? "off with its memory saved" : start.power;
   const label = saved === "shutting-down" ? "shutting down" : saved;

@@ -32,10 +32,7 @@ export type DomainStep = StepBase & {
   readonly domain: string;
 } /** `otherwise` is the fallback if the hypervisor rejects `xml`. */ & (
     | { readonly kind: "define-domain"; readonly xml: string; readonly otherwise?: string }
-    /**
-     * Starts the guest, paused if `paused` is set. A managed save image is discarded with `discardSave`, and restored
-     * otherwise.
-     */
+    /** A managed save image is discarded with `discardSave`, and restored otherwise. */
     | { readonly kind: "start-domain"; readonly paused: boolean; readonly discardSave: boolean }
     | { readonly kind: "resume-domain" }
     /** Wakes a guest that has suspended itself to memory (`pm-suspended`). */
@@ -47,23 +44,14 @@ export type DomainStep = StepBase & {
      */
     | { readonly kind: "shutdown-domain"; readonly timeoutMs: number; readonly askOnly?: true }
     | { readonly kind: "destroy-domain" }
-    /**
-     * Removes the definition, managed save image and snapshot metadata, but never a disk, the UEFI variables or the TPM
-     * state.
-     */
+    /** Also removes the managed save image and snapshot metadata, but never disks, UEFI variables or TPM state. */
     | { readonly kind: "undefine-domain" }
     | { readonly kind: "remove-managed-save" }
     | { readonly kind: "set-vcpus"; readonly count: number; readonly live: boolean; readonly config: boolean }
     | { readonly kind: "set-memory"; readonly kib: number; readonly live: boolean; readonly config: boolean }
-    /**
-     * Attaches, detaches or updates a device of a running guest. An update changes, for example, a drive's medium or a
-     * NIC's network.
-     */
+    /** For a running guest. An update changes, for example, a drive's medium or a NIC's network. */
     | { readonly kind: "change-device"; readonly how: "attach" | "detach" | "update"; readonly xml: string }
-    /**
-     * Sets a running guest's title, description or metadata element; an empty value removes it. An element is
-     * identified by its namespace.
-     */
+    /** For a running guest. An empty value removes the entry. An element is identified by its namespace. */
     | {
         readonly kind: "set-metadata";
         readonly what: "title" | "description" | "element";
@@ -71,7 +59,6 @@ export type DomainStep = StepBase & {
         readonly prefix?: string;
         readonly namespace?: string;
       }
-    /** Adds and removes I/O threads of a running guest, by ID. */
     | { readonly kind: "set-iothreads"; readonly add: readonly number[]; readonly remove: readonly number[] }
     /** Pins a thread of a running guest to the host CPUs in `processors`, such as `0-3,^1`. @default all CPUs */
     | {
@@ -119,7 +106,6 @@ export type GrowthStep = StepBase & {
 
 export type VolumeStep = StepBase & {
   readonly kind: "create-volume";
-  /** The guest that the volume is for. */
   readonly domain: string;
   /** Absolute path of the qcow2 file. Its directory becomes a `dir` pool if it is not in a pool yet. */
   readonly path: string;

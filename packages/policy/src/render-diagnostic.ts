@@ -1,16 +1,10 @@
-/**
- * Renders a diagnostic for a terminal: a line `file:line:column: severity: message [CODE]`, the source line with a
- * caret, and the suggested replacement. The result is plain text; the caller may add color.
- */
+/** Renders `file:line:column: severity: message [CODE]`, the source line with a caret, and the hint, as plain text. */
 import { type Diagnostic, formatPosition, type SourcePosition } from "@berth/model";
 
 /** Maximum width of the source excerpt in UTF-16 code units: a terminal's width minus the gutter. */
 const widthMax = 110;
 
-/**
- * @param source the contents of the file that the diagnostic refers to; without it, no source line is shown
- * @returns one or more lines without a final newline
- */
+/** The result has no final newline. Without `source`, the contents of the diagnostic's file, it shows no excerpt. */
 export function renderDiagnostic(diagnostic: Diagnostic, source?: string): string {
   const { position, severity, message, code, hint } = diagnostic;
   const lines = [`${formatPosition(position)}: ${severity}: ${message} [${code}]`];
@@ -36,10 +30,7 @@ function renderSourceLine(position: SourcePosition, length: number, source: stri
   return [`  ${gutter} | ${shown}`, `  ${" ".repeat(gutter.length)} | ${before}${carets}`];
 }
 
-/**
- * Returns the offset at which the excerpt of a long line starts, so that the caret and some preceding text stay
- * visible.
- */
+/** The excerpt of a long line starts where the caret and some preceding text stay visible. */
 function windowStart(caretAt: number, length: number, lineLength: number): number {
   if (lineLength <= widthMax) return 0;
   const wanted = Math.min(length, widthMax / 2);

@@ -1,7 +1,4 @@
-/**
- * Addresses in member lists and join tokens. A wildcard (`0.0.0.0`) is replaced by the machine's own addresses, and
- * addresses with port 0 are omitted.
- */
+/** In member lists and join tokens, `0.0.0.0` is replaced by the machine's own addresses, and port 0 is left out. */
 import { networkInterfaces } from "node:os";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
@@ -11,7 +8,6 @@ export const defaultPort = 7946;
 
 export const defaultListen: readonly string[] = [`/ip4/0.0.0.0/tcp/${defaultPort}`];
 
-/** A local address, as reported by `os.networkInterfaces`. */
 export interface OwnAddress {
   readonly interfaceName: string;
   readonly family: string;
@@ -42,7 +38,6 @@ export function reachableAddresses(listen: readonly string[], own: readonly OwnA
   return [...new Set(found)];
 }
 
-/** Filters out the addresses that this machine has on a host-internal interface. */
 export function withoutHostInternal(
   addresses: readonly string[],
   own: readonly OwnAddress[] = ownAddresses(),
@@ -51,20 +46,15 @@ export function withoutHostInternal(
   return addresses.filter((address) => !internal.includes(portPattern.exec(address)?.[2] ?? ""));
 }
 
-/** Returns the IP address or DNS name in a multiaddr. */
 export function hostOf(address: Multiaddr): string {
   return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
 }
 
-/** Returns the address in canonical form and without the peer id. */
 export function dialedAddress(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, "");
 }
 
-/**
- * Returns one local IPv4 address for each interface that may reach other hosts. Falls back to internal interfaces such
- * as loopback if there is none.
- */
+/** One IPv4 address per interface that may reach other hosts or, if there is none, per internal interface. */
 export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): string[] {
   const all = own.filter(({ family }) => family === "IPv4");
   const outside = all.filter(({ internal, interfaceName }) => !internal && !hostInternal.test(interfaceName));
@@ -74,7 +64,6 @@ export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): strin
   return [...first.values()];
 }
 
-/** Increments the port of each address. Port 0 (any port) is unchanged. */
 export function withNextPort(addresses: readonly string[]): string[] {
   return addresses.map((address) => {
     const port = Number(/\/tcp\/(\d+)$/.exec(address)?.[1] ?? 0);
@@ -82,15 +71,10 @@ export function withNextPort(addresses: readonly string[]): string[] {
   });
 }
 
-/**
- * The supported protocol stacks. multiaddr also accepts Unix socket paths and many transports that no agent supports.
- */
+/** multiaddr also accepts Unix socket paths and many transports that no agent supports. */
 const supportedProtocols = /^(ip4|ip6|ip6zone\/ip6|dns|dns4|dns6)\/tcp$/;
 
-/**
- * Returns why an address cannot be dialed or listened on, or undefined if it is valid. Applies to input from both
- * operators and peers.
- */
+/** Undefined if the address can be dialed or listened on. Applies to input from both operators and peers. */
 export function addressError(address: string): string | undefined {
   let protocols: string;
   try {
@@ -111,11 +95,7 @@ export function firstAddressError(addresses: readonly string[]): string | undefi
   return addresses.map(addressError).find((fault) => fault !== undefined);
 }
 
-/**
- * Validates addresses. `setting` is the name to use in the error message.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** `setting` names the addresses in the error message. @throws AgentError CONFIG_INVALID */
 export function checkAddresses(addresses: readonly string[], setting?: string): void {
   const fault = firstAddressError(addresses);
   if (fault === undefined) return;

@@ -7,17 +7,10 @@ import type { PeerTally } from "../peer-tally.ts";
 import { addressError, dialedAddress, withoutHostInternal } from "./addresses.ts";
 import { MdnsClient } from "./mdns-client.ts";
 
-/** The standard mDNS port. */
 const defaultPort = 5353;
-/**
- * Only in fleets up to this size do all hosts respond while a member is missing. In larger fleets the responses would
- * flood the network.
- */
+/** Up to this fleet size all hosts respond while a member is missing. More responses would flood the network. */
 const respondersMax = 32;
-/**
- * Delays before discovery starts and stops. An ordinary restart is over within the first; peers may still be querying
- * during the second.
- */
+/** An ordinary restart is over within the start delay. Peers may still be querying during the stop delay. */
 const startDelayMs = 5_000;
 const stopDelayMs = 60_000;
 /** Limit on discovered addresses per member, against forged responses. */
@@ -29,7 +22,6 @@ export interface LanDiscoveryInit {
   readonly tally: PeerTally;
   /** UDP port. Tests use a different one. @default 5353 */
   readonly port?: number | undefined;
-  /** Whether to run discovery even while all members are reachable. */
   readonly always: boolean;
 }
 
@@ -41,9 +33,6 @@ export interface LanDependencies {
 /** In mode `asks` the host sends queries and responds to them. In mode `answers` it only responds. */
 export type LanMode = "off" | "answers" | "asks";
 
-/**
- * Chooses the discovery mode: a host that reaches no peer sends queries, and a host that reaches some only responds.
- */
 export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
   if (heard === all) return "off";
   if (heard === 0) return "asks";
@@ -72,10 +61,7 @@ export class LanDiscovery {
     return this.#found.get(peerId) ?? [];
   }
 
-  /**
-   * Returns a service that libp2p starts and stops with the node. It is not registered as peer discovery, because
-   * libp2p would then store every machine that ever responded.
-   */
+  /** Not registered as peer discovery, because libp2p would then store every machine that ever responded. */
   service(deps: LanDependencies): { start(): Promise<void>; stop(): Promise<void> } {
     return {
       start: async () => {
@@ -135,7 +121,6 @@ export class LanDiscovery {
   }
 }
 
-/** Debounces the discovery mode: it is raised after a short delay and lowered only after a longer one. */
 export class LanSwitch {
   #mode: LanMode;
   #wanted: LanMode;
@@ -150,7 +135,6 @@ export class LanSwitch {
     return this.#mode;
   }
 
-  /** Returns the new mode if it has changed. */
   update(nowMs: number, wanted: LanMode): LanMode | undefined {
     if (wanted !== this.#wanted) {
       this.#wanted = wanted;

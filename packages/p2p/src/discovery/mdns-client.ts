@@ -1,19 +1,17 @@
 /**
- * Sends multicast DNS queries and responses on each of this machine's networks. libp2p's own discovery lets the kernel
- * choose the interface, so its queries follow the default route. They are lost without one, as on an isolated network.
+ * libp2p's own discovery sends its queries along the default route, so they are lost on an isolated network. This
+ * client uses each of the machine's networks.
  */
 import { isPrivate } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import multicastDns, { type MulticastDNS, type QueryPacket, type ResponsePacket } from "multicast-dns";
 import { hostNetworks } from "./addresses.ts";
 
-/** Interval between queries, and between scans of this machine's networks, in ms. */
 const intervalMs = 10_000;
 /** Size limit of a string in a TXT record (RFC 6763, 6.1). */
 const recordBytes = 255;
 
 export interface MdnsClientInit {
-  /** The service name to query. Only hosts with the same service name respond. */
   readonly service: string;
   readonly port: number;
   /** Whether to repeat the query periodically. Otherwise the host queries once and then only responds. */
@@ -26,7 +24,6 @@ export interface MdnsClientInit {
 
 export class MdnsClient {
   readonly #init: MdnsClientInit;
-  /** One socket per network, keyed by local address. */
   readonly #sockets = new Map<string, MulticastDNS>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -108,10 +105,7 @@ export class MdnsClient {
   }
 }
 
-/**
- * Selects the private addresses. Loopback addresses are used only if there are no others, as on a machine without a
- * network.
- */
+/** Announces private addresses, and loopback only if there are no others, as on a machine without a network. */
 function addressesToAnnounce(addresses: readonly string[]): readonly string[] {
   const local = addresses.filter((address) => isPrivate(multiaddr(address)));
   const others = local.filter((address) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(address));

@@ -1,7 +1,6 @@
 /**
- * Resolves the host names of unreachable members in DNS. Addresses change more often than names, and the member list
- * cannot be updated while its signer is unreachable. A host found this way must still authenticate with the member's
- * key.
+ * Addresses change more often than names, and the member list cannot be updated while its signer is unreachable. A host
+ * found in DNS must still authenticate with the member's key.
  */
 import type { HostId } from "@berth/claims";
 import type { Member } from "../peer-network.ts";
@@ -9,7 +8,6 @@ import { defaultPort, hostNetworks } from "./addresses.ts";
 
 /** How long a member must be unreachable before its name is looked up. An ordinary restart is over by then. */
 const delayMs = 5_000;
-/** Interval between lookups of the same name. */
 const retryMs = 30_000;
 
 /** Resolves a name to its addresses. Throws if the name has none. */
@@ -31,7 +29,6 @@ export class NameLookup {
     this.#resolve = components.resolve;
   }
 
-  /** Returns the member's resolved addresses that are not already in the member list. */
   addressesOf({ hostId, addresses }: Member): readonly string[] {
     return this.#unreachable.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
   }
@@ -71,10 +68,7 @@ function isDue(known: LookupState | undefined, nowMs: number): boolean {
   return known !== undefined && nowMs - known.unreachableSinceMs >= delayMs && nowMs - known.lookedUpMs >= retryMs;
 }
 
-/**
- * Excludes this machine's addresses. Debian maps a host's own name to 127.0.1.1, and a copied `/etc/hosts` does so for
- * another host's name.
- */
+/** Debian maps a host's own name to 127.0.1.1, and a copied `/etc/hosts` does so for another host's name. */
 function isRemote({ address }: { readonly address: string }): boolean {
   return !/^127\.|^::1$|^fe80:/.test(address) && !hostNetworks().includes(address);
 }

@@ -61,8 +61,7 @@ async function receive(stream: Stream, connection: Connection, receiver: Receive
     }
     await messages.write({ t: "heard" } satisfies z.infer<typeof ackSchema>);
     await stream.close({ signal });
-    // A removed host leaves the network immediately. If that dropped the acknowledgment, the sender would retry for a
-    // month.
+    // A removed host leaves at once. If that dropped the acknowledgment, the sender would retry for a month.
     await disconnected(connection);
     receiver.onDocument(member, notice.value.document);
   } catch (error) {

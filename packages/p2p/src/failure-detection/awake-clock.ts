@@ -6,7 +6,6 @@
 /** How long after a late tick the process still counts as lagging. */
 const lagMemoryMs = 1_000;
 
-/** A monotonic clock in milliseconds, minus this process's accumulated lag. */
 export class AwakeClock {
   readonly #read: () => number;
   #tickMs: number;
@@ -20,9 +19,7 @@ export class AwakeClock {
     this.#tickedMs = read();
   }
 
-  /** Milliseconds since an arbitrary origin. */
   get nowMs(): number {
-    // Anything beyond one tick plus its tolerance is a stall of this process and is not counted.
     const sinceTick = this.#read() - this.#tickedMs;
     return this.#tickedMs - this.#lagMs + Math.min(sinceTick, 2 * this.#tickMs);
   }

@@ -15,26 +15,21 @@ export interface AnnouncedRun {
   readonly at: string;
 }
 
-/** Two concurrent agent runs with the same host key. */
 export interface Clones {
   readonly kept: AnnouncedRun;
   readonly refused: AnnouncedRun;
 }
 
-/**
- * The conclusion from a hello. `moved` means a new run at another address, so the previous address should be probed.
- */
+/** `moved` means a new run at another address, so the previous address should be probed. */
 export type HelloVerdict =
   | { readonly kind: "ordinary" }
   | { readonly kind: "moved"; readonly former: AnnouncedRun }
   | { readonly kind: "clones"; readonly clones: Clones };
 
-/** Number of agent runs remembered per host. */
 const runsMax = 8;
 /** How long a clone is reported after its last activity. */
 const reportMs = 120_000;
 
-/** Whether a connection comes from a second machine with the key of a reachable member. */
 export type ClonePredicate = (peerId: PeerId, address: Multiaddr) => boolean;
 
 interface HostRuns {
@@ -48,11 +43,6 @@ interface HostRuns {
 export class CloneDetector {
   readonly #known = new Map<HostId, HostRuns>();
 
-  /**
-   * Records a hello and classifies it.
-   *
-   * @param isPreviousReachable whether the previous run was reachable until this hello
-   */
   onHello(host: HostId, run: AnnouncedRun, isPreviousReachable: boolean, nowMs: number): HelloVerdict {
     const known = this.#known.get(host);
     if (known === undefined) {
@@ -77,10 +67,7 @@ export class CloneDetector {
     return current.at === run.at || !isPreviousReachable ? { kind: "ordinary" } : { kind: "moved", former: current };
   }
 
-  /**
-   * Whether a connection with this host's key comes from the clone. `isReachable` is whether the first machine is
-   * reachable.
-   */
+  /** `isReachable` is whether the first machine is reachable. */
   refuses(host: HostId, at: string, isReachable: boolean, nowMs: number): boolean {
     const known = this.#known.get(host);
     if (known?.clones === undefined || !isReachable) return false;
@@ -90,7 +77,6 @@ export class CloneDetector {
     return true;
   }
 
-  /** Returns the two machines that share the host's key, if the clone was active recently. */
   clonesOf(host: HostId, nowMs: number): Clones | undefined {
     const known = this.#known.get(host);
     return known !== undefined && nowMs - known.seenMs < reportMs ? known.clones : undefined;

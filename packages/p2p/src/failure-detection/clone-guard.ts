@@ -13,10 +13,7 @@ import { CloneDetector, type Clones } from "./clone-detector.ts";
 import type { PeerRecord } from "./peer-record.ts";
 import { abortConnections } from "./silent-links.ts";
 
-/**
- * An agent run seen within this time counts as alive when another run sends its hello. Longer than the heartbeat
- * interval.
- */
+/** A run seen within this time counts as alive when another sends its hello. Longer than the heartbeat interval. */
 const aliveMs = 5_000;
 
 export interface CloneGuardDependencies {
@@ -60,7 +57,6 @@ export class CloneGuard {
     abortConnections(cloneConnections, "another machine with the same key connected first");
   }
 
-  /** Whether a connection comes from the member's clone. */
   refuses({ hostId }: Member, address: Multiaddr, isReachable: boolean): boolean {
     return this.#detector.refuses(hostId, hostOf(address), isReachable, this.#deps.clock.nowMs);
   }
@@ -69,10 +65,7 @@ export class CloneGuard {
     return this.#detector.clonesOf(hostId, this.#deps.clock.nowMs);
   }
 
-  /**
-   * Dials the member's previous address. If a clone has taken over the link, the original would otherwise never be
-   * dialed again.
-   */
+  /** If a clone has taken over the link, the original would otherwise never be dialed again. */
   async #dialPrevious(member: Member, at: string): Promise<void> {
     const { node, links } = this.#deps;
     const addresses = member.addresses.map((address) => multiaddr(`${address}/p2p/${member.peerId}`));

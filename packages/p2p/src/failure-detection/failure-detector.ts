@@ -22,7 +22,6 @@ export interface FailureDetectorDependencies extends Pick<SilentLinksDependencie
   readonly onDown: (event: PeerDown) => void;
 }
 
-/** Detects unreachable peers and handles their connections. */
 export class FailureDetector {
   readonly #deps: FailureDetectorDependencies;
   readonly #silent: SilentLinks;
@@ -47,7 +46,6 @@ export class FailureDetector {
     this.#due = setTimeout(() => this.check(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
   }
 
-  /** Reports a peer as down, unless it is already down. */
   reportDown(record: PeerRecord, reason: PeerDown["reason"]): void {
     const { clock, suspicions, onDown } = this.#deps;
     const now = clock.nowMs;

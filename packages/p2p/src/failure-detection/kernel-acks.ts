@@ -25,12 +25,9 @@ export type DeliveryState = "arrived" | "under-way" | "repeated" | "repeated-lar
 /** Up to this many bytes fit into one packet at IPv6's minimum MTU of 1,280 bytes. */
 const largeBytes = 1_200;
 
-/** Delivery states, keyed by remote address and port. */
 export type KernelAcks = ReadonlyMap<string, DeliveryState>;
 
-/**
- * Reads the delivery state of every TCP connection of this host. The result is empty if the kernel has no such table.
- */
+/** The result is empty if the kernel has no such table. */
 export async function readKernelAcks(): Promise<KernelAcks> {
   const texts = await Promise.all(
     tables.map((path) =>
@@ -43,13 +40,9 @@ export async function readKernelAcks(): Promise<KernelAcks> {
   return parseKernelAcks(texts.join("\n"));
 }
 
-/** Delivery states from best to worst. */
 const deliveryStates: readonly DeliveryState[] = ["arrived", "under-way", "repeated", "repeated-large"];
 
-/**
- * Parses the lines of `/proc/net/tcp` and `tcp6`. If two connections have the same remote endpoint, the worse state is
- * used.
- */
+/** If two connections have the same remote endpoint, the worse state is used. */
 export function parseKernelAcks(text: string): KernelAcks {
   const acks = new Map<string, DeliveryState>();
   for (const line of text.split("\n")) {
@@ -76,10 +69,7 @@ export function deliveryStateAt(acks: KernelAcks, remote: Multiaddr): DeliverySt
   return acks.get(keyOf(ip.value, ip.name === "ip4" ? "ipv4" : "ipv6", port.value));
 }
 
-/**
- * Parses an endpoint such as `0100007F:1F0A`. The address consists of 32-bit words in native byte order, which is
- * little-endian wherever Berth runs.
- */
+/** In `0100007F:1F0A`, the address is 32-bit words in native byte order, which is little-endian wherever Berth runs. */
 function keyOfHex(text: string): string {
   const [address = "", port = ""] = text.replace(mapped, "").split(":");
   const bytes = Buffer.from(address, "hex");
@@ -89,7 +79,6 @@ function keyOfHex(text: string): string {
   return keyOf(ip ?? "", isIPv4 ? "ipv4" : "ipv6", String(Number.parseInt(port, 16)));
 }
 
-/** Returns a canonical key for an endpoint, whichever notation the address uses. */
 function keyOf(address: string, family: "ipv4" | "ipv6", port: string): string {
   return `${family === "ipv4" ? address : new SocketAddress({ address, family }).address} ${port}`;
 }

@@ -6,9 +6,7 @@ import { directRate, TokenBucket } from "../transport/token-bucket.ts";
 /** The state of one member that outlives its connections. All times are read from the `AwakeClock`. */
 export class PeerRecord {
   readonly sequence = new GossipSequence();
-  /** Rate limit for the member's gossip. */
   readonly gossipBucket = new TokenBucket();
-  /** Rate limit for frames on the member's link. */
   readonly linkBucket = new TokenBucket(directRate);
   /** When the peer was probed, directly and through others; undefined while it is reachable. */
   suspectedMs: number | undefined;
@@ -25,7 +23,6 @@ export class PeerRecord {
   #sinceMs: number;
   #receivedMs: number | undefined;
   #features: readonly string[] = [];
-  /** Other hosts that reached the peer, and when they did. */
   readonly #reachableFrom = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
@@ -61,7 +58,6 @@ export class PeerRecord {
     else this.#reachableFrom.set(host, atMs);
   }
 
-  /** Returns the hosts that have reached the peer since `sinceMs`. */
   reachableFromSince(sinceMs: number): HostId[] {
     return [...this.#reachableFrom].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
@@ -74,10 +70,7 @@ export class PeerRecord {
     return nowMs - (this.#receivedMs ?? this.#sinceMs);
   }
 
-  /**
-   * Marks the peer as up and returns the event to emit, or undefined if it was already up. `isSameLink` means that the
-   * link was only silent, and there was no new hello.
-   */
+  /** Returns undefined if the peer was already up. `isSameLink`: the link was only silent, with no new hello. */
   up(nowMs: number, features: readonly string[], isSameLink: boolean): PeerUp | undefined {
     const wasReachable = this.#receivedMs !== undefined;
     const downMs = nowMs - this.#sinceMs;
@@ -89,10 +82,7 @@ export class PeerRecord {
     return { kind: "up", host: this.#member.hostId, ...(wasReachable && { downMs }), isSameLink, features };
   }
 
-  /**
-   * Marks the peer as down and returns the event to emit, or undefined if it was not up. Only probe replies since
-   * `sinceMs` count.
-   */
+  /** Returns undefined if the peer was not up. Only probe replies since `sinceMs` count. */
   down(nowMs: number, reason: PeerDown["reason"], sinceMs: number): PeerDown | undefined {
     if (this.#state !== "up") return undefined;
     this.#enter("down", nowMs);
@@ -102,12 +92,10 @@ export class PeerRecord {
     return { kind: "down", host: this.#member.hostId, reason, heardAgeMs: this.silentMs(nowMs), heardBy };
   }
 
-  /** Marks the peer as connected, but without a common protocol version. */
   incompatible(nowMs: number): void {
     if (this.#state === "down") this.#enter("incompatible", nowMs);
   }
 
-  /** Returns the member's status. Probe replies from before `sinceMs` are stale and ignored. */
   status(
     nowMs: number,
     sinceMs: number,

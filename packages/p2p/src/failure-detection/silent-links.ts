@@ -41,10 +41,7 @@ export class SilentLinks {
     else void this.#closeIfBroken(record);
   }
 
-  /**
-   * Closes the connection of a peer that is still up, if the kernel is retransmitting on it. The kernel is queried at
-   * most once per `intervalMs`.
-   */
+  /** For a peer that is still up. The kernel is queried at most once per `intervalMs`. */
   async closeIfRetransmitting(
     record: PeerRecord,
     connection: Connection,

@@ -69,10 +69,7 @@ export class Suspicions {
     if (nowMs - record.indirectProbeMs > suspectMs + confirmMs) this.#probeIndirectly(record, nowMs);
   }
 
-  /**
-   * Responds to a peer's probe. If the target has been quiet here too, this host probes it immediately instead of
-   * waiting.
-   */
+  /** If the target has been quiet here too, this host probes it immediately instead of waiting. */
   onProbe(from: PeerLink, { host }: Probe, nowMs: number): void {
     const { self, record, timing, links } = this.#deps;
     if (host === self) {

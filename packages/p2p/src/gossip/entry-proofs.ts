@@ -10,10 +10,7 @@ import { RecentMap } from "./recent-map.ts";
 
 /** Size of the cache of verified entries. After a reconnect, every peer sends the same entries again. */
 const verifiedMax = 16_384;
-/**
- * Size of the cache of this host's own signatures. Entries are sent again after digest exchanges, on connect and on
- * request.
- */
+/** This host's signatures are cached, since entries are resent after digest exchanges, on connect and on request. */
 const signedMax = 8_192;
 
 /**
@@ -45,10 +42,7 @@ export class EntryProofs {
     return { ...message, entries };
   }
 
-  /**
-   * Returns the message without the entries that cannot be authenticated. The connection authenticates the sender's own
-   * entries; relayed entries need their origin's signature.
-   */
+  /** The connection authenticates the sender's own entries. Relayed ones are dropped without a valid signature. */
   checked(from: HostId, message: Message, members: MemberList): Message {
     if (message.kind !== "gossip-push") return message;
     const entries = message.entries.filter((entry) => entry.origin === from || this.#isVerified(entry, members, from));

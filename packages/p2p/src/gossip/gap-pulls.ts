@@ -12,11 +12,8 @@ import type { ProtocolNames } from "../transport/protocol-names.ts";
 import type { GossipHistory } from "./gossip-history.ts";
 import type { Gap } from "./gossip-sequence.ts";
 
-/** Limit on batches per response. */
 const responseBatchesMax = 64;
-/**
- * Limit on concurrent pulls. A host that misses batches from many peers is overloaded, and each pull costs a stream.
- */
+/** A host that misses batches from many peers is overloaded, and each concurrent pull costs a stream. */
 const pullsMax = 4;
 const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
 
@@ -52,10 +49,7 @@ export class GapPulls {
     return !this.#pulling.has(host) && this.#pulling.size < pullsMax;
   }
 
-  /**
-   * Pulls the batches of a gap. Those that arrive are delivered like gossip; the rest are requested again at the next
-   * check.
-   */
+  /** Batches that arrive are delivered like gossip. The rest are requested again at the next check. */
   async pull(member: Member, connection: Connection, major: number, gap: Gap): Promise<void> {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);

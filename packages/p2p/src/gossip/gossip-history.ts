@@ -1,17 +1,13 @@
 import { historyBatches, historyBytes } from "../peer-limits.ts";
 import type { GossipPosition } from "../schemas/frame-schema.ts";
 
-/** This host's most recent batches, encoded, for peers that missed some. Bounded by count and by size. */
 export class GossipHistory {
   readonly life: number;
   readonly #batches = new Map<number, Uint8Array>();
   #bytes = 0;
   #seq = 0;
 
-  /**
-   * @param life the number of the agent run, normally larger than any earlier one of this host. If the clock was set
-   * back, recovery costs one digest exchange.
-   */
+  /** `life` numbers the agent run and normally rises. A clock that was set back costs one digest exchange. */
   constructor(life: number) {
     this.life = life;
   }
@@ -26,8 +22,7 @@ export class GossipHistory {
 
   add(bytes: Uint8Array): void {
     this.#seq += 1;
-    // Copy the bytes: the encoder returns a view of a shared buffer, and keeping the view would retain the whole
-    // buffer.
+    // Copied, because the encoder returns a view that would retain the whole shared buffer.
     this.#batches.set(this.#seq, new Uint8Array(bytes));
     this.#bytes += bytes.length;
     for (const [seq, old] of this.#batches) {

@@ -18,10 +18,7 @@ export interface Gap {
   readonly to: number;
 }
 
-/**
- * A `new` batch must be delivered. A `duplicate` arrived twice because this host pulled it. A `replayed` batch has no
- * such explanation.
- */
+/** A `duplicate` arrived twice because this host pulled it. A `replayed` batch has no such explanation. */
 export type Arrival = "new" | "duplicate" | "replayed";
 
 export class GossipSequence {
@@ -35,7 +32,6 @@ export class GossipSequence {
   readonly #above = new Set<number>();
   readonly #pulled = new Set<number>();
 
-  /** Returns the number of batches given up as lost since the last call. */
   takeLost(): number {
     const lost = this.#lost;
     this.#lost = 0;
@@ -52,17 +48,13 @@ export class GossipSequence {
     return this.#pullsWithoutGossip;
   }
 
-  /**
-   * Handles the agent run and position in the origin's hello. Batches from before a newly seen run's position are not
-   * requested.
-   */
+  /** Batches from before a newly seen run's position are not requested. */
   onHello(position: GossipPosition): void {
     if (position.life === this.#life) this.announce(position);
     else this.#begin(position.life, position.seq);
     this.#pullsWithoutGossip = 0;
   }
 
-  /** Handles the position in the origin's heartbeat. */
   announce(position: GossipPosition): void {
     if (position.life !== this.#life || position.seq <= this.#highest) return;
     this.#raise(position.seq);
@@ -121,8 +113,7 @@ export class GossipSequence {
   }
 
   #giveUp(to: number): void {
-    // Iterate over the received numbers instead of the missing ones, so that a huge bogus number does not cause a huge
-    // loop.
+    // Iterate over the received numbers, not the missing ones, so that a huge bogus number causes no huge loop.
     let received = 0;
     for (const seq of this.#above) {
       if (seq > to) continue;
@@ -135,7 +126,6 @@ export class GossipSequence {
     this.#advance();
   }
 
-  /** Advances `#upTo` over all consecutive numbers that have arrived. */
   #advance(): void {
     const before = this.#upTo;
     while (this.#above.delete(this.#upTo + 1)) this.#upTo += 1;

@@ -34,7 +34,6 @@ export interface GossipTopicEvents {
   readonly onMessage: (member: Member, message: Message) => void;
 }
 
-/** The result of `missingPart` when gossipsub has no outbound stream to the peer. */
 export const missingOutboundStream = "an outbound gossip stream";
 
 export class GossipTopic {
@@ -73,7 +72,6 @@ export class GossipTopic {
     this.#scoreDecay?.stop();
   }
 
-  /** Publishes a message. An oversized push is split in half, recursively. */
   publish(message: Message): SendOutcome {
     const { self, guards, tally, node, names } = this.#deps;
     const batch: GossipBatch = { t: "batch", ...this.history.next, origin: self, m: message };
@@ -88,10 +86,7 @@ export class GossipTopic {
     return { kind: "queued" };
   }
 
-  /**
-   * Returns what is missing for gossip with a connected peer: the outbound stream, the inbound stream, or the peer's
-   * subscription.
-   */
+  /** The parts are the outbound stream, the inbound stream and the peer's subscription. */
   missingPart(peerId: PeerId, connections: readonly Connection[], major: number): string | undefined {
     const { node, names } = this.#deps;
     const protocols = names.gossip;

@@ -1,4 +1,3 @@
-/** A bounded cache that evicts its oldest key. */
 export class RecentMap<Key, Value> {
   readonly #entries = new Map<Key, Value>();
   readonly #capacity: number;

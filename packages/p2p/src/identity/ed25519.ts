@@ -4,7 +4,6 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject 
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 const publicPrefix = Buffer.from("302a300506032b6570032100", "hex");
 
-/** Imports a private key. `raw` starts with the 32-byte seed. */
 export function privateKeyOf(raw: Uint8Array): KeyObject {
   const key = Buffer.concat([privatePrefix, raw.subarray(0, 32)]);
   return createPrivateKey({ key, format: "der", type: "pkcs8" });

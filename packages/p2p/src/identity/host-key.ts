@@ -8,7 +8,6 @@ import { createKeyFile, type KeyFileKind, readKeyFile, removeKeyFile, replaceKey
 
 /** A host's identity. Whoever has the private key is accepted as this host. */
 export interface HostKey {
-  /** The public key as a libp2p peer id, as it appears in member lists. */
   readonly peerId: string;
   readonly privateKey: Ed25519PrivateKey;
   /** The same key for node:crypto, which signs at a third of libp2p's cost. */
@@ -23,10 +22,8 @@ const kind: KeyFileKind = {
 };
 
 /**
- * The host's Ed25519 key: `host.key` in the state directory, created on first use. A file that is corrupt or readable
- * by others is refused, not replaced: a new key would be a new host, and its guests would have two owners.
- *
- * @throws AgentError STATE_FILE_CORRUPT
+ * Creates `host.key` on first use. A file that is corrupt or readable by others is refused, not replaced: a new key
+ * would be a new host, and its guests would have two owners. @throws AgentError STATE_FILE_CORRUPT
  */
 export async function loadHostKey(stateDir: string): Promise<HostKey> {
   const path = join(stateDir, hostKeyFile);
@@ -43,11 +40,7 @@ export interface NextHostKey extends HostKey {
   install(): void;
 }
 
-/**
- * Creates the next host key, or reuses the key of an interrupted rotation.
- *
- * @throws AgentError STATE_FILE_CORRUPT
- */
+/** Reuses the key of an interrupted rotation. @throws AgentError STATE_FILE_CORRUPT */
 export function prepareNextHostKey(stateDir: string): NextHostKey {
   const path = join(stateDir, `${hostKeyFile}.next`);
   createKeyFile(path, kind, createRawKey());
@@ -59,12 +52,10 @@ export function prepareNextHostKey(stateDir: string): NextHostKey {
   return { ...toHostKey(raw), install };
 }
 
-/** An in-memory key, for tests. */
 export async function createHostKey(): Promise<HostKey> {
   return toHostKey(createRawKey());
 }
 
-/** Returns the public key in a peer id, or undefined if the string is not an Ed25519 peer id. */
 export function publicKeyOfPeer(peerId: string): KeyObject | undefined {
   try {
     const parsed = peerIdFromString(peerId);
@@ -77,8 +68,7 @@ export function publicKeyOfPeer(peerId: string): KeyObject | undefined {
 function toHostKey(raw: Uint8Array): HostKey {
   const privateKey = privateKeyFromRaw(raw) as Ed25519PrivateKey;
   const signer = privateKeyOf(raw);
-  // libp2p imports the key for every signature, which costs more than signing. Ed25519 is deterministic, so the result
-  // is the same.
+  // libp2p imports the key for each signature, which costs more than signing. Ed25519 signatures are deterministic.
   privateKey.sign = (message, options) => {
     options?.signal?.throwIfAborted();
     return sign(null, message.subarray(), signer);

@@ -20,20 +20,14 @@ import { FileRefused, readBytes, readFailure } from "@berth/runtime/state/read-f
 export interface KeyFileKind {
   /** First field of the file, such as `berth-host-key-1`. */
   readonly header: string;
-  /** What error messages call the key, such as `host key`. */
   readonly noun: string;
-  /** The remedy to suggest for a corrupt file. */
   readonly remedy: string;
 }
 
 /** Length of a raw Ed25519 key: the seed followed by the public key, 32 bytes each. */
 const rawBytes = 64;
 
-/**
- * Reads a key file, or returns undefined if it does not exist. A file that is corrupt or readable by others is refused.
- *
- * @throws AgentError STATE_FILE_CORRUPT
- */
+/** Undefined if there is no file. @throws AgentError STATE_FILE_CORRUPT if it is corrupt or readable by others */
 export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undefined {
   const text = readPrivateFile(path, kind);
   if (text === undefined) return undefined;

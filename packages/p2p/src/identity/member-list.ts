@@ -7,13 +7,11 @@ import { addressError, dialedAddress } from "../discovery/addresses.ts";
 import type { Member, MemberRole } from "../peer-network.ts";
 
 /**
- * An immutable index of the fleet's members, by host and by peer id. An invalid address is skipped and reported in
- * `faults`. Rejecting the list instead would keep every agent from starting, because the same signed list is on every
- * disk.
+ * An invalid address is skipped and reported in `faults`. Rejecting the list instead would keep every agent from
+ * starting, because the same signed list is on every disk.
  */
 export class MemberList {
   readonly others: readonly Member[];
-  /** Members that have an invalid address, each with the reason. */
   readonly faults: ReadonlyMap<HostId, string>;
   /** This host's role, or `voter` if the host is not on the list. */
   readonly selfRole: MemberRole;
@@ -52,9 +50,7 @@ export class MemberList {
     return this.#byPeer.get(peerId);
   }
 
-  /**
-   * A member's addresses in canonical form, without those that this host has too, such as that of a host-only bridge.
-   */
+  /** Canonical addresses, without those that this host has too, such as that of a host-only bridge. */
   pathsTo({ hostId, addresses }: Member): readonly string[] {
     const known = this.#paths.get(hostId);
     if (known !== undefined) return known;
@@ -64,10 +60,7 @@ export class MemberList {
     return paths;
   }
 
-  /**
-   * Whether a member is listed with this IP address. Members that are listed by name or connect through a NAT are not
-   * recognized.
-   */
+  /** Members that are listed by name or connect through a NAT are not recognized. */
   hasAddress(ip: string): boolean {
     this.#ipAddresses ??= ipAddressesOf(this.others);
     return isIP(ip) !== 0 && this.#ipAddresses.check(ip, isIP(ip) === 6 ? "ipv6" : "ipv4");
@@ -104,10 +97,7 @@ function withoutFaults(member: Member, faults: Map<HostId, string>): Member {
   return addresses.length === member.addresses.length ? member : { ...member, addresses };
 }
 
-/**
- * Collects the members' IP addresses. Node's `BlockList` is used as a set because it also matches IPv4-mapped IPv6
- * addresses.
- */
+/** Node's `BlockList` is used as a set because it also matches IPv4-mapped IPv6 addresses. */
 function ipAddressesOf(members: readonly Member[]): BlockList {
   const ipAddresses = new BlockList();
   for (const address of members.flatMap(({ addresses }) => addresses)) {

@@ -5,12 +5,7 @@ import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 
-/**
- * The private-network key of a fleet (libp2p's `/key/swarm/psk/1.0.0/` text). A host without it cannot start a
- * handshake.
- *
- * @throws AgentError CONFIG_INVALID
- */
+/** A host cannot start a handshake without this `/key/swarm/psk/1.0.0/` key. @throws AgentError CONFIG_INVALID */
 export function loadNetworkKey(path: string): Uint8Array {
   let text: string;
   try {

@@ -29,10 +29,7 @@ export function senderTag(host: HostId): string {
   return hash("sha256", host, "hex").slice(0, 16);
 }
 
-/**
- * Returns the tag of the claimed sender, not yet verified, or undefined if the bytes cannot be a datagram of this
- * version.
- */
+/** The sender's tag is not yet verified. Undefined if the bytes cannot be a datagram of this version. */
 export function claimedSender(bytes: Buffer): string | undefined {
   const fits = bytes.length >= nonceAt + signatureBytes && bytes.length <= datagramBytesMax;
   return fits && bytes[0] === version ? bytes.toString("hex", 2, numbersAt) : undefined;

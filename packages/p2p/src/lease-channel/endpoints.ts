@@ -3,10 +3,7 @@ import type { Endpoint } from "./lease-channel.ts";
 
 const addressPattern = /^(?:\/ip6zone\/([^/]+))?\/(ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)$/;
 
-/**
- * Returns the UDP endpoints with the same host and port as a peer network address. Empty for port 0 or a name that does
- * not resolve.
- */
+/** UDP uses the host and port of the peer network address. Empty for port 0 or a name that does not resolve. */
 export async function endpointsOf(address: string): Promise<readonly Endpoint[]> {
   const [, zone, protocol = "", name = "", digits] = addressPattern.exec(address) ?? [];
   const port = Number(digits ?? 0);

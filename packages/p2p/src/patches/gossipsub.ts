@@ -25,7 +25,6 @@ interface Internals {
 
 const internals = (gossip: GossipSub) => gossip as unknown as Internals;
 
-/** Sets the mesh degree, which takes effect at gossipsub's next heartbeat. */
 export function setMeshDegree(gossip: GossipSub, degree: MeshDegree): void {
   Object.assign(internals(gossip).opts, degree);
 }
@@ -34,9 +33,7 @@ export function meshPeers(gossip: GossipSub, topic: string): readonly string[] {
   return internals(gossip).getMeshPeers(topic);
 }
 
-/**
- * Reopens the outbound stream. gossipsub tries only once per connection, and that attempt can time out on a busy peer.
- */
+/** gossipsub opens its outbound stream only once per connection, and that attempt can time out on a busy peer. */
 export function reopenStream(gossip: GossipSub, peerId: PeerId, connection: Connection): void {
   internals(gossip).outboundInflightQueue.push({ peerId, connection });
 }

@@ -15,7 +15,6 @@ const established = 3;
 
 interface WindowedStream {
   readonly state: number;
-  /** Size of the receive window in bytes. */
   readonly recvWindow: number;
   /** Unused bytes of the receive window. */
   readonly recvWindowCapacity: number;
@@ -31,9 +30,7 @@ type Bytes = Parameters<MessageStream["send"]>[0];
 /** Buffered frames are written immediately once they reach this size, so that senders see backpressure. */
 const flushBytes = 16 * 1024;
 
-/**
- * Size of a small write. With the overhead of Noise, TCP and IPv6, it stays below IPv6's minimum MTU of 1,280 bytes.
- */
+/** With the overhead of Noise, TCP and IPv6, this stays below IPv6's minimum MTU of 1,280 bytes. */
 const smallWriteBytes = 1_100;
 const smallWriters = new WeakSet<object>();
 
@@ -106,10 +103,7 @@ function coalesceWrites(muxer: MuxerOutput): void {
     bytes = 0;
     return send.call(muxer, all);
   };
-  /**
-   * Flushes and ignores errors, because there is no caller to report them to. The streams get the error from the
-   * connection.
-   */
+  /** There is no caller to report errors to. The streams get the error from the connection. */
   const flushQuietly = () => {
     try {
       flush();
@@ -152,7 +146,6 @@ function coalesceWrites(muxer: MuxerOutput): void {
   };
 }
 
-/** Removes `count` bytes from the start of `chunks`. */
 function takeBytes(chunks: Uint8Array[], count: number): Uint8Array {
   const taken = Buffer.allocUnsafe(count);
   for (let at = 0; at < count; ) {

@@ -37,7 +37,6 @@ interface Suspect {
 
 type Verdict = "passes" | "fails" | "unreachable" | "unknown";
 
-/** Probes those addresses of one peer that are suspected of an MTU black hole. */
 export class MtuProbes {
   readonly #deps: MtuProbesDependencies;
   /** Suspects by address. The key is undefined for a peer that cannot be dialed. */
@@ -48,7 +47,6 @@ export class MtuProbes {
     this.#deps = deps;
   }
 
-  /** Whether a black hole is suspected or proven. */
   get needsSmallPackets(): boolean {
     return this.#suspects.size > 0;
   }

@@ -7,10 +7,7 @@ const lostAfterMs = 5_000;
 const flapsMin = 4;
 const flapWindowMs = 600_000;
 
-/**
- * Tracks which of one host's addresses are reachable. An address that never worked is not reported as lost, because it
- * may not be meant to work.
- */
+/** An address that never worked is not reported as lost, because it may not be meant to work. */
 export class AddressStates {
   /** When each address went down. The value is undefined while the address is up. */
   readonly #downSinceMs = new Map<string, number | undefined>();
@@ -40,17 +37,12 @@ export class AddressStates {
     return this.#downSinceMs.size < before;
   }
 
-  /**
-   * Clears the states, which are stale after the peer has reconnected. Keeps the record of which addresses have worked.
-   */
+  /** The states are stale after a reconnect. The record of which addresses have worked is kept. */
   reset(): void {
     this.#downSinceMs.clear();
   }
 
-  /**
-   * Adopts the states reported by the dialing peer. The records of which addresses have worked are merged, because
-   * either host may have restarted.
-   */
+  /** Adopts the dialing peer's states. `hasWorked` is merged, because either host may have restarted. */
   adopt(paths: PathReport["paths"], nowMs: number): void {
     for (const address of this.#downSinceMs.keys())
       if (!paths.some((path) => path.address === address)) this.#downSinceMs.delete(address);
@@ -75,7 +67,6 @@ export class AddressStates {
   }
 }
 
-/** Recent connections to one peer that broke because of the network. */
 export class BreakHistory {
   #breaks: { readonly address: string; readonly atMs: number }[] = [];
   #life: number | undefined;

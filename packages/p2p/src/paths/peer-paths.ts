@@ -36,18 +36,12 @@ export class PeerPaths {
   readonly #record: PeerRecord;
   readonly #standbys: Standbys;
   readonly #probes: MtuProbes;
-  /**
-   * `#remote` has the peer's addresses as this host dials them; `#local` has this host's addresses as the peer reports
-   * them.
-   */
+  /** `#remote` has the peer's addresses as dialed from here; `#local` has this host's, as the peer reports them. */
   readonly #remote = new AddressStates();
   readonly #local = new AddressStates();
   readonly #breaks = new BreakHistory();
   #reported: Pick<PathReport, "blackHoles" | "smallPackets"> = { blackHoles: [], smallPackets: false };
-  /**
-   * IP addresses that the peer has dialed from. After an address change the two hosts can swap roles, and these
-   * addresses count as having worked.
-   */
+  /** IP addresses that the peer has dialed from. They count as having worked if the two hosts swap roles. */
   #sources: readonly string[] = [];
   #isReportDue = false;
   #keepsStandbys = false;
@@ -82,7 +76,6 @@ export class PeerPaths {
     return this.#keepsStandbys && this.standby() === undefined;
   }
 
-  /** Whether a connection is a standby or a probe, as opposed to the link's connection. */
   isAuxiliary(connection: Connection): boolean {
     return this.#standbys.has(connection) || this.#probes.connection === connection;
   }
@@ -107,10 +100,7 @@ export class PeerPaths {
     this.#probes.suspect(direction === "outbound" ? dialedAddress(remoteAddr) : listed, direction === "outbound");
   }
 
-  /**
-   * Handles a new link and returns whether it uses a standby connection. `former` lists the other connections that are
-   * neither standbys nor probes.
-   */
+  /** Returns whether the new link uses a standby. `former` has the other connections, except standbys and probes. */
   opened(link: PeerLink, former: readonly Connection[]): boolean {
     this.#noteSource(link.connection);
     const wasStandby = this.#standbys.promote(link.connection);
@@ -137,10 +127,7 @@ export class PeerPaths {
     this.#sizePackets(link);
   }
 
-  /**
-   * @param wantsStandbys whether this host or the peer is a voter
-   * @returns true if the link is unresponsive and a standby works, so that the link should switch to the standby
-   */
+  /** `wantsStandbys`: either host is a voter. Returns true if the link is unresponsive and a standby works. */
   tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
     const { timing, members } = this.#deps;
     // Delay further handshakes while a new link is busy with gossip and status.
@@ -153,8 +140,7 @@ export class PeerPaths {
       return false;
     }
     if (isSettled && link.connection.direction === "outbound") this.#maintain(link, wantsStandbys, nowMs);
-    // Only the side that dialed the link refreshes these states. On the other side, a state from an earlier link would
-    // stay `lost` forever.
+    // Only the dialing side refreshes these states. Here, a state from an earlier link would stay `lost` forever.
     else if (isSettled && this.#remote.retain([])) this.#isReportDue = true;
     if (this.#isReportDue && link.hello !== undefined) this.#report(link);
     return link.hello !== undefined && this.#standbys.isLinkBypassed(nowMs);

@@ -40,10 +40,7 @@ export class PingChannel {
     return this.#isOpen;
   }
 
-  /**
-   * Sends a ping, unless one is outstanding. Resolves to true when the pong arrives with the same padding, and to false
-   * if the channel ends first.
-   */
+  /** Shares an outstanding ping. True when the pong arrives with the same padding, false if the channel ends first. */
   ping(paddingBytes = 0): Promise<boolean> {
     if (!this.#isOpen) return Promise.resolve(false);
     if (this.#pong === undefined) {

@@ -8,7 +8,6 @@ import { pathsMax } from "../schemas/path-schema.ts";
 import type { PeerLink } from "../transport/peer-link.ts";
 import type { PingChannel } from "./ping-channel.ts";
 
-/** Maximum backoff between dials of an address that has never worked. */
 const unprovenBackoffMs = 30_000;
 
 export interface StandbysDependencies {
@@ -78,7 +77,6 @@ export class Standbys {
     return proven?.channel.connection ?? (dialed.length > 0 ? "pending" : undefined);
   }
 
-  /** Pings the standbys that are due, and closes those that do not respond. */
   watch(link: PeerLink | undefined, nowMs: number): void {
     const { record } = this.#deps;
     const isLinkResponsive = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
@@ -89,7 +87,6 @@ export class Standbys {
     }
   }
 
-  /** Keeps a standby to each of `addresses` except the one that the link uses, and closes all others. */
   maintain(addresses: readonly string[], link: PeerLink, nowMs: number): void {
     const inUse = dialedAddress(link.connection.remoteAddr);
     const missing = new Set(addresses.filter((address) => address !== inUse));
@@ -131,8 +128,7 @@ export class Standbys {
       if (nowMs - channel.receivedMs >= timing.standbyMs * (isDialed ? 1 : 3)) void channel.ping();
       return;
     }
-    // A busy peer responds late on both connections, in either order. So the standby is closed only after two further
-    // frames on the link.
+    // A busy peer responds late on both connections, in either order, so wait for two further frames on the link.
     const linkReceivedMs = nowMs - record.silentMs(nowMs);
     if (linkReceivedMs - channel.pingedMs > timing.suspectMs) standby.overdueMs ??= nowMs;
     if (standby.overdueMs === undefined || linkReceivedMs - standby.overdueMs < timing.beatMs / 2) return;
@@ -151,10 +147,7 @@ export class Standbys {
     }
   }
 
-  /**
-   * Verifies a standby with two round trips. By the second, a peer that was only busy has also responded to the probe
-   * on its link.
-   */
+  /** By the second round trip, a peer that was only busy has also responded to the probe on its link. */
   async #verify(standby: Standby): Promise<void> {
     const { channel } = standby;
     if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#deps.clock.nowMs;

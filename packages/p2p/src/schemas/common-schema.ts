@@ -1,7 +1,6 @@
 /** Field schemas shared by all messages. Strings and lists are bounded well below the size of a frame. */
 import { z } from "zod";
 
-/** Default limit on the length of a list. */
 export const count = 1024;
 /** Run numbers, incarnations, epochs, attempts and ballots. */
 export const counter = z.number().int().nonnegative();
@@ -16,5 +15,4 @@ export const holdSubject = z.union([
 /** Nonces, cursors and run ids. */
 export const short = z.string().max(512);
 export const text = z.string().max(1024);
-/** The header of every protocol message. */
 export const head = { fleet: z.string().max(128), cfg: counter };

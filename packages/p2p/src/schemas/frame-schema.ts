@@ -1,6 +1,4 @@
-/**
- * Wire frames: hello, heartbeat, message, notice, probe, gossip batch and pull request. Their field names are fixed.
- */
+/** Frames are the wire format, so their field names are fixed. */
 import type { HostId, Message } from "@berth/claims";
 import { z } from "zod";
 import { maxNoticeLength } from "../agent-notice.ts";
@@ -15,7 +13,6 @@ export interface GossipPosition {
   readonly seq: number;
 }
 
-/** The first frame on a message stream, in both directions. */
 export interface Hello extends GossipPosition {
   readonly t: "hello";
   readonly fleet: string;
@@ -26,7 +23,6 @@ export interface MessageFrame {
   readonly t: "message";
   readonly m: Message;
 }
-/** One chunk of a notice's JSON. A large notice is split into several chunks. */
 export interface NoticeFrame {
   readonly t: "notice";
   /** Incremented with each notice on a link. */
@@ -41,21 +37,14 @@ export interface Probe {
   readonly t: "probe";
   readonly host: HostId;
 }
-/**
- * The reply to a probe. `heardMs` is the time since the sender last reached `host`, and is absent if `host` is
- * unreachable.
- */
+/** `heardMs` is the time since the sender last reached `host`, and is absent if `host` is unreachable. */
 export interface ProbeReply {
   readonly t: "probed";
   readonly host: HostId;
   readonly heardMs?: number;
 }
-/** The frames that may follow the hello on a message stream. */
 export type LinkFrame = MessageFrame | NoticeFrame | Probe | ProbeReply | PathReport;
-/**
- * A heartbeat, numbered `n`. `seq` is the sender's gossip position. `echo` is the number of the receiver's last
- * heartbeat, which arrived `heldMs` before this one was sent.
- */
+/** `echo` is the `n` of the receiver's last heartbeat, which arrived `heldMs` before this one was sent. */
 export interface Heartbeat extends GossipPosition {
   readonly t: "beat";
   readonly n: number;
@@ -67,7 +56,6 @@ export interface GossipBatch extends GossipPosition {
   readonly origin: HostId;
   readonly m: Message;
 }
-/** Requests retransmission of the batches `from` to `to` of the agent run `life`. */
 export interface Pull {
   readonly t: "pull";
   readonly life: number;

@@ -46,7 +46,6 @@ export const joinResponseSchema = z.discriminatedUnion("t", [
     t: z.literal("welcome"),
     document: memberDocumentSchema,
     config: configurationSchema,
-    /** The private-network key, if the fleet has one. */
     networkKey: z.string().max(256).exactOptional(),
   }),
   z.strictObject({ t: z.literal("refused"), why: text }),

@@ -1,8 +1,6 @@
-/** Transport rules by message kind: who may send it, its priority, and how it is split when it is too large. */
 import type { Message } from "@berth/claims";
 import type { MemberRole } from "../peer-network.ts";
 
-/** Whether this role may send the message. An observer may request gossip, but neither publish nor vote. */
 export function isAllowed(role: MemberRole, message: Message): boolean {
   if (role !== "observer") return true;
   return message.kind === "gossip-digest" || message.kind === "gossip-summary" || message.kind === "gossip-want";

@@ -42,7 +42,6 @@ const profile = z.strictObject({
   pollMs: z.number(),
   clockResolutionMs: z.number(),
 });
-/** The voter configuration, which all members share. */
 export const configurationSchema: z.ZodType<Configuration> = z.strictObject({
   number: counter,
   voters,

@@ -1,4 +1,3 @@
-/** Frames of the feature `paths`. */
 import { z } from "zod";
 
 /** Padding of an MTU probe. It exceeds a jumbo frame, so that it fills a packet on any link. */

@@ -3,10 +3,7 @@ import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
-/**
- * Size limit of a policy bundle, chosen so that the whole document fits into one notice. Policy compresses to a fifth
- * or less.
- */
+/** Chosen so that the whole document fits into one notice. Policy compresses to a fifth or less. */
 export const bundleCharsMax = 500_000;
 
 export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({

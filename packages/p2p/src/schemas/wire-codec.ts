@@ -2,7 +2,6 @@ import { type Options, Packr } from "msgpackr";
 import type { ZodType } from "zod";
 import { isPlainMessagePack } from "./wire-shape.ts";
 
-/** Size limit of a frame or gossip batch, inbound and outbound. */
 export const frameBytesMax = 64 * 1024;
 
 // Records are disabled because they would be state shared with a peer. Maps as objects and 64-bit numbers as bigint
@@ -21,15 +20,11 @@ export type Decoded<T> =
   | { readonly kind: "oversize" }
   | { readonly kind: "malformed"; readonly reason: string };
 
-/** Encodes a plain value (numbers, strings, booleans, null, arrays and objects) as MessagePack. */
 export function encodeFrame(value: unknown): Uint8Array {
   return packr.pack(value);
 }
 
-/**
- * Decodes and validates a frame. Size and structure are checked first, so that the decoder never sees oversized or
- * unsafe input.
- */
+/** Size and structure are checked first, so that the decoder never sees oversized or unsafe input. */
 export function decodeFrame<T>(bytes: Uint8Array, schema: ZodType<T>): Decoded<T> {
   if (bytes.length > frameBytesMax) return { kind: "oversize" };
   if (!isPlainMessagePack(bytes)) return { kind: "malformed", reason: "not plain MessagePack" };

@@ -9,7 +9,6 @@
 /** Limit on nesting depth. Berth's deepest message has 7 levels. */
 export const depthMax = 16;
 
-/** Whether these bytes are exactly one value of plain MessagePack. */
 export function isPlainMessagePack(bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   // Number of values still expected at each nesting level. This explicit stack is bounded by `depthMax`.

@@ -8,7 +8,6 @@ export interface RaceOptions {
   readonly intervalMs: number;
   /** No further attempt is started while this returns false. */
   readonly mayStart: () => boolean;
-  /** Called when TCP has connected and the handshake begins. */
   readonly onOpen: () => void;
 }
 

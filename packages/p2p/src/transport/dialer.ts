@@ -14,17 +14,10 @@ import type { PeerNode } from "./libp2p-node.ts";
 import type { PeerLinks } from "./peer-links.ts";
 import { isWrongKey } from "./wrong-key.ts";
 
-/** Initial backoff after a failed dial. It doubles with each failure. */
 const initialBackoffMs = 100;
-/**
- * Maximum backoff for an unreachable host. It is short because a dial costs only a millisecond, and a healed partition
- * must be noticed immediately.
- */
+/** Short, because a dial costs only a millisecond and a healed partition must be noticed immediately. */
 const backoffMaxMs = 400;
-/**
- * With more unreachable hosts than this, dials are staggered. Their cost adds up in a fleet that is booting or
- * partitioned.
- */
+/** With more unreachable hosts, dials are staggered: their cost adds up in a booting or partitioned fleet. */
 const staggerThreshold = 4;
 const staggerMaxMs = 8_000;
 /** Backoff for a host that responded but is unusable: wrong key, wrong fleet or no common protocol version. */
@@ -65,22 +58,15 @@ export interface DialerDependencies {
   /** Returns a working standby connection, or `pending` while a standby is being checked. */
   readonly standby: (member: Member) => Connection | "pending" | undefined;
   readonly isDialed: (member: Member) => boolean;
-  /** The member's addresses, from the member list and from local discovery. */
   readonly addressesOf: (member: Member) => readonly string[];
-  /**
-   * For a member that responds but shares no protocol with this host, returns why an early retry is pointless, or
-   * undefined.
-   */
+  /** Returns why an early retry is pointless for a member that responds but shares no protocol, or undefined. */
   readonly diagnose: (member: Member) => Promise<string | undefined>;
 }
 
-/** Dials members that have no link, indefinitely, with exponential backoff and jitter. */
 export class Dialer {
   readonly #deps: DialerDependencies;
   readonly #attempts = new Map<HostId, Attempt>();
-  /**
-   * When a lost link last recovered. The other members may be reachable again too, so their dials are not staggered.
-   */
+  /** When a lost link last recovered. Other members may be reachable again too, so their dials are not staggered. */
   #healedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: DialerDependencies) {
@@ -108,7 +94,6 @@ export class Dialer {
     for (const { dial } of this.#attempts.values()) dial?.limit.abort();
   }
 
-  /** Dials the peers that are due, and aborts dials that have timed out. */
   tick(members: readonly Member[]): void {
     const now = this.#deps.clock.nowMs;
     for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
@@ -211,8 +196,7 @@ export class Dialer {
         const intervalMs = timing.synMs * scale;
         return await connectRace(node.services.connect, addresses, { signal, intervalMs, mayStart, onOpen });
       } catch (error) {
-        // If the handshake failed, a different machine may have responded at one address, so fall through and try the
-        // others.
+        // A failed handshake may mean a different machine at one address, so fall through and try the others.
         if (signal.aborted || addresses.length === 1 || !Number.isFinite(dial.untilMs)) throw error;
       }
     }
@@ -221,10 +205,7 @@ export class Dialer {
   }
 }
 
-/**
- * Returns the addresses to dial: normally all of them. After a timeout it returns one per attempt, in rotation, so that
- * a stalling address cannot use up every dial.
- */
+/** After a timeout, dials one address per attempt, in rotation, so that a stalling one cannot use up every dial. */
 function addressesToDial(all: readonly string[], { timeouts, failures }: Attempt): readonly string[] {
   const one = timeouts > 0 ? all[failures % all.length] : undefined;
   return one === undefined ? all : [one];

@@ -17,7 +17,6 @@ export interface FrameEvents {
 }
 
 export interface FrameChannelInit {
-  /** Frames that are queued for longer than this are dropped. */
   readonly frameMs: number;
   readonly tally: PeerTally;
 }
@@ -105,7 +104,6 @@ export class FrameChannel {
     }
   }
 
-  /** Waits for the stream to drain, and closes it if the peer does not read within `frameMs`. */
   #waitForReader(): void {
     this.#drainTimer = setTimeout(() => {
       this.#init.tally.warn("slow-reader", "a peer stopped reading its stream, which was closed");
@@ -120,7 +118,6 @@ export class FrameChannel {
     this.#write();
   }
 
-  /** Dequeues frames for one write, up to roughly the size limit of a frame. */
   #takeBatch(): Uint8Array[] {
     const batch: Uint8Array[] = [];
     const now = performance.now();

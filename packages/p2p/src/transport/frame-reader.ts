@@ -22,11 +22,7 @@ export class FrameReader {
     this.#bytesMax = bytesMax;
   }
 
-  /**
-   * Yields the frames that end in this chunk.
-   *
-   * @throws FrameTooLongError as soon as a length above the limit is announced
-   */
+  /** @throws FrameTooLongError as soon as a length above the limit is announced */
   *frames(chunk: Uint8Array): Generator<Uint8Array, void> {
     let at = 0;
     while (at < chunk.length) {
@@ -53,7 +49,6 @@ export class FrameReader {
     this.#bits = byte >= 0x80 ? bits + 7 : undefined;
   }
 
-  /** Appends part of a frame, and returns the frame once it is complete. */
   #take(part: Uint8Array): Uint8Array | undefined {
     if (part.length === this.#length) return part;
     this.#frame ??= new Uint8Array(this.#length);

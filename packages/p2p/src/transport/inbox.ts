@@ -10,10 +10,7 @@ import { Listeners } from "../listeners.ts";
 import { SlowLane } from "./slow-lane.ts";
 
 export interface InboxDependencies {
-  /**
-   * Removes gossip entries that their origin has not signed. Called at delivery, so dropped messages are never
-   * verified.
-   */
+  /** Removes gossip entries without a valid signature. Called at delivery, so dropped messages are never verified. */
   readonly checked: (from: HostId, message: Message) => Message;
   readonly onDropped: () => void;
   readonly isLagging: () => boolean;
@@ -36,8 +33,7 @@ export class Inbox {
     });
     this.#claims = new SlowLane({
       onDropped,
-      // Guests are waiting for these claims, so the queue gets a time slice in every iteration, even when the process
-      // lags.
+      // Guests wait for these claims, so the queue gets a time slice in every iteration, even when the process lags.
       isLagging: () => false,
       deliver: ({ from, message }) => this.listeners.emitNow(from, message),
     });

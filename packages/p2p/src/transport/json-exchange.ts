@@ -39,7 +39,6 @@ export interface JsonStream {
 interface ExchangeOptions {
   readonly key: HostKey;
   readonly protocol: string;
-  /** Size limit of each received message. */
   readonly maxReadBytes: number;
   /** The private-network key, which the peer port requires if the fleet has one. */
   readonly networkKey?: Uint8Array | undefined;
@@ -84,7 +83,6 @@ export async function callHost<T>(
 
 export interface ServerOptions extends ExchangeOptions {
   readonly listen: readonly string[];
-  /** Timeout for a whole exchange. */
   readonly timeoutMs: number;
   readonly report: (counter: PeerCounter, text: string) => void;
 }
@@ -95,10 +93,7 @@ export interface JsonServer {
   stop(): Promise<void>;
 }
 
-/**
- * Starts a server that accepts any host. The `peerId` is authenticated, but authorization is up to `exchange`. Rejects
- * if the server cannot listen.
- */
+/** Accepts any host: `peerId` is authenticated, but `exchange` must authorize it. Rejects if it cannot listen. */
 export async function serveHosts(
   options: ServerOptions,
   exchange: (stream: JsonStream, peerId: string) => Promise<void>,

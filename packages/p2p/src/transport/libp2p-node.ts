@@ -24,7 +24,6 @@ import { upgradeFailures } from "./upgrade-failures.ts";
 export type PeerNode = Libp2p<{
   readonly identify: Identify;
   readonly gossip: GossipSub;
-  /** Adds a listen address to a started node. */
   readonly listen: (address: string) => Promise<void>;
   readonly connect: Connect;
 }>;
@@ -39,10 +38,7 @@ export interface PeerNodeDependencies {
   readonly lan?: LanDiscovery;
 }
 
-/**
- * Creates a libp2p node with resource limits, without starting it. libp2p's discovery is off: peers come from the
- * member list.
- */
+/** Does not start the node. libp2p's discovery is off, because peers come from the member list. */
 export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = deps;
   const probes = new PortProbes();
@@ -132,8 +128,7 @@ function connectionLimits(memberCount: number, guards: PeerGuards) {
 function gossipService(names: ProtocolNames, guards: PeerGuards) {
   const make = gossipsub({
     globalSignaturePolicy: "StrictSign",
-    // Sender and sequence number identify a message. Without this function, the signature of every duplicate would be
-    // verified.
+    // Without this function, the signature of every duplicate would be verified.
     fastMsgIdFn: ({ from, seqno }) => `${latin1(from)}/${latin1(seqno)}`,
     allowedTopics: names.majors.map((major) => names.topic(major)),
     allowPublishToZeroTopicPeers: true,
@@ -141,8 +136,7 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
     doPX: false,
     emitSelf: false,
     ...narrowMesh,
-    // Advertising message ids is unnecessary: batches are numbered, heartbeats carry the last number, and gaps are
-    // pulled.
+    // Message ids need no advertising: batches are numbered, heartbeats carry the last number, and gaps are pulled.
     Dlazy: 0,
     gossipFactor: 0,
     maxInboundStreams: 2,
@@ -172,10 +166,7 @@ function latin1(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? "" : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
-/**
- * Admits only members, inbound and outbound, and of two machines with the same key only the first. Noise has already
- * proved that the remote side holds the key of its peer id.
- */
+/** Admits only members, and no clones. Noise has already proved that the remote side holds the key of its peer id. */
 function connectionRules({ members, tally, isClone }: PeerNodeDependencies, probes: PortProbes): ConnectionGater {
   const isNonMember = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
   const refuse = (peerId: PeerId) => {

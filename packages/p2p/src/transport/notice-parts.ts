@@ -11,7 +11,6 @@ import { type NoticeFrame, noticePartChars } from "../schemas/frame-schema.ts";
 import { noticeSchema } from "../schemas/notice-schema.ts";
 import type { Decoded } from "../schemas/wire-codec.ts";
 
-/** Splits a string into chunks, never inside a surrogate pair. */
 export function splitText(text: string, chars: number = noticePartChars): readonly string[] {
   const chunks: string[] = [];
   let at = 0;
@@ -24,10 +23,7 @@ export function splitText(text: string, chars: number = noticePartChars): readon
   return chunks;
 }
 
-/**
- * The result of receiving a chunk. `replayed` means that the chunk belongs to an earlier notice or was already
- * received.
- */
+/** `replayed` means that the chunk belongs to an earlier notice or was already received. */
 export type NoticeArrival = Decoded<AgentNotice> | { readonly kind: "waiting" } | { readonly kind: "replayed" };
 
 export class NoticeAssembly {
@@ -48,8 +44,7 @@ export class NoticeAssembly {
       this.#next = 0;
       this.#chunks = [];
     } else if (id !== this.#id || part !== this.#next || parts !== this.#parts) {
-      // Either a replay, or the sender dropped an earlier chunk from its queue, which makes the rest of the notice
-      // useless.
+      // Either a replay, or the sender dropped an earlier chunk from its queue, which makes the rest useless.
       return id < this.#id || (id === this.#id && part < this.#next) ? { kind: "replayed" } : { kind: "waiting" };
     }
     this.#chunks.push(text);
@@ -77,10 +72,7 @@ function parseNotice(text: string): Decoded<AgentNotice> {
   };
 }
 
-/**
- * Notices that observers neither send nor receive: definitions and policy contain guests' secrets, remote commands can
- * stop guests, and `set-back` terminates an agent.
- */
+/** Definitions and policy contain secrets, remote commands can stop guests, and `set-back` terminates an agent. */
 const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition",
   "definition-want",
@@ -98,15 +90,11 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "powered-off",
 ] as const);
 
-/** Whether a member of this role may send or receive the notice. */
 export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: AgentNotice): boolean {
   return role !== "observer" || !membersOnly.has(notice.kind);
 }
 
-/**
- * Returns the feature that a peer needs for this notice, in addition to `notices`. A peer without it would reject the
- * notice as malformed.
- */
+/** A peer needs this feature in addition to `notices`, or it would reject the notice as malformed. */
 export function featureOfNotice(notice: AgentNotice): string {
   const { kind } = notice;
   if (kind === "holds" || kind === "failed-promises" || kind === "readiness" || kind === "stores") return kind;

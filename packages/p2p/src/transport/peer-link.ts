@@ -21,12 +21,8 @@ import { type Decoded, decodeFrame, encodeFrame } from "../schemas/wire-codec.ts
 import { FrameChannel } from "./frame-channel.ts";
 import { NoticeAssembly, splitText } from "./notice-parts.ts";
 
-/**
- * Number of malformed frames after which a link is closed. A few may come from a different release; many indicate an
- * attack or a bug.
- */
+/** A few malformed frames may come from a different release. This many indicate an attack or a bug. */
 const malformedMax = 32;
-/** Number of heartbeats whose send time is kept for measuring the round-trip time. */
 const beatsRemembered = 16;
 
 export interface PeerLinkDependencies {
@@ -34,7 +30,6 @@ export interface PeerLinkDependencies {
   readonly tally: PeerTally;
   readonly timing: PeerTiming;
   readonly clock: AwakeClock;
-  /** Returns this host's hello, with its current gossip position. */
   readonly hello: (member: Member) => Hello;
 }
 
@@ -49,7 +44,6 @@ export interface PeerLinkEvents {
   readonly onProbe: (link: PeerLink, probe: Probe) => void;
   readonly onProbed: (link: PeerLink, reply: ProbeReply) => void;
   readonly onPaths: (link: PeerLink, report: PathReport) => void;
-  /** Whether this many bytes are within the member's rate limit. */
   readonly isAllowed: (link: PeerLink, bytes: number) => boolean;
   readonly onPosition: (link: PeerLink, position: GossipPosition) => void;
   readonly onEnd: (link: PeerLink) => void;
@@ -129,7 +123,6 @@ export class PeerLink {
     return this.#messages.offer(bytes, priority);
   }
 
-  /** Whether the peer announced the feature. */
   can(feature: string): boolean {
     return this.#hello?.features.includes(feature) === true;
   }
@@ -154,8 +147,7 @@ export class PeerLink {
    */
   beat({ pauseMs, phase }: { readonly pauseMs: number; readonly phase: number }): void {
     const now = performance.now();
-    // Count elapsed intervals, so that a late tick does not skip a heartbeat. The quarter tick tolerates a timer that
-    // fires slightly early.
+    // Count intervals, so that a late tick skips no heartbeat. The quarter tick tolerates a timer that fires early.
     const interval = Math.floor((Date.now() + this.#deps.timing.tickMs / 4) / pauseMs + phase);
     if (this.#beats === undefined || interval === this.#lastInterval) return;
     this.#lastInterval = interval;

@@ -12,16 +12,11 @@ export interface PeerLinksDependencies extends PeerLinkDependencies {
   readonly node: PeerNode;
   readonly names: ProtocolNames;
   readonly members: () => MemberList;
-  /** Timeout for a peer's hello. */
   readonly helloTimeoutMs: number;
-  /** Number of peers that get a heartbeat in one round. With more peers, heartbeats are spread over several rounds. */
   readonly beatPeersMax: number;
 }
 
-/**
- * The link to each member. The host that dialed opens the link, and the other accepts it. A newer link replaces an
- * older one.
- */
+/** The host that dialed opens the link, and the other accepts it. A newer link replaces an older one. */
 export class PeerLinks {
   readonly #deps: PeerLinksDependencies;
   readonly #events: PeerLinkEvents;
@@ -56,11 +51,7 @@ export class PeerLinks {
     return [...this.#links.values()];
   }
 
-  /**
-   * Opens the link over a connection that this host dialed.
-   *
-   * @throws libp2p's UnsupportedProtocolError if the peer shares no major version or belongs to another fleet
-   */
+  /** @throws libp2p's UnsupportedProtocolError if the peer shares no major version or belongs to another fleet */
   async open(connection: Connection, member: Member, signal: AbortSignal): Promise<void> {
     const { names } = this.#deps;
     const offers = names.majors.map((major) => names.messages(major));
@@ -71,16 +62,13 @@ export class PeerLinks {
     link.attachHeartbeats(beats);
   }
 
-  /** The heartbeat interval of each link, in both directions. */
   get heartbeatIntervalMs(): number {
     return heartbeatIntervalMs(this.#deps.timing, this.#links.size, this.#deps.beatPeersMax);
   }
 
-  /** Sends heartbeats that are due, and ends links whose peer sends no hello. */
   tick(nowMs: number): void {
     const pauseMs = this.heartbeatIntervalMs;
-    // In a large fleet the links' heartbeats are spread evenly over the interval, so that some host expects a dead
-    // peer's heartbeat very soon.
+    // In a large fleet heartbeats are spread over the interval, so that some host misses a dead peer very soon.
     const isStaggered = pauseMs > this.#deps.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
       if (link.hello === undefined && nowMs - link.openedMs > this.#deps.helloTimeoutMs) {

@@ -43,14 +43,10 @@ export const protocolFeatures: readonly string[] = [
   "guest-power",
 ];
 
-/**
- * A pseudo-feature in a hello that requests small packets before the peer sends anything large. See `mtu-probes.ts`.
- */
+/** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */
 export const smallPacketsRequest = "small-packets";
 
-/**
- * The protocol names of one fleet. Each contains the fleet's id, so that agents of different fleets share no protocol.
- */
+/** Each name contains the fleet's id, so that agents of different fleets share no protocol. */
 export class ProtocolNames {
   readonly majors: readonly number[];
   readonly #root: string;

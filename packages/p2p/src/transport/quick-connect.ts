@@ -8,14 +8,10 @@ type Dial = ReturnType<TransportMaker>["dial"];
 
 export interface ConnectOptions {
   readonly signal: AbortSignal;
-  /** Called when TCP has connected and the handshake begins. */
   readonly onOpen?: () => void;
 }
 
-/**
- * Opens a new connection to exactly this address. libp2p's `dial` merges all dials of one peer, whatever their
- * addresses.
- */
+/** Connects to exactly this address. libp2p's `dial` merges all dials of one peer, whatever their addresses. */
 export type Connect = (address: Multiaddr, options: ConnectOptions) => Promise<Connection>;
 
 /**
@@ -46,8 +42,7 @@ export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number)
         return upgrader.upgradeOutbound(connection, upgradeOptions);
       };
       const watched = Object.assign(Object.create(upgrader) as typeof upgrader, { upgradeOutbound });
-      // The socket listens to its signal for its whole lifetime, so the caller's signal is forwarded only during the
-      // dial.
+      // The socket listens to its signal for as long as it exists, so the caller's is forwarded only during the dial.
       const abort = () => limit.abort(options.signal.reason);
       options.signal.addEventListener("abort", abort);
       try {

@@ -3,9 +3,7 @@
  * this host lags, the queue gets only an occasional slice. When it is full, the oldest messages are dropped.
  */
 
-/** Time spent on the queue per event loop iteration. */
 const sliceMs = 5;
-/** Pause between two slices while this host is lagging. */
 const pauseMs = 250;
 /** Queue limit: a fleet of ten sends this many in a few seconds when all its guests change. */
 const waitingMax = 512;

@@ -5,7 +5,6 @@ import { timeoutScale } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 
-/** Interval between checks of the peers' streams. */
 export const guardMs = 500;
 /** How long a peer that had all its streams may lack one before it is disconnected. */
 const missingMs = 1_000;
@@ -14,10 +13,8 @@ const missingMaxMs = 32_000;
 
 export interface StreamGuardDependencies {
   readonly tally: PeerTally;
-  /** Time allowed for setting up a stream, added to the timeout of a new connection. */
   readonly negotiationMs: number;
   readonly connections: (member: Member) => readonly Connection[];
-  /** Returns the stream or subscription that the member lacks, or undefined if nothing is missing. */
   readonly missingPart: (member: Member) => string | undefined;
   /** Tries to reopen the missing stream on the existing connection. Returns false if that is not possible. */
   readonly reopen: (member: Member, missing: string) => boolean;
@@ -30,7 +27,6 @@ interface StreamState {
   wasComplete: boolean;
   /** Number of times the peer was disconnected without ever having all its streams. */
   readonly disconnects: number;
-  /** Whether reopening the missing stream has been tried. */
   isReopened?: boolean;
 }
 

@@ -8,16 +8,12 @@
 
 export interface RateLimit {
   readonly burstBytes: number;
-  /** The sustained rate after the burst is used up. */
   readonly bytesPerSecond: number;
 }
 
 /** Rate limit for gossip. The burst covers about six updates each for a thousand guests. */
 export const gossipRate: RateLimit = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
-/**
- * Rate limit for a link. It allows 4,000 small messages per second, which use a fifth of a core; claiming a thousand
- * guests takes 40.
- */
+/** Allows a link 4,000 small messages per second, which use a fifth of a core. Claiming a thousand guests takes 40. */
 export const directRate: RateLimit = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
 
 /** Fixed cost charged per frame, so that a flood of tiny frames is limited too. */

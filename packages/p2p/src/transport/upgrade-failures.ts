@@ -4,10 +4,7 @@ import type { PortProbes } from "./port-probes.ts";
 
 const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
 
-/**
- * Counts refused connections (too many, too fast, no private-network key, handshake timeout). libp2p reports them only
- * to its metrics, so this `Metrics` implementation watches that one counter and ignores the rest.
- */
+/** libp2p reports refused connections only to its metrics, so this stub watches that one counter. */
 export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProbes): Metrics {
   const noop = {
     update() {},

@@ -26,11 +26,7 @@ export interface ClassOr {
   readonly operands: readonly ClassExpression[];
 }
 
-/**
- * Evaluates a class expression. Namespaces, `any` and letter case are left to `isSet`.
- *
- * @param isSet returns whether the class with this name, as written, is defined
- */
+/** `isSet` gets each class name as written, and must handle namespaces, `any` and letter case. */
 export function evaluateClassExpression(expression: ClassExpression, isSet: (name: string) => boolean): boolean {
   switch (expression.kind) {
     case "class":
@@ -44,7 +40,6 @@ export function evaluateClassExpression(expression: ClassExpression, isSet: (nam
   }
 }
 
-/** Returns the distinct class names in an expression, in source order. */
 export function classNamesOf(expression: ClassExpression): readonly string[] {
   const names = new Set<string>();
   collectNames(expression, names);

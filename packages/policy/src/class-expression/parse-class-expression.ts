@@ -1,7 +1,4 @@
-/**
- * Recursive descent parser for class expressions. Parsing stops at the first error, whose message suggests a fix.
- * Spaces and tabs are allowed around every operator and parenthesis.
- */
+/** Parsing stops at the first error. Spaces and tabs are allowed around every operator and parenthesis. */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { ClassExpression } from "./class-expression.ts";
 
@@ -20,19 +17,13 @@ export type ClassExpressionResult =
   | { readonly ok: true; readonly expression: ClassExpression }
   | { readonly ok: false; readonly error: ClassExpressionError };
 
-/**
- * Maximum nesting of parentheses. Real policy nests about three deep; the limit prevents a stack overflow on hostile
- * input.
- */
+/** Real policy nests about three parentheses deep. The limit prevents a stack overflow on hostile input. */
 const depthMax = 100;
 
 /** Maximum length of an expression, in UTF-16 code units. */
 const lengthMax = 65_536;
 
-/**
- * Parses an expression such as `linux.!(debian|ubuntu)` in linear time. Never throws. Variables must already be
- * expanded.
- */
+/** Parses an expression such as `linux.!(debian|ubuntu)` in linear time. Never throws. Expand variables first. */
 export function parseClassExpression(text: string): ClassExpressionResult {
   if (text.length > lengthMax) {
     const message = `this class expression is longer than ${lengthMax} characters; define classes for its parts`;

@@ -20,7 +20,6 @@ import {
 import { type DefinedName, headingOf } from "./policy-names.ts";
 import type { PolicyPlace } from "./policy-place.ts";
 
-/** The bundles, bodies and variables that the policy being edited defines. */
 export interface PolicyKnowledge {
   readonly names: readonly DefinedName[];
   /** Formatted value of each variable, by qualified name. */
@@ -30,14 +29,12 @@ export interface PolicyKnowledge {
 export interface Suggestion {
   readonly label: string;
   readonly kind: "keyword" | "type" | "attribute" | "word" | "function" | "body" | "bundle" | "variable";
-  /** One-line summary, such as a signature or a value. */
   readonly detail?: string;
   readonly doc?: string;
   /** Text to insert, if it differs from the label. */
   readonly text?: string;
 }
 
-/** Hover text for a word in a policy. */
 export interface Meaning {
   /** The declaration or usage in policy syntax. */
   readonly code: string;
@@ -71,10 +68,7 @@ function headingWords(place: PolicyPlace): readonly Suggestion[] {
   return words.map((label) => ({ label, kind: "keyword", ...docOf(bodyTypeDoc(label, false)) }));
 }
 
-/**
- * Returns the keywords for a block header: first the kind of block, then its type. The only name suggested is
- * `control`.
- */
+/** Suggests first the kind of block, then its type. The only name suggested is `control`. */
 function wordsOfHeading({ block = "", blockType }: PolicyPlace): readonly string[] {
   const types = headingTypes.get(block);
   if (types === undefined) return [...headingTypes.keys()];
@@ -136,10 +130,7 @@ function variablesFor({ blockName = "" }: PolicyPlace, { variables }: PolicyKnow
   });
 }
 
-/**
- * Returns the documentation of a variable such as `sys.os` or `sys.ipv4[eth0]`, with the reason if Berth leaves it
- * undefined.
- */
+/** Accepts names such as `sys.os` or `sys.ipv4[eth0]`. Includes the reason if Berth leaves the variable undefined. */
 function systemVariableDoc(name: string): string | undefined {
   const own = /^sys\.(\w+)/.exec(name)?.[1] ?? "";
   const row = systemVariableTable.get(own);

@@ -10,7 +10,6 @@ export interface DefinedName {
   readonly position: SourcePosition;
 }
 
-/** Lists all bundles and bodies in the files, except control bodies. */
 export function definedNames(files: readonly PolicyFile[]): readonly DefinedName[] {
   return files.flatMap(({ blocks }) =>
     blocks.filter((block): block is Bundle | Body => block.kind !== "promise-block").flatMap(nameOf),
@@ -31,7 +30,6 @@ function nameOf(block: Bundle | Body): DefinedName[] {
   ];
 }
 
-/** Formats a block header, such as `body action warn_only(text)`. */
 export function headingOf({ what, type, name, parameters }: DefinedName): string {
   return `${what} ${type} ${name}${parameters.length === 0 ? "" : `(${parameters.join(", ")})`}`;
 }

@@ -1,12 +1,8 @@
-/**
- * Determines the syntactic context of the cursor in a policy that is being edited. An incomplete policy has no syntax
- * tree, so the preceding tokens are scanned instead; they alone determine what may follow.
- */
+/** An incomplete policy has no syntax tree, so the cursor's context is derived from the preceding tokens. */
 import { DiagnosticSink } from "../syntax/diagnostic-sink.ts";
 import { Lexer } from "../syntax/lexer.ts";
 import { SourceText } from "../syntax/source-text.ts";
 
-/** The block, promise and attribute that enclose the cursor, as far as they have been typed. */
 export interface PolicyPlace {
   /** `bundle`, `body` or `promise`, if the cursor is in such a block or its header. */
   readonly block?: string;
@@ -16,9 +12,7 @@ export interface PolicyPlace {
   /** Whether the cursor is inside the block's braces. False in the header. */
   readonly inBlock: boolean;
   readonly promiseType?: string;
-  /** Whether the cursor is between a promiser and its closing semicolon. */
   readonly inPromise: boolean;
-  /** The attribute whose value contains the cursor. */
   readonly attribute?: string;
   /** Names of the attributes that precede the cursor in the current promise or body. */
   readonly given: readonly string[];

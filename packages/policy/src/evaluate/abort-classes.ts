@@ -1,7 +1,4 @@
-/**
- * Implements `abortclasses` and `abortbundleclasses` of `body agent control`. Defining a matching class aborts the run
- * or the current bundle, respectively.
- */
+/** Defining a class in `abortclasses` aborts the run, and one in `abortbundleclasses` the current bundle. */
 import type { SourcePosition } from "@berth/model";
 import { compilePattern } from "../functions/pattern.ts";
 import { agentControlItems } from "./agent-control.ts";

@@ -7,12 +7,7 @@ import type { FindingList } from "./finding-list.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * Reads the policy-wide settings of `body agent control`, such as `addclasses` and `dryrun`. Also warns about
- * attributes that would affect guests but that Berth does not implement.
- */
 
-/** Returns the string value of an attribute of `body agent control` on this host, or undefined if it is not set. */
 export function agentControlText(name: string, state: EvaluationState): string | undefined {
   const found = attributeOf(name, state);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
@@ -24,7 +19,6 @@ export function isDryRun(state: EvaluationState): boolean {
   return state.isAborted || ["true", "yes", "on"].includes(agentControlText("dryrun", state) ?? "");
 }
 
-/** Defines the classes listed in `addclasses` for all bundles. */
 export function defineAddedClasses(state: EvaluationState): void {
   for (const name of agentControlItems("addclasses", state)) state.classes.define(canonify(name), "default");
 }

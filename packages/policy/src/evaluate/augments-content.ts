@@ -1,4 +1,3 @@
-/** Defines the variables and classes of one augments file: `vars`, `variables`, `classes` and `inputs`. */
 import { compilePattern } from "../functions/pattern.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { evaluateClass } from "./class-holds.ts";
@@ -60,10 +59,7 @@ function define(
   if (value !== undefined) state.variables.set(qualifiedVariable, scope, value, tags);
 }
 
-/**
- * Converts a JSON value: an array of scalars becomes a list, and anything deeper a data container. Variables are
- * expanded once, at this point.
- */
+/** An array of scalars becomes a list, and anything deeper a data container. Variables are expanded only here. */
 function policyValueOf(json: JsonValue, state: EvaluationState): PolicyValue | undefined {
   const text = jsonScalarText(json);
   if (text !== undefined) return scalar(expandOutside(text, state));
@@ -85,7 +81,6 @@ function stringsOf(json: JsonValue | undefined): readonly string[] {
   return isJsonArray(json) ? json.flatMap((item) => jsonScalarText(item) ?? []) : [jsonScalarText(json) ?? []].flat();
 }
 
-/** Defines each class under `classes` for which at least one condition is true. */
 export function defineClasses(content: JsonObject, kind: AugmentsKind, state: EvaluationState, report: Reporter): void {
   const { namespace, tag } = targets[kind];
   for (const [name, row] of jsonEntries(content.get("classes") ?? null)) {

@@ -1,14 +1,10 @@
-/**
- * A linked list of name-value bindings, newest first. Each iteration adds one or two bindings, which costs a small
- * object each instead of a copy of a whole map per guest.
- */
+/** A linked list, newest first, so that each iteration costs a small object or two instead of a copy of a map. */
 export interface Bindings {
   readonly name: string;
   readonly text: string;
   readonly outer: Bindings | undefined;
 }
 
-/** Prepends a binding, which shadows any older binding of the same name. */
 export function withBinding(outer: Bindings | undefined, name: string, text: string): Bindings {
   return { name, text, outer };
 }

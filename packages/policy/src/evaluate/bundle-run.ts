@@ -30,7 +30,6 @@ export interface BundleRun {
   readonly classes: ClassScope;
   /** Special variables that are the same for all promises of the bundle, such as `$(this.bundle)`. */
   readonly specials: Bindings | undefined;
-  /** Number of calling bundles on the stack. */
   readonly depth: number;
   /** Values returned to the caller's `useresult`, by index. */
   readonly results: Map<string, string>;
@@ -52,7 +51,6 @@ export interface BundleCall {
 }
 
 export interface BundleResult {
-  /** Values that the bundle returned to its caller, by index. */
   readonly results: ReadonlyMap<string, string>;
   readonly isKept: boolean;
 }

@@ -6,19 +6,13 @@ import { type EvaluationContext, type EvaluationState, qualifiedName } from "./e
 import { reportArgumentCount, reportMissingBundle } from "./missing-bundle.ts";
 import type { PolicyValue } from "./policy-value.ts";
 
-/**
- * An entry of the bundle sequence. The sequence comes from the caller, or else from `bundlesequence` in `body common
- * control`, and defaults to `main`.
- */
+/** The sequence comes from the caller, or else from `bundlesequence` in `body common control`, or else is `main`. */
 export interface SequencedBundle {
   readonly bundle: Bundle;
   readonly args: readonly PolicyValue[];
 }
 
-/**
- * @param given the caller's sequence, which overrides that of the policy
- * @param isActive false to list the bundles behind guards that are false on this host instead
- */
+/** `given` overrides the policy's sequence. With `isActive` false, lists the bundles behind false guards instead. */
 export function bundleSequence(
   state: EvaluationState,
   files: readonly PolicyFile[],

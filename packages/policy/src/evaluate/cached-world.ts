@@ -1,15 +1,9 @@
-/**
- * Caches file reads and commands for one evaluation. Every pass repeats the same requests, so each is performed once
- * and all passes see the same result.
- */
+/** Every pass repeats the same reads and commands, so each is performed once and all passes see the same result. */
 import type { PolicyWorld } from "./policy-world.ts";
 
 const cachedLengthMax = 1024 * 1024;
 
-/**
- * @param runsCommands whether the policy may run commands. Commands can write files, so only command results are then
- * cached.
- */
+/** Commands can write files, so only command results are cached if the policy may run commands. */
 export function cachedWorld(world: PolicyWorld, runsCommands: boolean): PolicyWorld {
   if (runsCommands) {
     const { runCommand } = world;

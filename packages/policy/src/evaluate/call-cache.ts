@@ -1,7 +1,4 @@
-/**
- * Memoizes function calls. Every pass and every pre-evaluation repeats each call, but a result that depends only on the
- * arguments need not be computed again.
- */
+/** Every pass and pre-evaluation repeats each call, so results that depend only on the arguments are cached. */
 import type { Argument, FunctionResult } from "../functions/function-types.ts";
 import type { FindingList } from "./finding-list.ts";
 
@@ -17,9 +14,7 @@ const pureFunctions: ReadonlySet<string> = new Set([
   "hash",
 ]);
 
-/**
- * Functions that read files. Files are treated as constant during an evaluation, unless the policy may run commands.
- */
+/** Files are treated as constant during an evaluation, unless the policy may run commands. */
 const fileReadingFunctions: ReadonlySet<string> = new Set([
   "readfile",
   "readstringlist",
@@ -32,7 +27,6 @@ const fileReadingFunctions: ReadonlySet<string> = new Set([
   "readdata",
 ]);
 
-/** Maximum number of cached results. Further calls are not cached. */
 const entriesMax = 20_000;
 
 export class CallCache {
@@ -46,10 +40,7 @@ export class CallCache {
     this.#runsCommands = runsCommands;
   }
 
-  /**
-   * Returns the cached result for these arguments, or else invokes `call`. Failures are not cached, so that they are
-   * reported.
-   */
+  /** Failures are not cached, so that they are reported. */
   getOrCall(
     name: string,
     args: readonly Argument[],

@@ -85,15 +85,11 @@ function lengthOf(result: FunctionResult): number {
   return typeof result === "object" && result.kind === "scalar" ? result.text.length : 0;
 }
 
-/**
- * Whether an argument defers the call. As observed in CFEngine, `$(x)` in a string does, but `@(list)` in a string does
- * not.
- */
+/** As observed in CFEngine, `$(x)` in a string defers the call, but `@(list)` in a string does not. */
 function isUnknown(value: PolicyValue): boolean {
   return value.kind === "scalar" ? hasReference(value.text) : isUnresolved(value);
 }
 
-/** Checks an evaluated argument against its parameter and warns about a mismatch. */
 function checkArgument(
   parameter: Parameter | undefined,
   argument: Argument,

@@ -12,12 +12,7 @@ import { hasReference } from "./text-template.ts";
 /** Depth at which the static check stops. Calls nested deeper are reported during evaluation. */
 const nestingMax = 64;
 
-/**
- * Checks every call in an attribute value, including nested calls.
- *
- * @param wanted the attribute's type; undefined for attributes common to all promises, whose calls CFEngine does not
- * check in advance
- */
+/** `wanted` is undefined for attributes common to all promises, whose calls CFEngine does not check in advance. */
 export function checkCalls(value: Value, findings: FindingList, wanted?: AttributeType, depth = 0): void {
   if (depth > nestingMax) return;
   if (value.kind === "list") for (const element of value.elements) checkCalls(element, findings, wanted, depth + 1);
@@ -43,7 +38,6 @@ const acceptedReturnTypes: Readonly<
   class: { scalar: "class string", list: "class" },
 };
 
-/** Whether an attribute accepts a function's return type, by CFEngine's rules. */
 function acceptsReturnType({ returns }: PolicyFunction, { shape, rule }: AttributeType): boolean {
   const type = returns === "any" ? "string" : returns;
   if (shape === "container") return type === "data";
@@ -122,7 +116,6 @@ function checkArgument(
     findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity });
 }
 
-/** Whether an argument is a quoted string, or an unquoted number for an `int` parameter. */
 function isLiteral(argument: Value, type: string): argument is StringLiteral | Name {
   return argument.kind === "string" || (argument.kind === "name" && type === "int" && /^\d+$/.test(argument.text));
 }

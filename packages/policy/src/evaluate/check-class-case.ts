@@ -4,10 +4,7 @@ import type { Guard, PolicyFile } from "../syntax/ast.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * Warns about guards whose class differs from a hard class only in letter case. Runs after evaluation, when the classes
- * are known.
- */
+/** Warns about guards that differ from a hard class only in case. Runs after evaluation, when the classes are known. */
 export function checkClassCase(files: readonly PolicyFile[], state: EvaluationState): void {
   const own = classesDefinedIn(files);
   const seen = new Set<Guard>();

@@ -15,10 +15,7 @@ import { checkCalls } from "./check-calls.ts";
 import type { FindingList } from "./finding-list.ts";
 import { hasReference } from "./text-template.ts";
 
-/**
- * Validates all literal values before evaluation, including those under guards that are false on this host. Values that
- * contain variables are validated once they are expanded.
- */
+/** Also checks literals under false guards. Values that contain variables are validated once they are expanded. */
 export function checkValues(files: readonly PolicyFile[], findings: FindingList): void {
   for (const file of files) {
     for (const block of file.blocks) {
@@ -46,9 +43,7 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
   }
 }
 
-/**
- * Returns the type to check calls against. Attributes common to all promise types are checked only in guest promises.
- */
+/** Attributes common to all promise types are checked only in guest promises. */
 function expectedTypeOf(promiseType: string, known: KnownAttribute): KnownAttribute | undefined {
   return known.common && promiseType !== "guest_environments" ? undefined : known;
 }
@@ -77,10 +72,7 @@ function checkBody(body: Body, findings: FindingList): void {
   }
 }
 
-/**
- * Reports a size attribute under the same guard as `env_spec`. Conflicts that arise from inheritance are found during
- * evaluation.
- */
+/** Reports a size under the same guard as `env_spec`. Conflicts from inheritance are found during evaluation. */
 function checkSizes(body: Body, findings: FindingList): void {
   for (const definition of body.attributes.filter(({ name }) => /^env_spec(?:_file)?$/.test(name.text))) {
     for (const size of body.attributes) {
@@ -129,7 +121,6 @@ function checkAttribute(
 }
 
 const conditionNames: ReadonlySet<string> = new Set(["if", "ifvarclass", "unless"]);
-/** Validates each literal string in an attribute's value against the attribute's rule. */
 function checkText({ name, value }: Attribute, known: KnownAttribute | undefined, findings: FindingList): void {
   const rule = known?.rule;
   if (rule === undefined || rule.kind === "class") return;
