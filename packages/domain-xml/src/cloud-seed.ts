@@ -1,15 +1,9 @@
-/**
- * A guest's cloud-init seed in its definition: a read-only disk, with the disk's content in the metadata. Any host that
- * has the definition can therefore build the seed.
- */
+/** The seed's content is in the definition's metadata, so any host that has the definition can build the seed. */
 import type { CloudLogin } from "@berth/model";
 import { guestDisks } from "./guest-disks.ts";
 import { childNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
 
-/**
- * Directory of seed images. It is local to each host, whatever storage is shared, and writable under the agent's
- * systemd unit.
- */
+/** Local to each host, whatever storage is shared, and writable under the agent's systemd unit. */
 export const seedDirectory = "/run/libvirt/berth/seeds";
 
 const userDataName = "seed:user-data";
@@ -28,7 +22,7 @@ export function seedDisk(guest: string): XmlElement {
   ]);
 }
 
-/** Returns the cloud-init user data as a metadata element. The content is JSON, which cloud-init reads as YAML. */
+/** The content is JSON, which cloud-init reads as YAML. */
 export function userDataElement({ user, keys }: CloudLogin): XmlElement {
   const account = { name: user, shell: "/bin/bash", sudo: "ALL=(ALL) NOPASSWD:ALL", ssh_authorized_keys: keys };
   const config = { users: [account], ...(user === "root" && { disable_root: false }) };
@@ -41,7 +35,6 @@ export interface CloudSeed {
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** Returns the seed's path and files, or undefined for a guest without a seed disk. */
 export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
   const path = guestDisks(domain).find(({ place }) => isSeedPath(place))?.place;
   if (path === undefined) return undefined;

@@ -1,7 +1,6 @@
 /**
- * Memoizes comparisons, because most convergence runs see the same XML as the previous one. Each entry stores its input
- * strings and its result, and is reused while the inputs are unchanged. Identical string objects compare in constant
- * time, so a hit costs almost nothing if the caller keeps its strings.
+ * Most convergence runs see the same XML as the previous one, so comparisons are memoized. Identical string objects
+ * compare in constant time, so a hit costs almost nothing if the caller keeps its strings.
  */
 
 interface CacheEntry {
@@ -9,16 +8,10 @@ interface CacheEntry {
   readonly result: unknown;
 }
 
-/**
- * Cached results by key. There is one entry per key, so the cache grows with the number of guests and not with time.
- */
+/** There is one entry per key, so the cache grows with the number of guests and not with time. */
 export class ComparisonCache {
   readonly #entries = new Map<string, CacheEntry>();
 
-  /**
-   * Returns the cached result for `key` if it was computed from the same `texts`. Otherwise calls `compute` and caches
-   * its result.
-   */
   memoize<Result>(key: string, texts: readonly string[], compute: () => Result): Result {
     const entry = this.#entries.get(key);
     if (entry !== undefined && sameTexts(entry.texts, texts)) return entry.result as Result;

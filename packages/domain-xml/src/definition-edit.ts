@@ -52,10 +52,7 @@ class Edit {
   readonly #scope: EditScope;
   readonly #detectsForeignDevices: boolean;
 
-  /**
-   * @param detectsForeignDevices - whether devices that others added can be distinguished from the hypervisor's
-   * defaults
-   */
+  /** `detectsForeignDevices`: devices that others added can be distinguished from the hypervisor's defaults. */
   constructor(scope: EditScope, detectsForeignDevices = false) {
     this.#scope = scope;
     this.#detectsForeignDevices = detectsForeignDevices;
@@ -151,7 +148,6 @@ class Edit {
     return this.#ordered(path, label, versions, { ...edited, children: withInsertions(kept, added, replaced) });
   }
 
-  /** Merges a child element that exists in `onto`. */
   #child(parent: string, label: string, versions: EditVersions): XmlElement {
     const { from, to, onto, stated } = versions;
     const path = `${parent}/${to.name}`;
@@ -173,10 +169,7 @@ class Edit {
     return to;
   }
 
-  /**
-   * Merges an element of a running guest. A device that is new in the definition but already present has been
-   * hot-plugged, and is left alone.
-   */
+  /** A device that is new in the definition but already in the running guest was hot-plugged, and is left alone. */
   #running(path: string, label: string, versions: EditVersions, call: LiveCall): XmlElement {
     if (versions.from === undefined && call === "device") return versions.onto;
     const own = new Edit("running");
@@ -257,10 +250,7 @@ class Edit {
     return call === undefined ? undefined : { call, how, element };
   }
 
-  /**
-   * Returns the call that changes this element in a running guest. Sizes have none here, because they are changed for
-   * the guest as a whole.
-   */
+  /** Sizes have no live call here, because they are changed for the guest as a whole. */
   #callFor(parent: string, name: string): LiveCall | undefined {
     const call = this.#scope === "running" ? kindOf(parent, name).live : undefined;
     return call === undefined || sizes.has(call) ? undefined : call;
@@ -278,7 +268,6 @@ class Edit {
 
 const sizes: ReadonlySet<LiveCall> = new Set(["vcpus", "memory", "iothreads"]);
 
-/** Whether elements of this kind are exempt from element-by-element merging. */
 const isExempt = ({ unit }: ElementKind) => unit === "identity" || unit === "list";
 
 function join(label: string, child: string): string {

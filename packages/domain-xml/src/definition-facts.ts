@@ -1,7 +1,3 @@
-/**
- * Reads facts from a definition: the sizes that libvirt can change in a running guest, the disks and networks that it
- * uses, and a conflicting UUID, which no merge may hide.
- */
 import { sizeKib } from "./memory-size.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { attributeOf, childNamed, childrenNamed, descend, textOf, type XmlElement } from "./xml-tree.ts";
@@ -60,10 +56,7 @@ export function usesDisk(domain: XmlElement, path: string): boolean {
   });
 }
 
-/**
- * Describes where a guest keeps irreplaceable data: its writable disks, and the UEFI variables and TPM state without
- * which they may be useless. Read-only media are omitted.
- */
+/** Lists a guest's irreplaceable data: writable disks, and the UEFI variables and TPM state that they may need. */
 export function filesOf(domain: XmlElement): string[] {
   const devices = childNamed(domain, "devices");
   const disks = (devices === undefined ? [] : childrenNamed(devices, "disk")).flatMap((disk) => {
@@ -93,7 +86,6 @@ export function networksOf(domain: XmlElement): string[] {
   });
 }
 
-/** Returns the UUID that policy states if it differs from the observed UUID, and otherwise `undefined`. */
 export function conflictingUuid(wanted: XmlElement, observedUuid: string): string | undefined {
   const element = uuidElement(wanted);
   if (element === undefined) return undefined;

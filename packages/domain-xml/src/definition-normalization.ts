@@ -63,7 +63,6 @@ function withMacs(devices: XmlElement, observed: XmlElement, before: XmlElement 
   return { ...devices, children };
 }
 
-/** Returns the definition as XML with a temporary name, UUID and bridge name. */
 export function withTemporaryIdentity(definition: XmlElement, as: DefinitionIdentity): string {
   let root = withChild(definition, newElement("name", {}, [as.name]));
   root = withChild(root, newElement("uuid", {}, [as.uuid]));

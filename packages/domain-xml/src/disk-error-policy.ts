@@ -7,7 +7,6 @@ import { attributeOf, childNamed, newElement, withAttribute, withChild, type Xml
 
 const qemuTypes: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
 
-/** Sets the error policy `stop` on each network disk of a QEMU guest, unless policy states an error policy. */
 export function withStopOnError(domain: XmlElement): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined || !qemuTypes.has(attributeOf(domain, "type") ?? "")) return domain;

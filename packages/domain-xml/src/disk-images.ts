@@ -11,7 +11,6 @@ import {
   type XmlElement,
 } from "./xml-tree.ts";
 
-/** Returns the definition's disks that have a source, by target such as `vda`. */
 export function disksByTarget(domain: XmlElement): ReadonlyMap<string, XmlElement> {
   const disks = childrenNamed(childNamed(domain, "devices") ?? domain, "disk").filter((disk) => readDisk(disk));
   return new Map(disks.map((disk) => [targetOf(disk), disk]));
@@ -53,10 +52,7 @@ export function describeSource(disk: XmlElement): string {
 /** Protocols whose servers are interchangeable entry points to one cluster. */
 const clustered: ReadonlySet<string | undefined> = new Set(["rbd", "gluster"]);
 
-/**
- * Whether two disks or backing stores name the same source. A port that only one of them states is assumed to be
- * libvirt's default.
- */
+/** A port that only one of the two sources states is assumed to be libvirt's default. */
 export function sameSource(left: XmlElement, right: XmlElement): boolean {
   const [one = [], other = []] = [left, right].map((disk) => readDisk(disk)?.servers);
   const matches = (a: string, b: string) => a === b || a.startsWith(`${b}:`) || b.startsWith(`${a}:`);
@@ -78,13 +74,11 @@ function sameName(left: XmlElement, right: XmlElement): boolean {
   return one !== undefined && one === other;
 }
 
-/** Whether source, format and backing chain are all the same. */
 export function sameImage(left: XmlElement, right: XmlElement): boolean {
   const sameChain = isEqual(childNamed(left, "backingStore"), childNamed(right, "backingStore"));
   return sameChain && sameSource(left, right) && imageFormat(left) === imageFormat(right);
 }
 
-/** Returns `disk` with the format and backing chain of `current`. */
 export function withLayoutOf(disk: XmlElement, current: XmlElement): XmlElement {
   const chained = withPartOf(disk, current, "backingStore");
   if (imageFormat(disk) === imageFormat(current)) return chained;
@@ -104,9 +98,7 @@ function withPartOf(disk: XmlElement, current: XmlElement, name: string): XmlEle
   return part === undefined ? withoutChildren(disk, name) : withChild(disk, part);
 }
 
-/**
- * Returns `definition` with each disk switched to the overlay that `running` has on top of its image, if there is one.
- */
+/** Switches each disk to the overlay that `running` has on top of its image, if there is one. */
 export function onOverlays(definition: XmlElement, running: XmlElement): XmlElement {
   const disks = disksByTarget(running);
   return mapDisks(definition, (disk, target) => {

@@ -1,8 +1,6 @@
 /**
- * Builds a definition for a guest whose policy states only resources: vCPUs, memory and a disk. The rest are modern
- * defaults: the host's CPU model, its current machine type, paravirtual devices, a serial console, a guest agent
- * channel, ACPI for graceful shutdown, and no display. The UUID and MAC address are derived from the guest's name, so
- * every host builds the same guest.
+ * Builds a definition for a guest whose policy states only vCPUs, memory and a disk; the rest are modern defaults. The
+ * UUID and MAC address are derived from the guest's name, so every host builds the same guest.
  */
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
 import { seedDisk, userDataElement } from "./cloud-seed.ts";
@@ -51,7 +49,6 @@ const buildable: Partial<Record<GuestType, readonly string[]>> = {
   xen: ["xen"],
 };
 
-/** Builds a complete definition that libvirt can start. */
 export function buildDomain(request: BuildRequest): BuildResult {
   if (request.type === "esx")
     return { ok: true, domain: buildMachine(request), warnings: buildWarnings(request, "vmware") };
@@ -122,10 +119,7 @@ const growthMax = 4;
 /** With more vCPUs, QEMU needs an IOMMU in the guest. */
 const vcpusMax = 240;
 
-/**
- * Returns the elements that allow hot-plug. vCPUs are added one by one; memory is added as DIMMs, which need a NUMA
- * cell.
- */
+/** vCPUs are hot-plugged one by one; memory is added as DIMMs, which need a NUMA cell. */
 function hotplugHeadroom({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
   const maximum = Math.max(cpus, Math.min(vcpusMax, cpus * growthMax));
   const cell = { id: "0", cpus: maximum === 1 ? "0" : `0-${maximum - 1}`, memory: String(memoryKib), unit: "KiB" };
@@ -136,10 +130,7 @@ function hotplugHeadroom({ cpus = 1, memoryKib = memoryKibDefault }: BuildReques
   };
 }
 
-/**
- * Timers that keep an x86 guest's time accurate on a busy host: missed ticks are made up, and the expensive HPET is
- * off.
- */
+/** Keeps an x86 guest's time accurate on a busy host: missed ticks are made up, and the expensive HPET is off. */
 function timers(): XmlElement[] {
   return [
     newElement("timer", { name: "rtc", tickpolicy: "catchup" }),
@@ -148,10 +139,7 @@ function timers(): XmlElement[] {
   ];
 }
 
-/**
- * Number of PCIe root ports. On `q35` and `virt`, each hot-plugged device needs a port that existed at boot; half of
- * these stay free.
- */
+/** On `q35` and `virt`, each hot-plugged device needs a PCIe root port that existed at boot. Half stay free. */
 const portsCount = 14;
 
 function ports(machine: string | undefined): XmlElement[] {
@@ -189,7 +177,6 @@ function bootOrder(request: BuildRequest): string[] {
   return request.network === undefined ? disk : [...disk, "network"];
 }
 
-/** Returns the metadata element with the policy's addresses, hostname and login, or undefined if policy states none. */
 export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">): XmlElement | undefined {
   if (guest.interface === undefined && guest.login === undefined) return undefined;
   return newElement("metadata", {}, [

@@ -4,9 +4,7 @@ import { attributeOf, childNamed, newElement, withAttribute, withoutChildren, ty
 export interface Difference {
   /** The changed element or attribute, such as `devices/disk[vda]/source@file`. `@type` is an attribute of the root. */
   readonly path: string;
-  /** The new value, or `undefined` if it is removed. */
   readonly wanted: string | undefined;
-  /** The old value, or `undefined` if there was none. */
   readonly observed: string | undefined;
   /** The live change that may apply this difference. All differences of one device share the same object. */
   readonly part?: PartChange;
@@ -16,21 +14,17 @@ export interface Difference {
 export interface PartChange {
   readonly call: LiveCall;
   readonly how: "attach" | "detach" | "update";
-  /** The element to attach, the element to detach, or the updated element. */
   readonly element: XmlElement;
 }
 
-/** The merged definition, and its differences from the original. */
 export interface DefinitionEdit {
   readonly definition: XmlElement;
   readonly differences: readonly Difference[];
 }
 
-/** The same element in each version that takes part in a merge. */
 export interface EditVersions {
   /** The previous version; `undefined` for a new element. */
   readonly from: XmlElement | undefined;
-  /** The desired version. */
   readonly to: XmlElement;
   /** The version to which the changes are applied. */
   readonly onto: XmlElement;
@@ -49,10 +43,7 @@ export interface EditVersions {
  */
 export type EditScope = "changes" | "stated" | "owned" | "running";
 
-/**
- * Adds each container element to the versions that lack it, so that the merge compares the contents and not the
- * container.
- */
+/** Adds missing container elements, so that the merge compares the contents and not the container. */
 export function withContainers(versions: EditVersions): EditVersions {
   const all = [versions.from, versions.to, versions.onto];
   const names = [...liveContainers].filter((name) => all.some((text) => text !== undefined && childNamed(text, name)));
@@ -65,7 +56,6 @@ export function withContainers(versions: EditVersions): EditVersions {
   return { ...versions, from: versions.from && fill(versions.from), to: fill(versions.to), onto: fill(versions.onto) };
 }
 
-/** Whether an attribute has an equivalent value in both elements, or is absent from both. */
 export function sameValue(name: string, left: XmlElement, right: XmlElement): boolean {
   const value = attributeOf(left, name);
   return value === undefined ? attributeOf(right, name) === undefined : sameAttribute(name, left, right);

@@ -12,10 +12,8 @@ export interface ElementPair {
   readonly observed: XmlElement | undefined;
 }
 
-/** The children of two matched elements, paired. */
 export interface Pairing {
   readonly pairs: readonly ElementPair[];
-  /** Observed elements that match no wanted element. */
   readonly extra: readonly XmlElement[];
 }
 
@@ -62,10 +60,7 @@ export function pairChildren(path: string, wanted: XmlElement, observed: XmlElem
   return { pairs, extra: [...unmatched] };
 }
 
-/**
- * Like {@link pairChildren}, but matches through the previous version, so that a keyless device that is new in policy
- * is not confused with one that others attached.
- */
+/** Matches through `before`, so that a keyless device new in policy is not confused with one that others attached. */
 export function pairViaPrevious(path: string, before: XmlElement, wanted: XmlElement, observed: XmlElement): Pairing {
   const earlier = pairChildren(path, wanted, before).pairs;
   const { pairs, extra: others } = pairChildren(path, before, observed);
@@ -99,15 +94,11 @@ function firstOf(path: string, unmatched: ReadonlySet<XmlElement>, wanted: XmlEl
   return undefined;
 }
 
-/**
- * Whether the element may be matched only by its key. Kinds whose key can change, such as IP addresses, may also be
- * matched by order.
- */
+/** Kinds whose key can change, such as IP addresses, may also be matched by order. */
 function hasStrictIdentity(path: string, element: XmlElement): boolean {
   return kindOf(path, element.name).rekeys !== true && identityOf(path, element) !== undefined;
 }
 
-/** Returns the element's key, or `undefined` if it has none. */
 function identityOf(path: string, element: XmlElement): string | undefined {
   return kindOf(path, element.name).key?.(element);
 }

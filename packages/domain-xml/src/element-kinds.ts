@@ -32,7 +32,6 @@ export type LiveCall =
   | "memory-limits"
   | NetworkSection;
 
-/** The sections of an active network that can be updated live. */
 export type NetworkSection = "ip-dhcp-host" | "ip-dhcp-range" | "dns-host" | "dns-txt" | "dns-srv" | "portgroup";
 
 export interface ElementKind {
@@ -40,10 +39,7 @@ export interface ElementKind {
   readonly key?: (element: XmlElement) => string | undefined;
   /** An element keeps its identity when its key changes. @default another key means another element */
   readonly rekeys?: true;
-  /**
-   * An attribute whose value must be equal for keyless elements to be matched by order. @default any element of the
-   * kind matches
-   */
+  /** An attribute that must be equal for keyless elements to be matched by order. @default any element matches */
   readonly sort?: string;
   /**
    * There may be several keyless elements of this kind. @default false: an element that others added matches the one
@@ -66,10 +62,7 @@ export interface ElementKind {
   readonly complete?: true;
   /** The call that changes the element live. @default none: a change takes effect at the next start */
   readonly live?: LiveCall;
-  /**
-   * How values are compared. Set only in rows keyed by a bare name, because a value is compared the same way
-   * everywhere. @default `word`
-   */
+  /** Set only in rows keyed by a bare name, because a value is compared the same way everywhere. @default `word` */
   readonly form?: ValueForm;
 }
 
@@ -89,10 +82,7 @@ const byChild =
 
 const byAddress: Identify = (element) => normalAddress(attributeOf(element, "address") ?? "");
 
-/**
- * Rules by path from the root. `*` matches any name, a bare name matches that element anywhere, and `@name` matches an
- * attribute.
- */
+/** Keyed by path: `*` matches any name, a bare name matches that element anywhere, and `@name` an attribute. */
 const elementKinds: Readonly<Record<string, ElementKind>> = {
   "domain/name": { unit: "identity" },
   "domain/uuid": { unit: "identity" },
@@ -217,7 +207,6 @@ const elementKinds: Readonly<Record<string, ElementKind>> = {
 
 const ordinary: ElementKind = {};
 
-/** Whether libvirt renumbers this attribute of the element at `path`. */
 export function isNumbered(path: string, attribute: string): boolean {
   return elementKinds[path]?.numbered?.includes(attribute) === true;
 }
@@ -240,10 +229,7 @@ export function kindOf(parent: string, name: string): ElementKind {
   return elementKinds[`${parent}/${name}`] ?? elementKinds[`${parent}/*`] ?? elementKinds[name] ?? ordinary;
 }
 
-/**
- * Children of the root that contain live-changeable elements. The presence of such a container is not itself a
- * difference.
- */
+/** Children of the root that contain live-changeable elements. Their presence is not itself a difference. */
 export const liveContainers: ReadonlySet<string> = new Set(
   Object.entries(elementKinds).flatMap(([path, { live }]) => {
     const [root, container, element] = path.split("/");
@@ -256,17 +242,13 @@ function controller(element: XmlElement): string | undefined {
   return index === undefined ? undefined : `${attributeOf(element, "type")} ${index}`;
 }
 
-/**
- * Identifies a host device by its source. For a device selected by vendor and product, the address is ignored, because
- * libvirt adds it to the live definition.
- */
+/** The address of a device selected by vendor and product is ignored, because libvirt adds it at run time. */
 function hostDevice(element: XmlElement): string | undefined {
   const source = childNamed(element, "source");
   if (source === undefined) return undefined;
   return outline(childNamed(source, "vendor") === undefined ? source : withoutChildren(source, "address"));
 }
 
-/** Serializes an element with its numbers in canonical form. */
 function outline(element: XmlElement): string {
   const attributes = [...element.attributes]
     .filter(([name]) => name !== "startupPolicy")

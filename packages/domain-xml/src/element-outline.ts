@@ -1,4 +1,3 @@
-/** Cache of element outlines: canonical strings by which elements are compared and looked up. */
 import { elementsOf, type XmlElement } from "./xml-tree.ts";
 
 const texts = new WeakMap<XmlElement, string>();
@@ -17,10 +16,7 @@ export function outlineOf(element: XmlElement): string {
   return `(${text})`;
 }
 
-/**
- * Whether two elements are literally equal, apart from attribute order, namespace declarations and surrounding
- * whitespace.
- */
+/** Ignores attribute order, namespace declarations and surrounding whitespace. */
 export function isEqual(left: XmlElement | undefined, right: XmlElement | undefined): boolean {
   return left === right || (left !== undefined && right !== undefined && outlineOf(left) === outlineOf(right));
 }

@@ -1,22 +1,18 @@
-/** Short descriptions of elements and values for plan output. Secrets are masked. */
 import { hiddenSecret } from "@berth/model";
 import { formOf } from "./element-kinds.ts";
 import { isSecretAttribute, isSecretElement } from "./secrets.ts";
 import { attributeOf, childNamed, elementsOf, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** Returns the value, or `hidden` in place of a secret. */
 export function displayAttribute(name: string, value: string | undefined, hidden = hiddenSecret): string | undefined {
   return value !== undefined && isSecretAttribute(name) ? hidden : value;
 }
 
-/** Returns the element's text, with its unit if it has one. */
 export function displayText(element: XmlElement, hidden = hiddenSecret): string {
   if (isSecretElement(element.name)) return hidden;
   const unit = attributeOf(element, "unit") ?? (formOf(element.name) === "size" ? "KiB" : undefined);
   return unit === undefined || textOf(element) === "" ? textOf(element) : `${textOf(element)} ${unit}`;
 }
 
-/** Summarizes an element by its text, its attributes or the names of its children. */
 export function summaryOf(element: XmlElement): string {
   const text = isSecretElement(element.name) ? hiddenSecret : textOf(element);
   if (text !== "") return text;

@@ -1,7 +1,3 @@
-/**
- * Reads a guest's disks from its definition: their location, whether the guest has exclusive write access, and their
- * cache mode.
- */
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
 export interface GuestDisk {
@@ -17,10 +13,7 @@ export interface GuestDisk {
   readonly auth?: { readonly user: string; readonly type: string; readonly uuid?: string; readonly usage?: string };
   /** `<config file=...>` of a Ceph disk. */
   readonly configFile?: string;
-  /**
-   * Whether the guest writes to the disk and no other guest may: it is not `<readonly/>`, `<shareable/>` or a read-only
-   * medium.
-   */
+  /** Only this guest may write to the disk: it is not `<readonly/>`, `<shareable/>` or a read-only medium. */
   readonly exclusive: boolean;
   /** `<driver cache=...>`. @default undefined, which QEMU treats as `writeback` */
   readonly cache?: string;
@@ -28,7 +21,6 @@ export interface GuestDisk {
   readonly offset: number;
 }
 
-/** Returns every disk that has a source, in definition order. Empty drives are omitted. */
 export function guestDisks(domain: XmlElement): readonly GuestDisk[] {
   const devices = childNamed(domain, "devices");
   return (devices === undefined ? [] : childrenNamed(devices, "disk")).flatMap((disk) => readDisk(disk) ?? []);

@@ -1,4 +1,3 @@
-/** Where a guest keeps what it writes: disks with their backing chains, UEFI variables and TPM state. */
 import { type GuestDisk, readDisk } from "./guest-disks.ts";
 import {
   attributeOf,
@@ -20,7 +19,6 @@ export interface WrittenDisk {
   readonly backing: readonly string[];
 }
 
-/** A file of UEFI variables, or the file or directory of an emulated TPM. */
 export interface FirmwareLocation {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
@@ -30,9 +28,7 @@ export interface FirmwareLocation {
 const targetOf = (disk: XmlElement) => childNamed(disk, "target")?.attributes.get("dev") ?? "";
 const devicesOf = (domain: XmlElement, name: string) => childrenNamed(childNamed(domain, "devices") ?? domain, name);
 
-/**
- * Returns the disks whose contents persist after the guest stops: those that are neither read-only nor `<transient/>`.
- */
+/** Omits read-only and `<transient/>` disks, because nothing written to them outlasts the guest's run. */
 export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
   return devicesOf(domain, "disk").flatMap((element) => {
     const disk = readDisk(element);
@@ -63,10 +59,7 @@ export function withOverlay(domain: XmlElement, target: string, path: string): X
   return withChild(domain, { ...devices, children });
 }
 
-/**
- * Returns the locations of the UEFI variables and TPM state. libvirt's defaults (formatdomain, "BIOS bootloader" and
- * "TPM device") apply if the definition names none.
- */
+/** If the definition names none, libvirt's defaults apply (formatdomain, "BIOS bootloader" and "TPM device"). */
 export function firmwareLocations(domain: XmlElement): readonly FirmwareLocation[] {
   const text = (name: string) => textOf(childNamed(domain, name) ?? newElement(name));
   const nvram = descend(domain, "os", "nvram");

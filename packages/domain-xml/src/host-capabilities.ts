@@ -1,16 +1,10 @@
-/**
- * Parses libvirt's capabilities: the architecture, emulator and machine types for each kind of guest. They are queried
- * once per connection, and needed only for guests whose definition Berth builds.
- *
- * Source: https://libvirt.org/formatcaps.html
- */
+/** Capabilities are needed only for guests whose definition Berth builds. See https://libvirt.org/formatcaps.html */
 import { parseXml } from "./xml-reader.ts";
 import { attributeOf, childNamed, childrenNamed, descend, textOf, type XmlElement } from "./xml-tree.ts";
 
 export interface GuestKind {
   /** `hvm` for full virtualization, `xen` for a paravirtual guest, `exe` for a container. */
   readonly osType: string;
-  /** The CPU architecture, such as `x86_64`. */
   readonly arch: string;
   /** `<domain type=...>` values, such as `qemu` and `kvm`, each with its emulator if one is stated. */
   readonly domains: readonly { readonly type: string; readonly emulator?: string }[];
@@ -23,7 +17,6 @@ export interface HostCapabilities {
   readonly guests: readonly GuestKind[];
 }
 
-/** Parses a capabilities document. Returns `undefined` for any other input. */
 export function parseCapabilities(xml: string): HostCapabilities | undefined {
   const parse = parseXml(xml);
   if (!parse.ok || parse.root.name !== "capabilities") return undefined;

@@ -1,12 +1,6 @@
-/**
- * Normalizes IP addresses, so that `2001:DB8:0::1` equals `2001:db8::1`.
- *
- * Source: RFC 4291 section 2.2 (text representation of IPv6 addresses).
- */
+/** Normalizes IP addresses, so that `2001:DB8:0::1` equals `2001:db8::1` (RFC 4291 section 2.2). */
 
-/**
- * Returns an IPv6 address as eight hexadecimal groups, an IPv4 address unchanged, and `undefined` for other strings.
- */
+/** Expands an IPv6 address to eight groups. Returns IPv4 addresses unchanged, and `undefined` for other strings. */
 export function normalAddress(text: string): string | undefined {
   if (bitsOfIpv4(text) !== undefined) return text;
   if (!/^[0-9A-Fa-f:]{2,39}$/.test(text) || !text.includes(":")) return undefined;

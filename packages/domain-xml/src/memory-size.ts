@@ -9,7 +9,6 @@ import { attributeOf, textOf } from "./xml-tree.ts";
 
 const powers = ["k", "m", "g", "t", "p", "e"];
 
-/** Returns the number of bytes in one `unit`, or `undefined` for an unknown unit. */
 export function bytesPerUnit(unit: string): bigint | undefined {
   const lowerCase = unit.toLowerCase();
   if (lowerCase === "b" || lowerCase === "byte" || lowerCase === "bytes") return 1n;
@@ -20,9 +19,7 @@ export function bytesPerUnit(unit: string): bigint | undefined {
   return rest === "b" ? 1000n ** BigInt(power) : undefined;
 }
 
-/**
- * Returns the size of an element such as `<memory unit='MiB'>512</memory>`, or `undefined` if it is not a valid size.
- */
+/** Returns `undefined` unless the element is a valid size, such as `<memory unit='MiB'>512</memory>`. */
 export function sizeKib(element: XmlElement): number | undefined {
   const text = textOf(element);
   const unit = bytesPerUnit(attributeOf(element, "unit") ?? "KiB");

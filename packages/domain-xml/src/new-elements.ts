@@ -1,4 +1,3 @@
-/** Inserts new elements into a definition, in policy order and with the namespace declarations that they need. */
 import type { ElementPair } from "./element-identity.ts";
 import type { XmlElement, XmlNode } from "./xml-tree.ts";
 
@@ -8,10 +7,7 @@ export interface Insertion {
   readonly before: XmlElement | undefined;
 }
 
-/**
- * Returns the next existing element of the same kind in policy order. Order can matter: the first serial port is the
- * guest's console.
- */
+/** Policy order can matter: the first serial port is the guest's console. */
 export function nextOfKind(pairs: readonly ElementPair[], index: number): XmlElement | undefined {
   const name = pairs[index]?.wanted.name;
   const later = pairs.slice(index + 1);
@@ -29,10 +25,7 @@ export function withInsertions(
   return [...all, ...comingBefore(undefined)];
 }
 
-/**
- * Copies missing namespace declarations to the root. A new element's prefix may need them, and libvirt drops elements
- * without a namespace.
- */
+/** A new element's prefix may need these declarations, and libvirt drops elements without a namespace. */
 export function withNamespaces(definition: XmlElement, from: XmlElement): XmlElement {
   const missing = [...from.attributes].filter(
     ([name]) => name.startsWith("xmlns:") && !definition.attributes.has(name),

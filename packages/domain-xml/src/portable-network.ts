@@ -1,15 +1,9 @@
 import { attributeOf, childNamed, withAttribute, withChild, withoutChildren, type XmlElement } from "./xml-tree.ts";
 
-/**
- * Forward modes in which libvirt creates the bridge. In the others the bridge is the host's, and its name is the
- * operator's choice.
- */
+/** In the other forward modes the bridge is the host's, and its name is the operator's choice. */
 const createsBridge: ReadonlySet<string> = new Set(["nat", "route", "open"]);
 
-/**
- * A network definition without what libvirt generates on each host: the UUID, the bridge's MAC address and a bridge
- * name `virbrN`.
- */
+/** Removes what libvirt generates on each host: the UUID, the bridge's MAC address and a bridge name `virbrN`. */
 export function portableNetwork(network: XmlElement): XmlElement {
   const portable = ["uuid", "mac"].reduce(withoutChildren, network);
   const bridge = childNamed(network, "bridge");

@@ -5,7 +5,6 @@
 
 import type { XmlElement, XmlNode } from "./xml-tree.ts";
 
-/** Attributes that hold a secret or its expiry time. */
 const secretAttributes: ReadonlySet<string> = new Set(["passwd", "passwdValidTo"]);
 
 export function isSecretAttribute(name: string): boolean {
@@ -26,10 +25,7 @@ export function withoutSecretParts(element: XmlElement): XmlElement {
   return { ...element, attributes, children };
 }
 
-/**
- * Whether libvirt may have omitted secrets from XML that was read on a read-only connection. May return false
- * positives.
- */
+/** Whether libvirt may have omitted secrets on a read-only connection. May return false positives. */
 export function mayHaveSecrets(xml: string): boolean {
   return xml.includes("<graphics") || /protocol=['"](?:https?|ftps?)['"]/.test(xml);
 }

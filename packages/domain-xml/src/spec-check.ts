@@ -1,7 +1,4 @@
-/**
- * Validates the XML of a promise without libvirt, so that errors appear in `berth check` with their line, and not
- * during a failover.
- */
+/** Validates a promise's XML without libvirt, so that errors appear in `berth check` and not during a failover. */
 import {
   type CloudType,
   type Diagnostic,
@@ -21,7 +18,6 @@ import { readSwitch } from "./vmware/virtual-switch.ts";
 import { parseXml, parseXmlWithOffsets } from "./xml-reader.ts";
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** The valid `<domain type=...>` values for each `environment_type` that is defined by XML. */
 export const domainTypesOf: Readonly<Record<Exclude<GuestType, CloudType>, readonly string[]>> = {
   kvm: ["kvm", "qemu"],
   xen: ["xen"],
@@ -141,7 +137,6 @@ function memoryErrors(root: XmlElement): SpecError[] {
   return sizes.flatMap(sizeErrors);
 }
 
-/** Whether the guest's NUMA cells state their memory, which libvirt then adds up. */
 function hasMemoryInCells(root: XmlElement): boolean {
   const cpu = childNamed(root, "cpu");
   const numa = cpu === undefined ? undefined : childNamed(cpu, "numa");

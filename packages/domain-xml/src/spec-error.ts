@@ -10,7 +10,6 @@ export interface SpecError {
   readonly length?: number;
 }
 
-/** Returns an error that is reported at the element's tag. */
 export function errorAt(code: string, message: string, at: XmlElement, hint?: string): SpecError {
   const length = at.name.length + 1;
   return { severity: "error", code, message, offset: at.offset, length, ...(hint === undefined ? {} : { hint }) };

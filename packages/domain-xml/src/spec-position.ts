@@ -6,13 +6,9 @@
 import type { EnvironmentSpec, SourcePosition } from "@berth/model";
 import { offsetOf, positionOf } from "./xml-problem.ts";
 
-/** Returns the source of a policy file by name, if the caller has it. */
 export type SourceLookup = (file: string) => string | undefined;
 
-/**
- * Returns the source position of the XML's `offset`, or the attribute's position if the XML is not a literal in the
- * policy.
- */
+/** Falls back to the attribute's position if the XML is not a literal in the policy. */
 export function positionInSpec(spec: EnvironmentSpec, offset: number, source?: SourceLookup): SourcePosition {
   const { line, column } = positionOf(spec.xml, offset);
   if (spec.path !== undefined) return { file: spec.path, line, column };

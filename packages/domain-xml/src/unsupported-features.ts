@@ -1,19 +1,14 @@
-/**
- * Detects KVM features in a definition for Xen or a container. The results are only warnings, because the host's
- * libvirt decides.
- */
+/** KVM features in a definition for Xen or a container are only warnings, because the host's libvirt decides. */
 import type { GuestType } from "@berth/model";
 import { errorAt, type SpecError } from "./spec-error.ts";
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** Valid values of `<os><type>` for each guest type. */
 const systems: Partial<Record<GuestType, readonly string[]>> = {
   xen: ["hvm", "xenpvh", "xen", "linux"],
   zone: ["exe"],
 };
 const xenMachines = ["xenfv", "xenpvh", "xenpv"];
 
-/** Returns a warning at each element that the guest type does not support. */
 export function unsupportedFeatures(type: GuestType, domain: XmlElement): SpecError[] {
   const known = systems[type];
   if (known === undefined) return [];

@@ -10,19 +10,13 @@
 
 import { childNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/**
- * Returns a definition's `<uuid>`. As in libvirt, an empty element counts as absent; some tools write one if they have
- * no UUID.
- */
+/** As in libvirt, an empty `<uuid>` counts as absent; some tools write one if they have no UUID. */
 export function uuidElement(definition: XmlElement): XmlElement | undefined {
   const uuid = childNamed(definition, "uuid");
   return uuid === undefined || textOf(uuid) === "" ? undefined : uuid;
 }
 
-/**
- * Returns a UUID in lower case with dashes, or `undefined` if the string is not a UUID. libvirt accepts dashes
- * anywhere, or none.
- */
+/** libvirt accepts dashes anywhere, or none. Returns `undefined` if the string is not a UUID. */
 export function normalUuid(text: string): string | undefined {
   const digits = text.trim().replaceAll("-", "").toLowerCase();
   if (!/^[0-9a-f]{32}$/.test(digits)) return undefined;

@@ -24,7 +24,6 @@ export type ValueForm =
   | "os-type"
   | "uuid";
 
-/** Whether two different strings are equivalent in one form. */
 type Same = (left: string, right: string) => boolean;
 
 const sameTexts: Readonly<Record<Exclude<ValueForm, "size" | "prefix">, Same>> = {
@@ -84,7 +83,6 @@ function sameMachine(left: string, right: string): boolean {
 
 const machineFamilies: Readonly<Record<string, string>> = { pc: "pc-i440fx-", q35: "pc-q35-" };
 
-/** Returns a size attribute in KiB, or `undefined` if it is not a valid size. */
 export function sizeOfAttributeKib(name: string, element: XmlElement): number | undefined {
   const bytes = sizeOfAttribute(name, element);
   return bytes === undefined ? undefined : Number(bytes / 1024n);
@@ -109,7 +107,6 @@ function sameCpuList(left: string, right: string): boolean {
   return [...members].every((cpu) => others.has(cpu));
 }
 
-/** Parses a CPU list such as `0-3,^1`. Returns `undefined` if the string is not one. */
 export function parseCpuList(text: string): ReadonlySet<number> | undefined {
   const members = new Set<number>();
   for (const part of text.split(",")) {

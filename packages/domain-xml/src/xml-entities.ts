@@ -15,10 +15,7 @@ export function forbiddenCharacterAt(text: string): number {
   return text.search(forbiddenCharacter);
 }
 
-/**
- * Decodes element text: normalizes line endings to line feeds and decodes entities.
- * @throws XmlError with the offset in `raw`
- */
+/** Also normalizes line endings to line feeds. @throws XmlError with the offset in `raw` */
 export function decodeText(raw: string): string {
   const end = raw.indexOf("]]>");
   if (end >= 0) throw new XmlError("XML_MALFORMED", '"]]>" must be written "]]&gt;" in text.', end);
@@ -26,11 +23,7 @@ export function decodeText(raw: string): string {
   return lines.includes("&") ? decodeEntities(lines) : lines;
 }
 
-/**
- * Decodes an attribute value. As XML specifies, literal whitespace becomes a space; an intended line feed is written
- * `&#10;`.
- * @throws XmlError with the offset in `raw`
- */
+/** As XML specifies, literal whitespace becomes a space. @throws XmlError with the offset in `raw` */
 export function decodeAttribute(raw: string): string {
   const tag = raw.indexOf("<");
   if (tag >= 0) throw new XmlError("XML_MALFORMED", '"<" must be written "&lt;" in a value.', tag);
@@ -50,7 +43,6 @@ function decodeEntities(raw: string): string {
   });
 }
 
-/** Decodes a character reference such as `#10` or `#xA`, if XML allows the character. */
 function decodeCharacter(name: string): string | undefined {
   const match = /^#(?:x([0-9A-Fa-f]+)|([0-9]+))$/.exec(name);
   if (match === null) return undefined;

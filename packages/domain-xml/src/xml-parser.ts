@@ -98,16 +98,12 @@ function toXmlError(text: string, error: { msg: string; line: number; col?: numb
   return new XmlError("XML_BAD_ENTITY", '"&" must be written "&amp;".', text.indexOf("&", offset - 2));
 }
 
-/** Returns the innermost unclosed element. */
 function lastOpen(nodes: readonly RawNode[]): RawNode | undefined {
   const open = nodes.findLast((node) => kindOf(node) === "element" && spanOf(node).endIndex === undefined);
   return open === undefined ? undefined : (lastOpen(childrenOf(open)) ?? open);
 }
 
-/**
- * Only whitespace, comments and processing instructions may follow the root. The library would silently drop anything
- * else.
- */
+/** The library would silently drop whatever follows the root. */
 function checkTrailing(text: string, root: RawNode): void {
   const end = spanOf(root).endIndex ?? text.length;
   const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (ignored) => " ".repeat(ignored.length));
@@ -153,10 +149,7 @@ class TreeWalk {
     }
   }
 
-  /**
-   * Decodes a value. The library gives no offset for values, so for an error the value is searched from the start of
-   * its element.
-   */
+  /** The library gives no offset for values, so on an error the value is searched from the start of its element. */
   #decoded(raw: string, from: number, decode: (raw: string) => string, delimiters: readonly string[]): string {
     try {
       return decode(raw);
@@ -171,10 +164,7 @@ class TreeWalk {
   }
 }
 
-/**
- * Removes formatting whitespace: whitespace next to elements, or with a line break. Other whitespace in a leaf may be
- * its value.
- */
+/** Whitespace next to elements or with a line break is layout. Other whitespace in a leaf may be its value. */
 function withoutLayout(children: readonly XmlNode[]): readonly XmlNode[] {
   const hasElements = children.some((node) => typeof node !== "string");
   return children.filter((node) => {

@@ -1,4 +1,3 @@
-/** The first error in an XML document, and its position. */
 export interface XmlProblem {
   readonly code: XmlProblemCode;
   readonly message: string;

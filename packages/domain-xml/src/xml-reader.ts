@@ -124,7 +124,6 @@ function slotOf(value: string, occurrences: number[]): Slot {
 const noAttributes: ReadonlyMap<string, string> = new Map();
 const noChildren: readonly XmlNode[] = [];
 
-/** Returns the shape's tree filled with one document's values. */
 function filled(shape: ShapeElement, values: readonly string[]): XmlElement {
   const { name, attributeNames, attributeSlots, children } = shape;
   let attributes = noAttributes;

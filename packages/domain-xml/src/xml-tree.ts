@@ -1,9 +1,3 @@
-/**
- * An XML document as a tree of immutable elements. libvirt's XML is data: elements with attributes, and text only in
- * leaves. A child is therefore an element or a string. Comments and processing instructions are dropped; the reader
- * decodes entities and the writer encodes them.
- */
-
 /** Maximum document length. libvirt's own limit for domain XML is 4 MiB, but real definitions are a few KiB. */
 export const xmlLengthMax = 1 << 20;
 /** Maximum nesting depth. libvirt's elements nest at most 8 deep, but metadata may nest deeper. */
@@ -22,7 +16,6 @@ export type XmlNode = XmlElement | string;
 
 const noAttributes: ReadonlyMap<string, string> = new Map();
 
-/** Creates an element, omitting attributes and children that are `undefined`. */
 export function newElement(
   name: string,
   attributes: Readonly<Record<string, string | undefined>> = {},
@@ -62,7 +55,6 @@ export function descend(element: XmlElement, ...names: readonly string[]): XmlEl
   return at;
 }
 
-/** Returns the element's own text, trimmed. */
 export function textOf(element: XmlElement): string {
   const [only] = element.children;
   if (only === undefined) return "";
@@ -77,7 +69,6 @@ export function attributeOf(element: XmlElement, name: string): string | undefin
   return element.attributes.get(name);
 }
 
-/** Returns a copy with the attribute set, or removed if `value` is `undefined`. */
 export function withAttribute(element: XmlElement, name: string, value: string | undefined): XmlElement {
   const attributes = new Map(element.attributes);
   if (value === undefined) attributes.delete(name);
@@ -96,7 +87,6 @@ export function withoutChildren(element: XmlElement, name: string): XmlElement {
   return { ...element, children: element.children.filter((node) => typeof node === "string" || node.name !== name) };
 }
 
-/** Returns a copy whose only content is `text`. */
 export function withText(element: XmlElement, text: string): XmlElement {
   return { ...element, children: text === "" ? [] : [text] };
 }

@@ -1,7 +1,4 @@
-/**
- * Writes elements as indented XML, so that a definition is readable in a plan. Characters that a parser would change or
- * misread, such as a line feed in an attribute, are written as entities.
- */
+/** The XML is indented, so that a definition is readable in a plan. */
 import type { XmlElement } from "./xml-tree.ts";
 
 /** Serializes a document as libvirt does: without an XML declaration, and with a final line feed. */

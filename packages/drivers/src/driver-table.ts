@@ -1,7 +1,4 @@
-/**
- * One driver for each `environment_type` of a guest; a type without an entry does not compile. Drivers are imported on
- * first use, so that short commands and the dead-man start quickly.
- */
+/** Drivers are imported on first use, so that short commands and the dead-man start quickly. */
 
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
@@ -44,10 +41,7 @@ export interface HypervisorDriver {
   /** Opens the live migration driver for a guest. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<MigrationDriver>;
   readonly console?: ConsoleOpener;
-  /**
-   * Failover readiness checks, for the URIs that `applies` accepts. Without them a host counts as ready for every
-   * guest.
-   */
+  /** Failover readiness checks. Without them a host counts as ready for every guest. */
   readonly fit?: { readonly applies: (uri: string) => boolean; readonly open: (uri: string) => Promise<HostFit> };
 }
 
@@ -166,7 +160,6 @@ export function isFenced(uri: string, config: BerthConfig): boolean {
   });
 }
 
-/** Opens a single fence driver for all guests of this host. The driver connects in the background. */
 export async function openFenceDriver(init: FenceDriverInit): Promise<FenceDriver> {
   if (isEmbedded(init.uri)) return embedded.fence(init);
   const { kvm, ...others } = drivers;
@@ -175,7 +168,6 @@ export async function openFenceDriver(init: FenceDriverInit): Promise<FenceDrive
   return driver;
 }
 
-/** Returns a cache of the storage pools of the libvirtd that runs QEMU guests. The cache is empty until refreshed. */
 export function poolVolumes(config: BerthConfig): PoolVolumes {
   const uri = uriOf("kvm", config);
   return new PoolVolumes(async (signal) =>

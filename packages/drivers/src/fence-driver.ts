@@ -10,9 +10,7 @@ export interface TrackedGuest extends NamedGuest {
   readonly process?: ProcessIdentity;
 }
 
-/**
- * Freezes and thaws a guest's process, preserving its memory. Calls are immediate and independent of the hypervisor.
- */
+/** Calls are immediate and independent of the hypervisor. A frozen guest keeps its memory. */
 export interface GuestFreezer {
   /** @returns the process that was signaled, or undefined if the guest must be killed instead */
   freeze(guest: NamedGuest): ProcessIdentity | undefined;
@@ -20,10 +18,7 @@ export interface GuestFreezer {
   thaw(guest: GuestId, process: ProcessIdentity): void;
 }
 
-/**
- * Pauses, freezes or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent;
- * a failed call is repeated at the next poll.
- */
+/** Stops guests for the dead-man. Never throws or waits for the agent; a failed call is repeated at the next poll. */
 export interface FenceDriver {
   /** Whether the hypervisor answered the last call. If not, guests cannot be paused through it. */
   readonly up: boolean;
@@ -37,10 +32,7 @@ export interface FenceDriver {
   poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]>;
   /** Pauses a guest. "done" means that the guest is stopped and has no I/O in flight. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
-  /**
-   * Makes a paused guest release its disk locks while staying in memory. Also returns "done" if the guest held no
-   * locks.
-   */
+  /** The paused guest releases its disk locks but stays in memory. Also returns "done" if it held no locks. */
   releaseDisks(guest: NamedGuest): Promise<CallOutcome>;
   /**
    * Returns "done" once a guest that released its disks holds them again. Normally a resume reacquires the disks, and

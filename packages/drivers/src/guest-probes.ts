@@ -1,5 +1,3 @@
-/** Read-only probes of a running guest through its hypervisor. */
-
 export interface GuestWiring {
   readonly macs: readonly string[];
   /** The host's bridges and macvtap devices that the guest is connected to. */
@@ -20,19 +18,11 @@ export interface GuestProbes {
    * occupies a libvirtd worker for that long.
    */
   addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]): Promise<readonly string[]>;
-  /**
-   * Returns the addresses that the guest agent reports, with the same timeout as `ping`. Like `ping`, it taints the
-   * domain.
-   */
+  /** Asks the guest agent, with the same timeout as `ping`. Like `ping`, it taints the domain. */
   agentAddressesWithTimeout(name: string, macs: readonly string[]): Promise<readonly string[]>;
-  /**
-   * Pings the guest agent; never rejects. libvirt waits five seconds for the guest agent, and marks the domain as
-   * tainted.
-   */
+  /** Never rejects. libvirt waits five seconds for the guest agent, and marks the domain as tainted. */
   ping(name: string): Promise<PingResult>;
-  /** Subscribes to guest signals until the connection closes. */
   onSignal(listener: (name: string, signal: GuestSignal) => void): Promise<void>;
 }
 
-/** Maximum number of addresses reported per guest. */
 export const addressesMax = 8;

@@ -1,9 +1,7 @@
 import type { DiskHost } from "@berth/storage";
 import type { Obstacle } from "./migration-driver.ts";
 
-/**
- * Something that a host must have to start a guest. Requirements are plain data, so equal ones are checked only once.
- */
+/** What a host must have to start a guest. Requirements are plain data, so equal ones are checked only once. */
 export type Requirement =
   /** @property unless another path whose presence makes `path` unnecessary */
   | {
@@ -14,16 +12,12 @@ export type Requirement =
       readonly unless?: string;
     }
   | { readonly kind: "volume"; readonly what: string; readonly volume: string; readonly disk?: string }
-  /** A program that builds the cloud-init seed. */
   | { readonly kind: "seed-tool" }
   | { readonly kind: "network"; readonly name: string }
   | { readonly kind: "network-device"; readonly name: string }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }
   | { readonly kind: "host-device"; readonly bus: "pci" | "mdev" | "usb"; readonly id: string }
-  /**
-   * A device model that libvirt must support.
-   * @property xml a minimal device element that specifies only the model
-   */
+  /** `xml` is a minimal device element that specifies only the model. */
   | { readonly kind: "device-model"; readonly device: string; readonly model: string; readonly xml: string }
   | {
       readonly kind: "machine";
@@ -49,10 +43,7 @@ export interface FitContext {
 
 /** Checks in advance whether a hypervisor could start a guest. Changes nothing, and never blocks on guest storage. */
 export interface HostFit {
-  /**
-   * Returns the requirements of a domain definition, or none if the XML cannot be parsed. A requirement's `disk` is the
-   * target name of the writable disk that it belongs to.
-   */
+  /** Returns none for invalid XML. A requirement's `disk` is the target of the writable disk that it belongs to. */
   requirementsOf(xml: string): readonly Requirement[];
   /** Returns the requirements that this host does not meet. @throws AgentError if the hypervisor does not respond */
   shortfalls(requirements: readonly Requirement[], context: FitContext): Promise<ReadonlyMap<Requirement, Shortfall>>;

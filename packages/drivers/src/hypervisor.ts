@@ -6,14 +6,10 @@ import type { GuestProbes } from "./guest-probes.ts";
 export type XmlView = "active" | "inactive";
 
 export interface XmlOptions {
-  /**
-   * Names whose XML must be no older than the last poll: not every change of a definition raises an event. @default
-   * none
-   */
+  /** Names whose XML must be no older than the last poll, since not every change raises an event. @default none */
   readonly fresh?: ReadonlySet<string>;
 }
 
-/** XML documents by domain or network name. A name that no longer exists is in neither map. */
 export interface XmlResults {
   readonly texts: ReadonlyMap<string, string>;
   /** The hypervisor's error for each name that it refused. */
@@ -28,10 +24,7 @@ export type ReadDefinition = { readonly xml: string } | { readonly refused: stri
 export interface StepConcurrency {
   /** Maximum number of concurrent starts and other changes, which are CPU-bound. */
   readonly changes: number;
-  /**
-   * Maximum number of concurrent stops. A stop costs almost nothing: it mostly waits for the guest or for libvirt's
-   * polling.
-   */
+  /** Limit on concurrent stops, which cost almost nothing: they mostly wait for the guest or libvirt's polling. */
   readonly stops: number;
 }
 
@@ -57,12 +50,8 @@ export interface LifecycleEvent {
     | "crashed";
 }
 
-/**
- * One hypervisor connection. Every driver passes the contract suite in
- * `packages/agent/test/drivers/hypervisor-contract.ts`.
- */
+/** Every driver passes the contract suite in `packages/agent/test/drivers/hypervisor-contract.ts`. */
 export interface Hypervisor {
-  /** The URI that was opened, for messages. */
   readonly uri: string;
   readonly concurrency: StepConcurrency;
   /** False once the connection is lost: every call then fails, and a new connection must be opened. */
@@ -78,16 +67,10 @@ export interface Hypervisor {
    * state are current, and the other fields may come from the last full poll.
    */
   observe(options?: PollOptions): Promise<Observation>;
-  /**
-   * Returns the XML of the named domains. A transient domain has one definition for both views. An error for one name
-   * does not affect the others.
-   */
+  /** A transient domain has one definition for both views. An error for one name does not affect the others. */
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
-  /**
-   * Returns the XML that the hypervisor would report for this domain or network if it were defined. Some drivers define
-   * it briefly to find out.
-   */
+  /** Returns the XML as the hypervisor would report it once defined. Some drivers define it briefly to find out. */
   readDefinition(xml: string): Promise<ReadDefinition>;
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Returns the virtual sizes of the disks at these absolute paths. Disks of unknown size are omitted. */
@@ -96,15 +79,9 @@ export interface Hypervisor {
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
-  /**
-   * Advances a guest's clock after a pause, if the guest has a guest agent. Returns immediately and delays no other
-   * call.
-   */
+  /** Advances the clock after a pause, if the guest has a guest agent. Returns at once and delays no other call. */
   correctClock?(name: string): void;
-  /**
-   * Asks a running guest to reboot, or resets it with `force`. The guest keeps its process, and a paused guest stays
-   * paused.
-   */
+  /** `force` resets the guest instead of asking it. The guest keeps its process, and a paused guest stays paused. */
   reboot?(name: string, force: boolean): Promise<void>;
   capabilitiesXml(): Promise<string>;
   /**

@@ -1,11 +1,9 @@
-/** Why a guest cannot be migrated live. */
 export interface Obstacle {
   readonly why: string;
   readonly remedy: string;
 }
 
 export interface RunningDisk {
-  /** The guest's device name, such as `vda`. */
   readonly target: string;
   /** Path of the file or device. Disks that the hypervisor reaches over the network are not listed. */
   readonly path: string;
@@ -37,9 +35,7 @@ export interface MigrationOptions {
   readonly maxPauseMs: number;
   readonly autoConverge: boolean;
   readonly postCopy: boolean;
-  /**
-   * If set, memory is sent over `channels` TCP connections between the hypervisors instead of through the unix socket.
-   */
+  /** If set, memory is sent over `channels` direct TCP connections instead of through the unix socket. */
   readonly direct?: { readonly channels: number } | undefined;
 }
 
@@ -51,9 +47,7 @@ export interface DirectEndpoint {
 /** Paths of the unix sockets that the source's hypervisor connects to, and the destination's listens on. */
 export type MigrationSockets = Readonly<Record<"memory" | "disks", string>>;
 
-/**
- * Transfer counters for memory or for disks. Memory that the guest dirties is sent again, so `sent` may exceed `total`.
- */
+/** Memory that the guest dirties is sent again, so `sent` may exceed `total`. */
 export interface TransferBytes {
   readonly total: number;
   readonly left: number;
@@ -63,7 +57,6 @@ export interface TransferBytes {
 export interface MigrationProgress {
   readonly memory: TransferBytes;
   readonly disks: TransferBytes;
-  /** How much auto-converge slows the guest down. */
   readonly throttlePercent: number;
 }
 
@@ -71,9 +64,7 @@ export interface MigrationProgress {
 export interface OutgoingMigration {
   readonly xml: string;
   readonly cookie: string;
-  /**
-   * Transfers the guest, and resolves when it is paused on the source. If the call rejects, the guest keeps running.
-   */
+  /** Resolves when the guest is transferred and paused on the source. If the call rejects, the guest keeps running. */
   send(cookie: string, direct?: DirectEndpoint): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
   startPostCopy(): Promise<void>;
   /** Whether the link has failed during post-copy. The hypervisor would then wait forever for a new link. */
@@ -108,7 +99,6 @@ export interface MigrationDriver {
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;
   /** Returns the hypervisor's version. Absent if the hypervisor does not support direct migration. */
   directVersion?(): Promise<number>;
-  /** Returns the socket paths, and creates their directory. */
   sockets(): Promise<MigrationSockets>;
   /** Creates an empty disk with the size and format of `disk`. Fails if the path exists. */
   createDisk(disk: RunningDisk): Promise<void>;
@@ -116,10 +106,8 @@ export interface MigrationDriver {
   prepare(options: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration>;
   /** Returns the progress of the guest's outgoing migration, whoever started it, or undefined if there is none. */
   progress(): Promise<MigrationProgress | undefined>;
-  /** Whether the guest's process on this host has exited because the guest migrated. */
   hasLeft(): Promise<boolean>;
   abort(): Promise<void>;
-  /** Destroys this host's copy of the guest, if there is one. */
   destroy(): Promise<void>;
   /** Releases the driver, and destroys an incomplete incoming copy. */
   close(): Promise<void>;

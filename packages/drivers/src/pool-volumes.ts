@@ -2,13 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { DiskSource, VolumeResolver } from "@berth/storage";
 
-/**
- * How a pool's volumes map to disk sources. With `parent`, every volume is `PARENT/NAME`, even if the pool has not
- * listed it yet. Otherwise `volumes` lists them by name.
- */
+/** With `parent`, every volume is `PARENT/NAME`, even if the pool has not listed it yet. */
 export type PoolLayout = { readonly parent: DiskSource } | { readonly volumes: Readonly<Record<string, DiskSource>> };
 
-/** Timeout of a refresh. A local libvirtd responds in milliseconds. */
 const refreshTimeoutMs = 2_000;
 
 /** A cache of the host's storage pools, for callers that cannot wait for libvirt, such as the libvirt hook. */
@@ -24,7 +20,7 @@ export class PoolVolumes {
     this.#read = read;
   }
 
-  /** Resolves volume names to disk sources. The function's identity changes whenever the pools change. */
+  /** The function's identity changes whenever the pools change. */
   get resolver(): VolumeResolver | undefined {
     return this.#resolver;
   }

@@ -15,10 +15,7 @@ export interface Diagnostic {
   readonly length?: number;
   /** Suggested replacement, printed as "did you mean". */
   readonly hint?: string;
-  /**
-   * Scope of an error. With `promise`, only one promise fails and the rest of the policy remains usable.
-   * @default the whole policy
-   */
+  /** With `promise`, only one promise fails and the rest of the policy remains usable. @default the whole policy */
   readonly harms?: "promise";
   /** Other positions involved, such as the first of two contradictory promises. */
   readonly related?: readonly RelatedPosition[];

@@ -1,7 +1,4 @@
-/**
- * Reserved names of the transient domains with which `berth doctor` tests libvirt. They are not guests, so observations
- * omit them.
- */
+/** Reserved names of the domains with which `berth doctor` tests libvirt. Observations omit them. */
 export const doctorDomains = { hook: "berth-doctor-hook", socket: "berth-doctor-socket" } as const;
 
 /** Message with which Berth's libvirt hook refuses to start `doctorDomains.hook`. */

@@ -2,7 +2,6 @@ import type { GuestType, NetworkType } from "./environment-type.ts";
 import type { GuestAttributeAt } from "./guest-attributes.ts";
 import type { SourcePosition } from "./source-position.ts";
 
-/** A libvirt XML definition and its origin. If the policy names a file, the evaluator has already read it. */
 export interface EnvironmentSpec {
   /** The libvirt XML with all variables expanded. Empty if {@link problem} is set. */
   readonly xml: string;
@@ -13,11 +12,9 @@ export interface EnvironmentSpec {
    * the guest then fails; it must not fall back to a generated definition.
    */
   readonly problem?: string;
-  /** Position of the value of `env_spec` or `env_spec_file` in the policy. */
   readonly position: SourcePosition;
 }
 
-/** TypeScript type of the evaluated value, by attribute type. */
 interface AttributeValues {
   readonly class: string;
   readonly int: number;
@@ -36,7 +33,6 @@ type ValueOf<Row> = Row extends { readonly options: readonly (infer Word)[] }
 /** One field for each row of `guestAttributes` with the given `place`. That table documents the units and defaults. */
 type FieldsAt<Place> = { readonly [Row in GuestAttributeAt<Place> as Row["field"]]: ValueOf<Row> };
 
-/** Validated `body environment_resources`, in the units of the policy language. */
 export type EnvironmentResources = Partial<FieldsAt<"environment_resources">>;
 
 export interface EnvironmentInterface extends Partial<FieldsAt<"environment_interface">> {
@@ -47,7 +43,6 @@ export interface EnvironmentInterface extends Partial<FieldsAt<"environment_inte
 export type PromiseAction = FieldsAt<"action">;
 
 interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" | "interface"> {
-  /** The promiser, which is the libvirt name of the domain or network. */
   readonly name: string;
   /** Whether {@link hostClass} is true on this host. */
   readonly hostHolds: boolean;
@@ -59,7 +54,6 @@ interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" |
   readonly handle?: string;
   readonly meta: readonly string[];
   readonly dependsOn: readonly string[];
-  /** Qualified bundle name, `namespace:bundle` outside the default namespace. */
   readonly bundle: string;
   readonly position: SourcePosition;
 }

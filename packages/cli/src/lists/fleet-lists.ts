@@ -34,11 +34,7 @@ export interface FleetListRequest {
   readonly choice: OutputChoice;
 }
 
-/**
- * Fetches and renders one list from the agent.
- *
- * @throws CliError NOT_FOUND for a name that no host reports
- */
+/** @throws CliError NOT_FOUND for a name that no host reports */
 export async function renderFleetList(
   request: FleetListRequest,
   client: AgentClient,
@@ -84,7 +80,7 @@ async function screenOf<Item extends object>(
   return { text, notes: [...empty, ...missingNotes(kind, asSeenBy, unreachable), ...duplicateNotes(kind, items)] };
 }
 
-/** Returns notes for stderr about unreachable hosts, because the table alone would look complete. */
+/** Without these notes about unreachable hosts, the table would look complete. */
 function missingNotes(
   kind: Kinds,
   asSeenBy: string,

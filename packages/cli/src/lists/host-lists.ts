@@ -23,11 +23,7 @@ interface Request {
   readonly unreachable?: readonly Unreachable[];
 }
 
-/**
- * Lists this host's guests, networks or promises.
- *
- * @throws CliError NOT_FOUND for an unknown name
- */
+/** @throws CliError NOT_FOUND for an unknown name */
 export async function listHost(
   kind: HostKind,
   names: readonly string[],
@@ -64,7 +60,7 @@ async function show<T extends { readonly name: string }>(
   refuseMissing(noun, "on this host", names, new Set(items.map(({ name }) => name)));
 }
 
-/** @throws CliError NOT_FOUND if any of `names` is missing from `known` */
+/** @throws CliError NOT_FOUND */
 export function refuseMissing(noun: string, where: string, names: readonly string[], known: ReadonlySet<string>): void {
   const missing = names.filter((name) => !known.has(name));
   const [first] = missing;

@@ -1,7 +1,4 @@
-/**
- * Joins this host's observed guests and networks with their promises. The view includes undeclared guests and promised
- * guests that are absent. If a hypervisor is unreachable, its guests are `unknown`, never "stopped".
- */
+/** Joins this host's guests and networks with their promises. Guests of an unreachable hypervisor are `unknown`. */
 import { existsSync } from "node:fs";
 import type { HostObservation } from "@berth/agent/converge/converge";
 import {
@@ -29,7 +26,6 @@ export interface HostRow<Observed> {
   readonly promise?: EnvironmentPromise;
   /** Time of the observation, RFC 3339 in UTC. */
   readonly seenAt: string;
-  /** Age of the observation when the row was built. */
   readonly ageSeconds: number;
 }
 
@@ -75,10 +71,7 @@ interface ObservationGroup {
   readonly observed: HostObservation;
 }
 
-/**
- * Groups observations by URI. Types with the same URI share their guests, so the first observation represents the
- * group.
- */
+/** Types with the same URI share their guests, so the first observation represents the group. */
 function byUri(observations: readonly HostObservation[]): ObservationGroup[] {
   const groups = Map.groupBy(observations, (observed) => observed.uri ?? observed.type);
   return [...groups.values()].flatMap((group) => {

@@ -8,10 +8,7 @@ const unitStateDir = "/var/lib/berth";
 
 export type AgentUnit = "started" | "failed" | "absent";
 
-/**
- * Starts the agent after a host has entered a fleet, or prints instructions if the systemd unit is not installed. This
- * is the last step, and a failure does not undo the earlier ones.
- */
+/** The last step of entering a fleet. A failure does not undo the earlier steps. */
 export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
   if (!hasAgentUnit(stateDir, session)) {
     session.note(`Now start the agent with \`berth agent --state-dir ${shellWord(stateDir)}\`, and a dead-man.`);

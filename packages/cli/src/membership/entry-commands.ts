@@ -132,11 +132,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   await printOutcomes([outcome], options, session, home.self);
 }
 
-/**
- * Joins this host to the token's fleet without starting the agent.
- *
- * @throws the errors of the agent's `joinFleet`
- */
+/** Does not start the agent. @throws the errors of the agent's `joinFleet` */
 export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
   const token = await givenToken(typed, session);
   const stateDir = await stateDirOf(options, session);

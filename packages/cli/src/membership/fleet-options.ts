@@ -14,15 +14,12 @@ export function addFleetOptions(command: Command): Command {
   );
 }
 
-/**
- * Returns the state directory: from `--state-dir`, else `BERTH_STATE_DIR`, else the configuration, else the default.
- */
+/** Precedence: `--state-dir`, `BERTH_STATE_DIR`, the configuration, the default. */
 export async function stateDirOf({ config, stateDir }: FleetOptions, session: Session): Promise<string> {
   const options = { ...(config !== undefined && { config }), ...(stateDir !== undefined && { stateDir }) };
   return (await readHostConfig(options, session)).stateDir;
 }
 
-/** Parser for options that may be repeated or take comma-separated values. */
 export function collect(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(",").map((part) => part.trim())];
 }

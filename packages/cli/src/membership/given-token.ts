@@ -6,11 +6,7 @@ import type { Session } from "../core/session.ts";
 export const tokenSources =
   "`-` reads it from stdin; if omitted, it is read from BERTH_TOKEN or a prompt. All three keep it out of process lists";
 
-/**
- * Reads the join token from the argument, stdin, `BERTH_TOKEN` or a prompt.
- *
- * @throws CliError USAGE if there is no token
- */
+/** @throws CliError USAGE if there is no token */
 export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
   const provided =
     typed === "-"

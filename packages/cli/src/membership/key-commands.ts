@@ -18,7 +18,6 @@ export function defineKeyCommands(fleet: Command, session: Session): void {
   defineKeyCopies(key, session);
 }
 
-/** Defines `export` and `import`, which exist under both `fleet key` and `keys`. */
 export function defineKeyCopies(key: Command, session: Session): void {
   addPassphraseOptions(
     addFleetOptions(addOutcomeOption(key.command("export").argument("<file>", "a file that does not exist yet"))),

@@ -98,10 +98,7 @@ async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session
   return await leaveFleet(stateDir, session.terminal.nowMs());
 }
 
-/**
- * On the last host, the agent moves the files aside itself just before it exits, so that the lease cannot expire in
- * between.
- */
+/** On the last host, the agent moves the files aside just before it exits, so the lease cannot expire in between. */
 async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
   const { stateDir, self, fleet } = leaving;
   if (options.force === true) await recordForced(`leave ${fleet}`, options, options, session);

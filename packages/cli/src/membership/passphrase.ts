@@ -1,6 +1,4 @@
-/**
- * Passphrases for key files. They come from a prompt or a file, never from the command line, which every user can read.
- */
+/** Passphrases come from a prompt or a file, never from the command line, which every user can read. */
 
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
@@ -19,11 +17,7 @@ export function addPassphraseOptions(command: Command): Command {
     .option("--passphrase-file <file>", "encrypt it with the passphrase in the first line of this file");
 }
 
-/**
- * Returns the passphrase for a new file, or undefined if only its permissions are to protect it.
- *
- * @throws CliError USAGE
- */
+/** Returns undefined if only the file's permissions are to protect it. @throws CliError USAGE */
 export async function newPassphrase(options: PassphraseOptions, session: Session): Promise<string | undefined> {
   const given = fromFile(options)?.[0];
   if (given === "") throw emptyFile(options);
@@ -34,11 +28,7 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
   throw new CliError("USAGE", "the two passphrases differ: nothing was written");
 }
 
-/**
- * Returns the candidate passphrases for decrypting an existing file.
- *
- * @throws CliError USAGE
- */
+/** Returns the candidate passphrases for decrypting an existing file. @throws CliError USAGE */
 export async function oldPassphrase(options: PassphraseOptions, session: Session): Promise<readonly string[]> {
   const candidates = fromFile(options)?.filter((candidate) => candidate !== "");
   if (candidates?.length === 0) throw emptyFile(options);

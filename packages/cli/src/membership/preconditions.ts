@@ -1,7 +1,4 @@
-/**
- * Precondition checks for membership commands, which need the current voters and guest owners in addition to the signed
- * member list. The data comes from the running agent, or else from this host's store.
- */
+/** The checks take the current voters and guest owners from the running agent, or else from this host's store. */
 
 import type { DiskView } from "@berth/agent/membership/leave-fleet";
 import { connect } from "../core/agent-session.ts";
@@ -33,11 +30,7 @@ export async function knownVoters(options: FleetOptions, session: Session): Prom
   }
 }
 
-/**
- * Returns one clause for each reason not to remove the host; empty if removal is safe.
- *
- * @throws AgentError AGENT_UNREACHABLE
- */
+/** Returns one clause for each reason not to remove the host. @throws AgentError AGENT_UNREACHABLE */
 export async function removalBlockers(
   host: string,
   options: FleetOptions,
@@ -53,11 +46,7 @@ export async function removalBlockers(
   ];
 }
 
-/**
- * Refuses changes to members and voters during a hold. Without a running agent, no hold is known and the check passes.
- *
- * @throws AgentError REFUSED
- */
+/** Without a running agent, no hold is known and the check passes. @throws AgentError REFUSED */
 export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
   try {
     await prepare(await connect(options, session), {
@@ -75,11 +64,7 @@ export interface ForceOptions {
   readonly operator?: string;
 }
 
-/**
- * Refuses the action while the host owns guests or votes, unless the operator gives `--force` with a reason.
- *
- * @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE
- */
+/** `--force` with a reason overrides the check. @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE */
 export async function refuseIfBlocked(
   what: { readonly host: string; readonly act: string; readonly remedy: string },
   forceOptions: ForceOptions,
@@ -93,11 +78,7 @@ export async function refuseIfBlocked(
   throw new CliError("REFUSED", `${act}: refused, because ${blockers.join(" and ")}`, { remedy });
 }
 
-/**
- * Records a forced action in the audit trail, with its operator and reason.
- *
- * @throws CliError USAGE without a reason
- */
+/** Records a forced action in the audit trail. @throws CliError USAGE without a reason */
 export async function recordForced(
   act: string,
   { reason, operator }: ForceOptions,

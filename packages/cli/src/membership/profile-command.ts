@@ -97,10 +97,7 @@ async function change(profile: ProfileName, options: Options, session: Session):
   );
 }
 
-/**
- * Checks whether the profile change is done. The local profile suffices, because a host adopts a configuration only
- * once it is irrevocable.
- */
+/** The local profile suffices, because a host adopts a configuration only once it is irrevocable. */
 async function progress(client: AgentClient, profile: string, sinceId: number): Promise<Progress> {
   if ((await currentProfile(client)).name === profile) return { done: true };
   const { items } = await client.events({ sinceId });

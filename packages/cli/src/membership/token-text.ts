@@ -13,7 +13,6 @@ export function tokenDetails({ text, record }: CreatedToken): object {
   return { id, token: text, role, for: forHost ?? null, expires: new Date(expiresMs).toISOString() };
 }
 
-/** Prints one token per line unless `-o` selects structured output, and describes their validity on stderr. */
 export function noteTokens(tokens: readonly CreatedToken[], options: OutcomeOptions, session: Session): void {
   if (!wantsData(options)) for (const { text } of tokens) session.data(`${text}\n`);
   const [first] = tokens;

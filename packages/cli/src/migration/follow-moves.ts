@@ -10,11 +10,7 @@ import { MoveProgress } from "./move-progress.ts";
 
 const remedy = "`berth get guests` shows where each guest runs.";
 
-/**
- * Shows progress until each guest runs at its destination.
- *
- * @throws CliError MOVE_FAILED (only after all moves have ended), NOT_DONE_YET
- */
+/** @throws CliError MOVE_FAILED (only after all moves have ended), NOT_DONE_YET */
 export async function followMoves(
   client: AgentClient,
   plans: readonly MovePlan[],

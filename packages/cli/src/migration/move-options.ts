@@ -13,7 +13,6 @@ export interface MoveOptions {
   readonly progress: "text" | "json";
 }
 
-/** Adds the migration options. Omitted options default to the configuration of the guest's owner. */
 export function addMoveOptions(command: Command): Command {
   return command
     .option("-n, --dry-run", "only show how each guest would move")

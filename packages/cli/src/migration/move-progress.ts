@@ -10,7 +10,6 @@ import { ifSupported } from "./plan-moves.ts";
 /** Interval between progress lines when stderr is not a terminal. */
 const logMs = 5_000;
 
-/** Displays migration progress: redrawn lines on a terminal, periodic lines in a log, or one JSON line per change. */
 export class MoveProgress {
   readonly #client: AgentClient;
   readonly #session: Session;
@@ -25,7 +24,6 @@ export class MoveProgress {
     this.#format = format;
   }
 
-  /** Fetches the migrations from their source hosts and displays any changes. */
   async poll(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
     const owners = [...new Set(plans.map(({ from }) => from))];
     const lists = await Promise.all(owners.map((from) => ifSupported(this.#client.move(from, "list", {}))));
@@ -38,10 +36,7 @@ export class MoveProgress {
     return items;
   }
 
-  /**
-   * Polls for a drain and returns whether any migration is still active. An unreachable source host is not an error,
-   * because a drain survives an agent restart.
-   */
+  /** An unreachable source host is not an error, because a drain survives an agent restart. */
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
     try {
       return (await this.poll(plans)).some((item) => isTransferring(item) || item.phase === "preparing");

@@ -29,7 +29,6 @@ export async function ifSupported<Result>(call: Promise<Result>): Promise<Result
   }
 }
 
-/** Collects current and past outgoing migrations from every reachable host. */
 export async function listMoves(client: AgentClient) {
   const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
   const queried = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
@@ -47,7 +46,6 @@ export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): P
   return Promise.all(wanted.map((move) => limiter.run(() => plan(move))));
 }
 
-/** Builds a plan that restarts the guest on another host, without asking its owner. */
 export function bootPlan({ guest, from, to }: WantedMove, reason: string, remedy: string | null): MovePlan {
   return { guest, from, to: to ?? null, how: "boot", reason, remedy, memory_bytes: 0, disk_bytes: 0 };
 }
@@ -64,10 +62,7 @@ export async function showPlans(
   session.note(table.trimEnd());
 }
 
-/**
- * Requests the moves and returns once the owners have accepted them. A guest planned for live migration is never
- * restarted instead.
- */
+/** Returns once the owners have accepted the moves. A guest planned for live migration is never restarted instead. */
 export async function startMoves(
   client: AgentClient,
   plans: readonly MovePlan[],

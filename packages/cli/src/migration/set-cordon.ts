@@ -9,7 +9,6 @@ export interface CordonOptions extends AgentOptions, OutcomeOptions {
   readonly operator?: string;
 }
 
-/** Runs `berth cordon` or `berth uncordon`. */
 export async function setCordon(
   kind: "cordon" | "uncordon",
   named: string | undefined,

@@ -1,7 +1,4 @@
-/**
- * Terminal colors. Color never carries information that the text lacks. It is enabled on a terminal and disabled in a
- * pipe or with `NO_COLOR`, unless `--color` overrides that.
- */
+/** Color never carries information that the text lacks. */
 
 export const colourModes = ["auto", "always", "never"] as const;
 export type ColourMode = (typeof colourModes)[number];
@@ -15,7 +12,6 @@ export interface ColourConditions {
   readonly isTerminal: boolean;
 }
 
-/** Whether to color a stream. An explicit `--color` takes precedence over `NO_COLOR`. */
 export function wantsColour(conditions: ColourConditions): boolean {
   if (conditions.mode !== "auto") return conditions.mode === "always";
   if (conditions.noColor !== undefined && conditions.noColor !== "") return false;
@@ -66,9 +62,7 @@ const colourOfWord: Readonly<Record<string, Colour>> = {
   losing: "yellow",
 };
 
-/**
- * Returns the color of a state, outcome or severity. Only the first word counts, so a reason in parentheses is ignored.
- */
+/** Only the first word counts, so a reason in parentheses is ignored. */
 export function colourOf(word: string): Colour | undefined {
   return colourOfWord[word.split(" ", 1)[0] ?? ""];
 }

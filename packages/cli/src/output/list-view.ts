@@ -13,9 +13,7 @@ export interface ListView<T> {
   readonly columns: readonly Column<T>[];
   /** Returns what `-o name` prints, in the form that other commands accept: `guest/web1`. */
   readonly name: (item: T) => string;
-  /**
-   * Returns the item for JSON and YAML. Field names include their unit (`memory_bytes`), and times are RFC 3339 in UTC.
-   */
+  /** In JSON and YAML, field names include their unit (`memory_bytes`), and times are RFC 3339 in UTC. */
   readonly json: (item: T) => object;
   /** Disables redaction of JSON and YAML, for commands whose purpose is to output a secret. */
   readonly revealsSecrets?: true;

@@ -1,7 +1,4 @@
-/**
- * Structured results of operator commands. With `-o json`, the result that is printed as prose on stderr is also
- * printed on stdout, in the standard envelope.
- */
+/** With `-o json`, the result that a command prints as prose on stderr is also printed as data on stdout. */
 import type { Command } from "commander";
 import { choiceOption } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
@@ -11,21 +8,13 @@ export interface OutcomeOptions {
   readonly output: OutputFormat;
 }
 
-/**
- * One action that a command performed, printed as JSON with these field names. `details` depends on `act`; see
- * docs/api.md.
- */
+/** Printed as JSON with these field names. `details` depends on `act`; see docs/api.md. */
 export interface CommandOutcome {
   /** The command as typed after `berth`, such as `drain` or `fleet role`. */
   readonly act: string;
-  /**
-   * The affected resource in the form that other commands accept: `host/h2`, `guest/web1`, `fleet/shop` or a token id.
-   */
+  /** The resource as other commands accept it: `host/h2`, `guest/web1`, `fleet/shop` or a token id. */
   readonly target: string;
-  /**
-   * `asked`: an agent accepted the request and is carrying it out. `done`: it is complete. `unchanged`: there was
-   * nothing to do.
-   */
+  /** `asked` means that an agent accepted the request and is still carrying it out. */
   readonly outcome: "asked" | "done" | "unchanged";
   readonly details?: Readonly<Record<string, unknown>>;
 }
@@ -44,10 +33,7 @@ export function addOutcomeOption(command: Command): Command {
   );
 }
 
-/**
- * Whether `-o` selects structured output. That output then includes anything otherwise printed on stdout, such as a new
- * token.
- */
+/** Structured output includes anything otherwise printed on stdout, such as a new token. */
 export function wantsData({ output }: OutcomeOptions): boolean {
   return output !== "table" && output !== "wide";
 }

@@ -1,7 +1,4 @@
-/**
- * Makes untrusted strings, such as names and reasons from policy or libvirt, safe to print. Control characters are
- * escaped so that the terminal does not interpret them, and secrets are redacted.
- */
+/** Makes untrusted strings from policy or libvirt safe to print: escapes control characters and redacts secrets. */
 
 import { redact } from "@berth/model";
 

@@ -1,12 +1,8 @@
-/**
- * Borderless tables. Columns are separated by two spaces and the last is not padded, so that lines have no trailing
- * spaces and `awk` can select the first column.
- */
+/** Tables have no borders or trailing spaces, so that tools such as `awk` can read them. */
 import { colourOf, type Painter } from "./color.ts";
 import { printable } from "./printable.ts";
 
 export interface Column<T> {
-  /** Column header, in upper case. */
   readonly title: string;
   readonly cell: (item: T) => string;
   /** Shown only with `-o wide`. @default false */
@@ -23,7 +19,6 @@ export interface TableOptions {
   readonly maxWidth?: number | undefined;
 }
 
-/** @returns the table with a line feed after each line, or an empty string if there are no items */
 export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[], options: TableOptions): string {
   if (items.length === 0) return "";
   const shown = columns.filter((column) => options.wide || column.wide !== true);

@@ -1,7 +1,4 @@
-/**
- * Human-readable numbers. Tables show rounded values; JSON has the exact integers in fields that end in `_bytes` or
- * `_seconds`.
- */
+/** Tables show rounded values; JSON has the exact integers in fields that end in `_bytes` or `_seconds`. */
 
 const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"] as const;
 
@@ -36,7 +33,6 @@ export function formatDuration(seconds: number): string {
     .join("");
 }
 
-/** Formats a count with its noun: `1 guest`, `2 guests`. */
 export function formatCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -20,10 +20,7 @@ export async function renderDiagnostics(
     .join("");
 }
 
-/**
- * Reads the source files that the diagnostics refer to. Unreadable files are skipped; their diagnostics are printed
- * without the source line.
- */
+/** Unreadable files are skipped; their diagnostics are printed without the source line. */
 function readSources(diagnostics: readonly Diagnostic[]): ReadonlyMap<string, string> {
   const files = new Set(diagnostics.map(({ position }) => position.file));
   const texts = new Map<string, string>();
@@ -38,12 +35,7 @@ function readSources(diagnostics: readonly Diagnostic[]): ReadonlyMap<string, st
   return texts;
 }
 
-/**
- * Prints the diagnostics of a policy on stderr before the policy is used.
- *
- * @param minSeverity the lowest severity to print
- * @throws CliError POLICY_INVALID if there is an error, because an invalid policy is never applied
- */
+/** Prints the diagnostics on stderr. @throws CliError POLICY_INVALID, because an invalid policy is never applied */
 export async function refuseErrors(
   diagnostics: readonly Diagnostic[],
   sources: ReadonlyMap<string, string> | undefined,

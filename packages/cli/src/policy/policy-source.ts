@@ -7,11 +7,7 @@ import type { ClassOptions } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { refuseErrors } from "./findings.ts";
 
-/**
- * Returns the policy files named on the command line, or else the configured file.
- *
- * @throws CliError NO_POLICY if neither exists
- */
+/** @throws CliError NO_POLICY if no file is named and the configured file does not exist */
 export function policyFiles(named: readonly string[], config: BerthConfig): readonly string[] {
   if (named.length > 0) return named;
   if (existsSync(config.policyPath)) return [config.policyPath];
@@ -20,11 +16,7 @@ export function policyFiles(named: readonly string[], config: BerthConfig): read
   });
 }
 
-/**
- * Reads and evaluates policy, and prints its diagnostics on stderr.
- *
- * @throws CliError POLICY_INVALID, NO_POLICY
- */
+/** Prints the policy's diagnostics on stderr. @throws CliError POLICY_INVALID, NO_POLICY */
 export async function readPolicy(
   named: readonly string[],
   options: ClassOptions,

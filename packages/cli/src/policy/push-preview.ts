@@ -30,7 +30,6 @@ const effectView: ListView<PushEffect> = {
 
 const ownFilesCaveat = "Other hosts' own files are not known here: they are assumed to equal this host's.";
 
-/** Implements `--dry-run`: prints the effects that a policy push would have. */
 export async function showPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   const { effects, self } = await preview(candidate, options, session);
   if (effects.length > 0 || options.output !== "table") {
@@ -40,11 +39,7 @@ export async function showPush(candidate: Candidate, options: PreviewOptions, se
   if (candidate.entry === null) session.note(ownFilesCaveat);
 }
 
-/**
- * Asks the operator to confirm a push if it affects guests or its effect is unknown.
- *
- * @throws CliError REFUSED
- */
+/** Asks for confirmation if the push affects guests or its effect is unknown. @throws CliError REFUSED */
 export async function confirmPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   if (session.terminal.prompter === undefined) return;
   // A push must remain possible while the agent is down, because the new policy may be the fix.

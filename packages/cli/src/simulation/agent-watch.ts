@@ -13,7 +13,6 @@ export interface AgentEvent {
   readonly guest?: string;
 }
 
-/** Promised states in which a guest runs on a host that has the required class. */
 const runs: ReadonlySet<string> = new Set(["create", "running"]);
 
 export class AgentWatch {

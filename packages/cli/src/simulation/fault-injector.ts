@@ -1,4 +1,3 @@
-/** Injects faults into a simulated fleet and undoes them: network cuts, power cuts, and killed or frozen processes. */
 import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
 import type { ControlRequest, ControlResponse } from "./control.ts";
@@ -24,7 +23,6 @@ export class FaultInjector {
     this.#deps = deps;
   }
 
-  /** Executes one request. Refuses it if it names an unknown host or does not apply in the current state. */
   async execute(request: FaultRequest): Promise<ControlResponse> {
     const known = this.#deps.plan.hosts;
     const unknownHost = hostsIn(request).find((name) => !known.includes(name));

@@ -1,4 +1,3 @@
-/** The fleet part of the demo: one power loss and two partitions, during which no guest ever runs on two hosts. */
 import { setTimeout as delay } from "node:timers/promises";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
@@ -15,7 +14,6 @@ const hostCount = 3;
 const guestCount = 3;
 /** Simulated start delay, matching a small real guest. */
 const startMs = 300;
-/** How long the total partition lasts after every guest is paused. */
 const isolationMs = 3_000;
 /** Timeout for each step. Steps normally take seconds, but much longer on a slow machine. */
 const stepTimeoutMs = 60_000;
@@ -34,11 +32,7 @@ export function startDemonstrationFleet(directory: string, session: Session): Pr
   return Simulation.up({ ...plan, onLine });
 }
 
-/**
- * Injects each fault, waits for the fleet's reaction and shows it.
- *
- * @throws CliError SIMULATION_FAILED if the fleet does not react as expected, DEMO_FAILED if a guest ran on two hosts
- */
+/** @throws CliError SIMULATION_FAILED if the fleet reacts unexpectedly, DEMO_FAILED if a guest ran on two hosts */
 export async function demonstrateFleet(simulation: Simulation, session: Session): Promise<void> {
   const show = (status: SimulationStatus) =>
     session.data(

@@ -7,7 +7,6 @@ import { type Role, SimulatedHost } from "./simulated-host.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Request timeout after which an agent counts as unresponsive. */
 const requestTimeoutMs = 1_000;
 
 export interface HostDependencies {
@@ -16,7 +15,6 @@ export interface HostDependencies {
   readonly onWatchdog: (host: string) => void;
 }
 
-/** Creates a simulated host, initially powered off. */
 export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDependencies): SimulatedHost {
   const { guardian, timeline } = deps;
   const paths = hostPaths(plan, name);

@@ -1,4 +1,3 @@
-/** Writes the files that a simulated host needs before its first boot, which a real host gets from the setup script. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
@@ -7,11 +6,7 @@ import { CliError } from "../core/cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 
-/**
- * Creates the fleet and writes each host's configuration and policy.
- *
- * @throws CliError USAGE, and the errors of `makeFleet`
- */
+/** @throws CliError USAGE, and the errors of `makeFleet` */
 export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNetwork): Promise<void> {
   const profile = profileOf(plan);
   for (const host of plan.hosts) {
@@ -31,11 +26,7 @@ export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNet
   );
 }
 
-/**
- * Returns the fleet's timing profile, or its `-watchdog` variant if the hosts have a watchdog device.
- *
- * @throws CliError USAGE
- */
+/** @throws CliError USAGE */
 export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "profile" | "watchdog">) {
   const name = watchdog ? `${profile}-watchdog` : profile;
   const found = Object.values(profiles).find((candidate) => candidate.name === name);

@@ -1,7 +1,4 @@
-/**
- * Reads the hypervisors' execution logs, which share one clock. Split brain is thus measured at the hypervisors,
- * independently of what the agents report.
- */
+/** Split brain is measured in the hypervisors' execution logs, which share one clock, not in the agents' reports. */
 import {
   type ExecutionEntry,
   type ExecutionInterval,
@@ -35,7 +32,6 @@ export class Recorder {
     }));
   }
 
-  /** Returns the new entries, oldest first. */
   take(): readonly Recorded[] {
     const fresh = this.#tracks.flatMap((track) => {
       const { entries, nextByte } = readExecutions(track.stateFile, track.nextByte);

@@ -19,10 +19,7 @@ const footer = "berth sim partition 'h1|h2,h3'  heal  kill h1  start h1  freeze 
 /** Startup timeout of the fleet, long enough for a busy machine. */
 const startupTimeoutMs = 90_000;
 
-/**
- * Runs a simulation in this process with a live view, until Ctrl-C or `berth sim down`. Sets exit code 1 if a guest ran
- * on two hosts.
- */
+/** Runs until Ctrl-C or `berth sim down`. Sets exit code 1 if a guest ran on two hosts. */
 export async function runSimulation(init: SimulationInit, session: Session): Promise<void> {
   const interrupted = session.terminal.interruptSignal();
   const screen = openScreen(session, footer);
@@ -39,7 +36,6 @@ export async function runSimulation(init: SimulationInit, session: Session): Pro
   }
 }
 
-/** Shows a live view of an already running simulation until it ends. */
 export async function followSimulation(simulation: Simulation, session: Session): Promise<void> {
   const screen = openScreen(session, footer);
   try {
@@ -102,11 +98,7 @@ async function waitForStartup(directory: string, check: () => void): Promise<Sim
   });
 }
 
-/**
- * Returns the status of the simulation running in `directory`.
- *
- * @throws CliError SIMULATION_ABSENT
- */
+/** @throws CliError SIMULATION_ABSENT */
 export async function statusOf(directory: string): Promise<SimulationStatus> {
   const response = await requestSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
   if (response.kind === "status") return response.status;

@@ -11,22 +11,17 @@ import type { HostPaths } from "./simulation-plan.ts";
 
 export type Role = "agent" | "dead-man";
 
-/**
- * State of a host's process. `off` means that the host has no power; `ended` that the process exited and will be
- * restarted.
- */
+/** `off` means that the host has no power; `ended` that the process exited and will be restarted. */
 export type ProcessState = "running" | "frozen" | "ended" | "off";
 
 export interface HostDependencies {
   readonly guardian: Guardian;
   readonly onUnexpectedEnd: (role: Role, how: string) => void;
-  /** Called when the watchdog device expires, so that the host is reset. */
   readonly onWatchdog: () => void;
 }
 
 /** Delay before an exited process is restarted, as in the systemd units. */
 const restartMs = 1_000;
-/** Time allowed for a graceful shutdown before the process is killed. */
 const shutdownTimeoutMs = 3_000;
 
 export class SimulatedHost {

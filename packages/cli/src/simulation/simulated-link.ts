@@ -13,9 +13,7 @@ export interface LinkEnd {
 }
 
 export interface LinkInit {
-  /** The address that the dialing host connects to. */
   readonly near: LinkEnd;
-  /** The address on which the target host listens. */
   readonly far: LinkEnd;
   /** The dialing host's address, used as the source of proxied connections. */
   readonly sourceAddress: string;
@@ -56,7 +54,6 @@ export class SimulatedLink {
     await Promise.all([once(this.#server, "listening"), once(this.#datagrams, "listening")]);
   }
 
-  /** Sets the directions in which traffic passes, for existing and future connections. */
   pass(directions: LinkDirections): void {
     this.#passes = directions;
     for (const pair of this.#pairs) this.#apply(pair);
@@ -157,7 +154,6 @@ function forward(from: Socket, to: Socket): void {
   });
 }
 
-/** Forwards a FIN, unless its direction is cut. */
 function passEnd(from: Socket, to: Socket): void {
   if (ended.has(from) && !held.has(from)) to.end();
 }

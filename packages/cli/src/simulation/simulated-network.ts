@@ -12,10 +12,7 @@ export interface Route {
 
 /** Peer port of every host; only the addresses differ. */
 const peerPort = 7946;
-/**
- * The link to host n listens on this port plus n, on the dialing host's address. All these ports are below the
- * ephemeral range.
- */
+/** The link to host n listens on this port plus n (below the ephemeral range), on the dialing host's address. */
 const linkPort = 8000;
 /** Number of random subnets to try, because another simulation may be using one. */
 const attempts = 20;
@@ -37,7 +34,6 @@ export class SimulatedNetwork {
     this.#links = init.links;
   }
 
-  /** Opens a link for every ordered pair of hosts, on unused addresses. */
   static async open(hosts: readonly string[]): Promise<SimulatedNetwork> {
     for (let attempt = 1; ; attempt += 1) {
       // On Linux, any address in 127.0.0.0/8 can be bound without configuration.

@@ -1,7 +1,4 @@
-/**
- * A simulated watchdog device, implemented as a named pipe. The dead-man writes to it as it would to /dev/watchdog, and
- * the reader resets the host when the writes stop.
- */
+/** A named pipe stands in for /dev/watchdog. Its reader resets the host when the dead-man's writes stop. */
 import { spawnSync } from "node:child_process";
 import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
@@ -11,27 +8,19 @@ export interface WatchdogInit {
   readonly path: string;
   /** Maximum time between writes (W in the timing profile). */
   readonly timeoutMs: number;
-  /** Called once on expiry, to reset the host. */
   readonly onExpired: () => void;
 }
 
-/** Interval at which expiry is checked. */
 const checkIntervalMs = 50;
 
-/**
- * Reading end of the watchdog pipe. Like a kernel device, it is armed by the first write and disarmed by the letter V.
- */
+/** Like a kernel device, the watchdog is armed by the first write and disarmed by the letter V. */
 export class SimulatedWatchdog {
   readonly #pipe: Socket;
   readonly #timer: NodeJS.Timeout;
   readonly #init: WatchdogInit;
   #fedMs: number | undefined;
 
-  /**
-   * Creates the named pipe.
-   *
-   * @throws CliError SIMULATION_FAILED
-   */
+  /** Creates the named pipe. @throws CliError SIMULATION_FAILED */
   constructor(init: WatchdogInit) {
     this.#init = init;
     const made = spawnSync("mkfifo", ["-m", "600", init.path], { encoding: "utf8" });

@@ -1,7 +1,4 @@
-/**
- * A simulation's directory. Other commands find the simulation through a marker file in it. A directory is used only if
- * it is empty or belonged to an earlier simulation.
- */
+/** Other commands find a simulation by a marker file. Only an empty directory or an earlier simulation's is used. */
 import { lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
@@ -27,12 +24,7 @@ export function simulationDirectory(named: string | undefined): string {
   return named === undefined ? join(tmpdir(), `berth-sim-${userInfo().uid}`) : resolve(named);
 }
 
-/**
- * Prepares a directory for a new simulation, removing the leftovers of an earlier one, and creates a run directory on
- * tmpfs.
- *
- * @throws CliError SIMULATION_RUNS, SIMULATION_FAILED
- */
+/** Removes the leftovers of an earlier simulation. @throws CliError SIMULATION_RUNS, SIMULATION_FAILED */
 export function takeDirectory(directory: string): { readonly runFolder: string; readonly controlSocket: string } {
   const before = readMarker(directory);
   if (before !== undefined && runs(before)) {
@@ -58,11 +50,7 @@ export function takeDirectory(directory: string): { readonly runFolder: string; 
   return { runFolder: runDirectory, controlSocket };
 }
 
-/**
- * Returns the marker of the simulation running in `directory`.
- *
- * @throws CliError SIMULATION_ABSENT
- */
+/** @throws CliError SIMULATION_ABSENT */
 export function runningSimulation(directory: string): SimulationMarker {
   const marker = readMarker(directory);
   if (marker !== undefined && runs(marker)) return marker;
@@ -72,10 +60,7 @@ export function runningSimulation(directory: string): SimulationMarker {
   });
 }
 
-/**
- * Reads a directory's marker, even if its simulation has ended. Ignores a directory that another user could have
- * written to.
- */
+/** The marker's simulation may have ended. A directory that another user could have written to is ignored. */
 export function readMarker(directory: string): SimulationMarker | undefined {
   try {
     if (!isOwn(directory)) return undefined;
@@ -89,10 +74,7 @@ function runs({ pid, startTicks }: SimulationMarker): boolean {
   return isAlive({ pid, startTicks });
 }
 
-/**
- * Creates the directory and verifies that only this user can write to it, since another user could have created it
- * under /tmp.
- */
+/** Checks the permissions, because another user could have created the directory under /tmp. */
 function makeOwnDirectory(directory: string): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!isOwn(directory)) {
@@ -112,17 +94,12 @@ function isOwn(directory: string): boolean {
   return status.isDirectory() && status.uid === userInfo().uid && (status.mode & 0o022) === 0;
 }
 
-/**
- * Whether `path` is a location where simulations create run directories. No other path from a marker is ever removed.
- */
+/** A path from a marker is removed only if it passes this check. */
 function isRunDirectory(path: string, directory: string): boolean {
   return basename(path).startsWith(runPrefix) && [sharedMemory, directory].includes(dirname(path));
 }
 
-/**
- * Returns /dev/shm, which is a tmpfs, if it is usable. Otherwise run directories are on disk, where heavy I/O can delay
- * them.
- */
+/** Prefers /dev/shm, a tmpfs, because heavy I/O can delay a run directory on disk. */
 function memoryDirectory(directory: string): string {
   try {
     const status = lstatSync(sharedMemory);

@@ -1,4 +1,3 @@
-/** Renders the status as JSON, with the naming and unit conventions of all other JSON output. */
 import { apiVersion } from "../output/envelope.ts";
 import type { SimulationStatus } from "./simulation-status.ts";
 

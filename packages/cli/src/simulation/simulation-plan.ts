@@ -6,7 +6,6 @@ export interface SimulationPlan {
   readonly folder: string;
   /** tmpfs directory for the sockets and the dead-man's files. */
   readonly runFolder: string;
-  /** Time that an embedded guest takes to start. */
   readonly startMs: number;
   /** Whether each host has a watchdog device, in which case the profile's watchdog variant is used. @default false */
   readonly watchdog?: boolean;
@@ -49,7 +48,6 @@ export function hostNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `h${index + 1}`);
 }
 
-/** Returns the default policy of a simulation: `count` guests that may run on any host. */
 export function guestsPolicy(count: number): string {
   const names = Array.from({ length: count }, (_, index) => `"web${index + 1}"`).join(", ");
   return `# The guests of this simulation. Each may run on any host, and Berth has it run on one and only one.

@@ -1,4 +1,3 @@
-/** Display of a running simulation: a live view on a terminal, and otherwise one line per event. */
 import type { Session } from "../core/session.ts";
 import type { SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 import { overlapText, renderSimulation, timelineText } from "./simulation-view.ts";

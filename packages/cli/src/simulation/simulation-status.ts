@@ -32,7 +32,6 @@ export interface GuestStatus {
   readonly name: string;
   /** Whether the guest should run and some host may run it. */
   readonly wanted: boolean;
-  /** The guest's state, by host name. */
   readonly states: Readonly<Record<string, GuestState>>;
 }
 

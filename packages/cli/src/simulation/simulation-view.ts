@@ -1,4 +1,3 @@
-/** Renders the live view: a grid of hosts and guests, leases, reachability, the timeline and the measured overlap. */
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
@@ -8,7 +7,6 @@ import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, TimelineE
 export interface ViewOptions {
   readonly paint: Painter;
   readonly timelineLines: number;
-  /** Whether to show the reasons why split-brain protection is degraded. */
   readonly degraded: boolean;
   readonly columns: number;
 }
@@ -66,7 +64,6 @@ export function overlapText({ totalMs, worst, intervals }: OverlapStatus, paint:
   return paint("red", `OVERLAP ${Math.ceil(totalMs)} ms${where}`);
 }
 
-/** Renders the grid with one column per guest, or with a single column for all guests if that would be too wide. */
 function grid(status: SimulationStatus, { paint, columns }: ViewOptions): string[] {
   const wide = [hostColumns(status), guestColumns(status)];
   const fits = wide.reduce((sum, part) => sum + widthOf(part), 0) <= columns;
@@ -82,7 +79,6 @@ function grid(status: SimulationStatus, { paint, columns }: ViewOptions): string
   return [line(titles.map((text) => ({ text, colour: "bold" }))), ...rows.map(line)];
 }
 
-/** A group of grid columns, with one row of cells per host. */
 interface Columns {
   readonly titles: readonly string[];
   readonly rows: readonly (readonly Cell[])[];
@@ -114,7 +110,6 @@ function guestColumns({ hosts, guests }: SimulationStatus): Columns {
   return { titles: guests.map(({ name }) => printable(name)), rows };
 }
 
-/** Builds a single column that lists each host's running and paused guests. */
 function guestList({ hosts, guests }: SimulationStatus, width: number): Columns {
   const rows = hosts.map(({ name: host }) => {
     const names = (state: GuestState) => guests.filter(({ states }) => states[host] === state).map(({ name }) => name);
@@ -164,7 +159,6 @@ function cutsText({ cuts }: SimulationStatus, paint: Painter): string {
   return paint("yellow", `cut: ${shown.join(", ")}`);
 }
 
-/** Lists each degradation reason once, with the hosts that report it. */
 function degradedTexts({ hosts }: SimulationStatus, paint: Painter): string[] {
   const reasons = hosts.flatMap(({ name, said }) => (said?.degraded ?? []).map((reason) => ({ name, reason })));
   return [...Map.groupBy(reasons, ({ reason }) => reason)].map(([reason, of]) => {

@@ -1,7 +1,3 @@
-/**
- * Runs a fleet of real agents on this machine: creates and starts it, injects the requested faults, and reports the
- * results.
- */
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
@@ -23,7 +19,6 @@ export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
 }
 
 const tickMs = 200;
-/** Time that a host takes to boot after a watchdog reset. */
 const bootMs = 2_000;
 /** Interval at which each agent is polled. The displayed lease time is extrapolated between polls. */
 const pollMs = 500;
@@ -33,7 +28,6 @@ interface Dependencies extends FaultInjectorDependencies {
   readonly recorder: Recorder;
 }
 
-/** A running simulation, created by {@link Simulation.up} and stopped by {@link Simulation.down}. */
 export class Simulation {
   readonly #deps: Dependencies;
   readonly #faults: FaultInjector;
@@ -118,11 +112,7 @@ export class Simulation {
     await this.#faults.powerOn(host);
   }
 
-  /**
-   * Polls the status every 50 ms until `wanted` accepts it.
-   *
-   * @throws CliError SIMULATION_FAILED on timeout, naming `what`
-   */
+  /** @throws CliError SIMULATION_FAILED on timeout, naming `what` */
   async until(
     what: string,
     wanted: (status: SimulationStatus) => boolean,
@@ -151,7 +141,6 @@ export class Simulation {
     }
   }
 
-  /** Stops every process and removes the run directory. */
   down(): Promise<void> {
     this.#ending ??= this.#end();
     return this.#ending;
@@ -190,7 +179,6 @@ export class Simulation {
   }
 }
 
-/** Returns every guest that a hypervisor has or a policy promises, sorted by name. */
 function guestsOf(hosts: readonly SimulatedHost[], reports: readonly AgentReport[]): readonly GuestStatus[] {
   const states = hosts.map((host) => ({ host: host.name, domains: host.hypervisor.read().domains }));
   const names = [

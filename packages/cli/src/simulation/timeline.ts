@@ -1,4 +1,3 @@
-/** Merges commands, hypervisor state changes and agent events into one timeline. */
 import { monotonicMs } from "@berth/drivers/embedded/index";
 import type { AgentEvent } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
@@ -24,7 +23,6 @@ export class Timeline {
     return monotonicMs() - this.#beganMs;
   }
 
-  /** The entries in chronological order. */
   get lines(): readonly TimelineEntry[] {
     return this.#lines.toSorted((left, right) => left.atMs - right.atMs);
   }

@@ -1,7 +1,4 @@
-/**
- * Renders the agent's JSON description with a heading per object and a line per field. It is generic, so fields that a
- * newer agent adds are shown too.
- */
+/** The rendering is generic, so that fields that a newer agent adds are shown too. */
 import { printable } from "../output/printable.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
 

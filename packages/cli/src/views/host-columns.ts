@@ -2,15 +2,12 @@ import type { HostRow } from "../lists/host-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatDuration } from "../output/units.ts";
 
-/**
- * Returns the observed state, `absent` if the resource was not found, or `unknown` if the hypervisor was unreachable.
- */
+/** `absent` means that the resource was not found, `unknown` that the hypervisor was unreachable. */
 export function stateOf<Observed>(row: HostRow<Observed>, seen: (observed: Observed) => string): string {
   if (row.observed !== undefined) return seen(row.observed);
   return row.unknown === undefined ? "absent" : "unknown";
 }
 
-/** Returns the promised state, or `-` if there is no promise. */
 export function promisedCell(row: HostRow<unknown>): string {
   return row.promise?.state ?? "-";
 }

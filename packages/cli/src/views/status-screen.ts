@@ -1,8 +1,3 @@
-/**
- * The screen of `berth status`. The first line says whether anything needs attention, followed by the findings and then
- * the details.
- */
-
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
 import type { Painter } from "../output/color.ts";
@@ -16,7 +11,6 @@ export interface StatusWithFindings {
   readonly findings: readonly FindingItem[];
 }
 
-/** @returns the rendered screen, with untrusted strings escaped */
 export function statusScreen({ status, findings }: StatusWithFindings, paint: Painter, maxWidth?: number): string {
   const wide = { wide: false, headers: true, paint, maxWidth };
   const [urgent, quiet] = [true, false].map((needed) => findings.filter(({ needs_look }) => needs_look === needed));

@@ -1,4 +1,3 @@
-/** Builds a vSphere guest whose policy states only resources, with the default devices of VMware's own tools. */
 import { guestMac, guestUuid } from "../uuid.ts";
 import { newElement, type XmlElement } from "../xml-tree.ts";
 import { memoryMibOf } from "./machine-reading.ts";
@@ -10,7 +9,6 @@ const memoryKibDefault = 1 << 20;
 /** The default port group of a new ESX host. */
 export const portGroupDefault = "VM Network";
 
-/** The subset of a build request that applies to vSphere. */
 export interface MachineRequest {
   readonly name: string;
   readonly cpus?: number;

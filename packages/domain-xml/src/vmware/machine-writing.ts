@@ -1,4 +1,3 @@
-/** Writes a vSphere guest as canonical `<domain type='vmware'>` XML. */
 import { newElement, type XmlElement } from "../xml-tree.ts";
 import { driveName, type Machine, type MachineDrive, type MachineNic } from "./machine.ts";
 

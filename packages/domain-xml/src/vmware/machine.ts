@@ -19,7 +19,6 @@ export interface MachineDrive {
 
 export interface MachineNic {
   readonly model: NicModel;
-  /** The port group that the NIC is connected to. */
   readonly network: string;
   /** The MAC address in lower case. @default chosen by the host */
   readonly mac?: string;
@@ -41,17 +40,13 @@ export interface Machine {
   readonly cards: readonly MachineNic[];
 }
 
-/** For each bus, the maximum number of drives per controller and of controllers per guest. */
 const busLimits: Readonly<Record<DriveBus, { readonly drives: number; readonly controllers: number }>> = {
   scsi: { drives: 15, controllers: 4 },
   ide: { drives: 2, controllers: 2 },
   sata: { drives: 30, controllers: 4 },
 };
 
-/**
- * Returns a drive's name: `sda`, `hda` or `sata0`. SATA has its own naming, because libvirt's names would collide with
- * SCSI's.
- */
+/** Returns `sda`, `hda` or `sata0`. SATA has its own naming, because libvirt's names would collide with SCSI's. */
 export function driveName({ bus, controller, unit }: Pick<MachineDrive, "bus" | "controller" | "unit">): string {
   // Unit 7 of a SCSI bus is the controller.
   const position = bus === "scsi" && unit > 7 ? unit - 1 : unit;
@@ -59,7 +54,6 @@ export function driveName({ bus, controller, unit }: Pick<MachineDrive, "bus" | 
   return bus === "sata" ? `sata${index}` : `${bus === "ide" ? "hd" : "sd"}${letters(index)}`;
 }
 
-/** Returns the controller and unit of a drive name, or undefined if the name is not valid on that bus. */
 export function driveSlot(bus: DriveBus, name: string): Pick<MachineDrive, "controller" | "unit"> | undefined {
   const { drives, controllers } = busLimits[bus];
   for (let index = 0; index < drives * controllers; index += 1) {

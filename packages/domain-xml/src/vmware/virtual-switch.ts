@@ -28,7 +28,6 @@ export interface VirtualSwitch {
   readonly portGroups: readonly PortGroup[];
 }
 
-/** Parses `<network>`. Anything that a switch cannot represent is an error. */
 export function readSwitch(root: XmlElement): {
   readonly virtualSwitch: VirtualSwitch;
   readonly errors: readonly SpecError[];
@@ -70,7 +69,6 @@ function vlanOf(group: XmlElement, unsupported: (at: XmlElement, message: string
   return 0;
 }
 
-/** Writes a switch as canonical `<network>` XML. */
 export function switchElement({ name, uplinks, portGroups }: VirtualSwitch, uuid: string): XmlElement {
   const nics = uplinks.map((dev) => newElement("interface", { dev }));
   return newElement("network", {}, [

@@ -1,12 +1,8 @@
 import { setTimeout as wait } from "node:timers/promises";
 
-/** How long an API action stays paced after it was last throttled. */
 const pacedForMs = 60_000;
 
-/**
- * Client-side rate limiting. EC2 limits each API action separately; once an action is throttled, its calls are sent one
- * interval apart.
- */
+/** EC2 limits each API action separately. Once an action is throttled, its calls are sent one interval apart. */
 export class CallPacing {
   readonly #intervalMs: number;
   readonly #paced = new Map<string, { nextMs: number; untilMs: number }>();

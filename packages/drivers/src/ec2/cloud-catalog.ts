@@ -19,9 +19,7 @@ export class CloudCatalog {
     return this.#cached(`image ${id}`, () => orElse(this.#client.image(id), isMissing, undefined));
   }
 
-  /**
-   * Returns the current virtualized instance types of an architecture, or none if the cloud does not support the call.
-   */
+  /** Returns no types if the cloud does not support the call. */
   types(architecture: string): Promise<readonly InstanceTypeInfo[]> {
     const filters = {
       "current-generation": ["true"],
@@ -31,10 +29,7 @@ export class CloudCatalog {
     return this.#cached(`types ${architecture}`, () => orElse(this.#client.types(filters), isUnknownCall, []));
   }
 
-  /**
-   * Returns a predicate for whether a zone offers a type. If the cloud does not report offerings, every type passes and
-   * the launch decides.
-   */
+  /** If the cloud does not report its offerings, every type passes and the launch decides. */
   async offeredIn(zone: string | undefined): Promise<(type: string) => boolean> {
     if (zone === undefined) return () => true;
     const offered = await this.#cached(`zone ${zone}`, () => orElse(this.#client.offerings(zone), isUnavailable, []));
@@ -45,7 +40,6 @@ export class CloudCatalog {
     return this.#cached(`subnets ${JSON.stringify(filters)}`, () => this.#client.subnets(filters));
   }
 
-  /** Returns a subnet, including its zone if the cloud reports it. */
   async subnet(SubnetId: string): Promise<Subnet> {
     const found = await orElse(this.subnets({ "subnet-id": [SubnetId] }), isUnavailable, []);
     return found.find((subnet) => subnet.SubnetId === SubnetId) ?? { SubnetId };
@@ -63,10 +57,7 @@ export class CloudCatalog {
   }
 }
 
-/**
- * Whether a call is unsupported or not permitted. Accounts that were set up for an earlier release lack the permission
- * for these calls.
- */
+/** Accounts that were set up for an earlier release lack the permission for these calls. */
 function isUnavailable(error: unknown): boolean {
   return isUnknownCall(error) || codeOf(error) === "UnauthorizedOperation";
 }

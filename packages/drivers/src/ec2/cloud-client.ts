@@ -1,4 +1,3 @@
-/** A wrapper around the EC2 API that adds pagination, the retries that AWS recommends, and readable errors. */
 import { setTimeout as wait } from "node:timers/promises";
 import type {
   EC2Client,
@@ -18,23 +17,15 @@ import { cloudFailure, codeOf, isCredentialsRefusal, isThrottled } from "./cloud
 
 export type CloudSdk = typeof import("@aws-sdk/client-ec2");
 
-/**
- * Called immediately before each attempt of a mutating call. If it throws, the error propagates and nothing is sent.
- */
+/** Called immediately before each attempt of a mutating call. If it throws, nothing is sent and the call fails. */
 export type MayBegin = () => void;
 
 export type Filters = Readonly<Record<string, readonly string[]>>;
 
-/**
- * Number of SDK attempts, with backoff, for throttled and failed calls. The SDK's default of three gives up after a
- * second.
- */
+/** The SDK's default of three attempts gives up after a second. */
 const maxAttempts = 5;
 
-/**
- * Number of retries of a mutating call beyond the SDK's own, while the call is throttled or its instance is too new to
- * be known.
- */
+/** Retries of a mutating call beyond the SDK's own, while it is throttled or its instance is too new to be known. */
 const maxRepeats = 10;
 
 export interface CloudClientDependencies {
@@ -46,10 +37,7 @@ export interface CloudClientDependencies {
   readonly paceMs?: number;
 }
 
-/**
- * A client for one region of one account. All methods throw AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST or
- * OPERATION_FAILED.
- */
+/** All methods throw AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST or OPERATION_FAILED. */
 export class CloudClient {
   readonly place: string;
   readonly #sdk: CloudSdk;
@@ -69,10 +57,7 @@ export class CloudClient {
     this.#client = new sdk.EC2Client(this.#config);
   }
 
-  /**
-   * Lists the matching instances without duplicates, although an instance may move to the next page while the list is
-   * read.
-   */
+  /** Removes duplicates, because an instance may move to the next page while the list is read. */
   async instances(filters: Filters): Promise<readonly Instance[]> {
     const pages = await this.#call("DescribeInstances", (client) =>
       allOf(this.#sdk.paginateDescribeInstances({ client, pageSize: 1000 }, { Filters: filtersOf(filters) })),
@@ -86,7 +71,6 @@ export class CloudClient {
     return [...new Map(found.map((instance) => [instance.InstanceId, instance])).values()];
   }
 
-  /** Lists all matching instance types. There are several hundred, and a page holds at most 100. */
   async types(filters: Filters): Promise<readonly InstanceTypeInfo[]> {
     const pages = await this.#call("DescribeInstanceTypes", (client) =>
       allOf(this.#sdk.paginateDescribeInstanceTypes({ client, pageSize: 100 }, { Filters: filtersOf(filters) })),
@@ -159,9 +143,7 @@ export class CloudClient {
     this.#client.destroy();
   }
 
-  /**
-   * Sends a mutating call. Pacing and `mayBegin` run inside the SDK's retry loop, so that they apply to each attempt.
-   */
+  /** Pacing and `mayBegin` run inside the SDK's retry loop, so that they apply to each attempt. */
   async #change<Result>(
     action: string,
     command: { readonly middlewareStack: { add(middleware: never, options: never): void } },
@@ -188,10 +170,7 @@ export class CloudClient {
     }
   }
 
-  /**
-   * Sends a call. If the credentials are rejected, retries once with reloaded credentials, since they may have been
-   * rotated.
-   */
+  /** Rejected credentials are reloaded for one retry, since they may have been rotated. */
   async #call<Result>(action: string, send: (client: EC2Client) => Promise<Result>): Promise<Result> {
     const client = this.#client;
     try {

@@ -29,19 +29,16 @@ export function isClientError(error: unknown): boolean {
   return status >= 400 && status < 500;
 }
 
-/** Whether the error means that the cloud does not support a call or its parameters. */
 export function isUnknownCall(error: unknown): boolean {
   return /^(?:InvalidAction|InvalidParameter|InvalidFilter|Unknown|Unsupported|NotImplemented)/.test(codeOf(error));
 }
 
-/** Remedies, keyed by API action and error code. */
 const remedies: Readonly<Record<string, string>> = {
   "StopInstances OperationNotPermitted": "turn off the instance's stop protection (DisableApiStop)",
   "StopInstances UnsupportedOperation": "an instance that cannot be stopped can only run or be deleted",
   "TerminateInstances OperationNotPermitted": "turn off the instance's termination and stop protection",
 };
 
-/** @param what the call that failed, such as `RunInstances` */
 export function cloudFailure(what: string, place: string, error: unknown): AgentError {
   if (error instanceof AgentError) return error;
   const code = codeOf(error);

@@ -1,4 +1,3 @@
-/** A region of EC2 or of a compatible cloud. Its guests are instances; it has no managed networks. */
 import { guestUuid } from "@berth/domain-xml";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { type InstanceRequest, parseRequest, type Step } from "@berth/planner";
@@ -16,10 +15,7 @@ import { SpentTokens } from "./spent-tokens.ts";
 
 export interface CloudHypervisorDependencies {
   readonly client: CloudClient;
-  /**
-   * Definitions of guests that have no instance yet. Connections that share the map see each other's definitions.
-   * @default a new map
-   */
+  /** Definitions of guests that have no instance yet, which connections may share. @default a new map */
   readonly drafts?: Map<string, InstanceRequest>;
 }
 
@@ -49,7 +45,6 @@ export class CloudHypervisor implements Hypervisor {
   readonly #drafts: Map<string, InstanceRequest>;
   readonly #seed: string;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
-  /** Memory in MiB by instance type. */
   readonly #mebibytes = new Map<string, number>();
   /** Instances by guest name at the last poll. Every convergence run begins with a poll. */
   #lastPoll: ReadonlyMap<string, readonly KnownInstance[]> = new Map();

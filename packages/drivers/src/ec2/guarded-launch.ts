@@ -14,10 +14,7 @@ export interface GuardedLaunch extends Launch {
   readonly find: () => Promise<KnownInstance | undefined>;
 }
 
-/**
- * @returns the new or existing instance
- * @throws AgentError as {@link CloudClient} does
- */
+/** Returns the new or existing instance. @throws AgentError as {@link CloudClient} does */
 export async function launchOnce(
   launch: GuardedLaunch,
   request: InstanceRequest,
@@ -32,14 +29,12 @@ export async function launchOnce(
   if (found !== undefined) return found;
   await awaitShutdown(launch, owner);
   await launches.record(name, { digest, instanceId: "" });
-  // Number of attempts with the current client token.
   let attempts = 0;
   const mayBegin = () => {
     launch.mayBegin();
     attempts += 1;
   };
-  // Rewriting the record restarts the lag period at the last attempt. If this write fails, the first record is still
-  // there.
+  // Rewriting the record restarts the lag period at the last attempt. If the write fails, the first record remains.
   const update = (instanceId: string) => launches.record(name, { digest, instanceId }).catch(() => undefined);
   try {
     const created = await createInstance({ ...launch, mayBegin }, request, owner, () => {
@@ -83,10 +78,7 @@ async function awaitEarlier(
   }
 }
 
-/**
- * Waits until no instance of the guest is shutting down. A terminated instance keeps running until its operating system
- * has shut down.
- */
+/** A terminated instance keeps running until its operating system has shut down. */
 async function awaitShutdown(launch: Launch, { seed, name }: InstanceOwner): Promise<void> {
   const endMs = performance.now() + launch.lagMs;
   for (;;) {

@@ -30,16 +30,10 @@ export interface InstanceOwner {
   readonly name: string;
 }
 
-/**
- * Limit on client tokens tried per guest. EC2 forgets a token some time after its instance is gone, so no guest comes
- * near it.
- */
+/** Per guest. EC2 forgets a token some time after its instance is gone, so no guest comes near this limit. */
 const tokensMax = 100;
 
-/**
- * @returns the new or existing instance
- * @throws AgentError as {@link CloudClient} does
- */
+/** Returns the new or existing instance. @throws AgentError as {@link CloudClient} does */
 export async function createInstance(
   launch: Launch,
   request: InstanceRequest,
@@ -67,10 +61,7 @@ export async function createInstance(
   );
 }
 
-/**
- * Tags the instance if the cloud ignored the tags in the request. Without its guest tag the instance could not be found
- * again.
- */
+/** A cloud may ignore the tags in the request, and without its guest tag the instance could not be found again. */
 async function ensureTagged(
   { client, mayBegin }: Launch,
   created: KnownInstance,

@@ -1,10 +1,7 @@
 import type { Instance } from "@aws-sdk/client-ec2";
 import type { InstanceRequest } from "@berth/planner";
 
-/**
- * Describes an instance as RunInstances parameters, as far as DescribeInstances reports them. Adds `ElasticIps`, which
- * the plan mentions when it deletes the instance.
- */
+/** Returns RunInstances parameters, plus `ElasticIps`, which the plan mentions when it deletes the instance. */
 export function describeInstance(instance: Instance): InstanceRequest {
   const { SecurityGroups: groups, IamInstanceProfile: profile, Monitoring, Licenses, Tags, ...sameNames } = instance;
   // An Elastic IP address belongs to the account, and outlives the instance.

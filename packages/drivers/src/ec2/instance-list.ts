@@ -8,7 +8,6 @@
 import type { Instance } from "@aws-sdk/client-ec2";
 import { type CloudClient, literalFilter } from "./cloud-client.ts";
 
-/** Tag whose value is `SEED/NAME` of the guest. */
 export const guestTag = "berth:guest";
 /** Tag of an instance that was stopped in order to suspend its guest. */
 export const suspendedTag = "berth:suspended";
@@ -39,7 +38,6 @@ export class InstanceList {
     this.#seed = init.seed;
   }
 
-  /** Returns the instances of all the fleet's guests, by guest name, from one paginated request. */
   async all(): Promise<ReadonlyMap<string, readonly KnownInstance[]>> {
     const prefix = guestTagValue(this.#seed, "");
     const found = await this.#find(`${literalFilter(prefix)}*`);

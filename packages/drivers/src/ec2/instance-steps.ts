@@ -1,6 +1,4 @@
-/**
- * Performs plan steps on instances. Each step first queries the instance, because another host may have acted already.
- */
+/** Each step first queries the instance, because another host may have acted already. */
 
 import { setTimeout as wait } from "node:timers/promises";
 import { canStop, type DomainStep, type InstanceRequest, parseRequest, sizeTag, tagOf } from "@berth/planner";
@@ -26,14 +24,10 @@ export interface InstanceStepsDependencies {
 export interface InstanceStepsInit {
   readonly seed: string;
   readonly pollMs: number;
-  /** How long instance lists may lag behind a change. */
   readonly lagMs: number;
 }
 
-/**
- * Timeout of a state change, after which the instance is left to the next convergence run. Ten minutes suffice, because
- * EC2 forces off a guest that does not stop by itself.
- */
+/** EC2 forces off a guest within ten minutes. A slower state change is left to the next convergence run. */
 const stateChangeTimeoutMs = 600_000;
 
 export interface StepControl {
@@ -218,10 +212,7 @@ export class InstanceSteps {
     await this.#deps.client.untag(instance.InstanceId, suspendedTag, mayBegin);
   }
 
-  /**
-   * Waits until the instance runs. An accepted start can fall back to `stopped`, for lack of capacity or of a volume's
-   * encryption key.
-   */
+  /** An accepted start can fall back to `stopped`, for lack of capacity or of a volume's encryption key. */
   async #untilStarted(name: string, before: KnownInstance, control: StepControl): Promise<void> {
     const staleUntilMs = performance.now() + this.#init.lagMs / 10;
     const history = ({ State, StateReason, StateTransitionReason, LaunchTime }: KnownInstance) =>
@@ -250,10 +241,7 @@ export class InstanceSteps {
     throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${stateChangeTimeoutMs / 60_000} minutes`);
   }
 
-  /**
-   * Polls until `isReached`. An instance that is missing from one response does not count as terminated.
-   * @returns false after `limitMs`
-   */
+  /** Returns false after `limitMs`. An instance that is missing from one response does not count as terminated. */
   async #poll(
     name: string,
     { InstanceId }: KnownInstance,

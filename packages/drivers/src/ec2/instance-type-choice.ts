@@ -12,10 +12,7 @@ export interface TypeRequirements {
   readonly spot: boolean;
 }
 
-/**
- * Families by preference: general purpose, then compute- and memory-optimized. The other families include extra devices
- * that cost money.
- */
+/** General purpose first, then compute- and memory-optimized. Other families have extra devices that cost money. */
 const familyOrder = [/^[tm]\d/, /^[cr]\d/, /^/];
 
 /** Variants with local disks, more bandwidth or a faster clock, such as `m5dn`. */

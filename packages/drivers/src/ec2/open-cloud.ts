@@ -70,9 +70,7 @@ async function regionOf(
   }
 }
 
-/**
- * Loads the SDK on demand, because it costs half a second and 80 MiB that only hosts with cloud guests should spend.
- */
+/** The SDK costs half a second and 80 MiB, which only hosts with cloud guests should spend. */
 async function loadSdk(type: CloudType): Promise<CloudSdk> {
   try {
     return await import("@aws-sdk/client-ec2");

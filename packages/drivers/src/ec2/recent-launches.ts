@@ -16,9 +16,7 @@ export interface RecordedLaunch {
   readonly instanceId: string;
 }
 
-/**
- * The directory of launch records. It also holds the spent client tokens, whose cleanup removes old launch records too.
- */
+/** Holds both the launch records and the spent client tokens, whose cleanup removes old launch records too. */
 export const tokenDirectoryOf = ({ stateDir }: Pick<BerthConfig, "stateDir">) => join(stateDir, "spent-client-tokens");
 
 export class RecentLaunches {
@@ -29,10 +27,7 @@ export class RecentLaunches {
     this.#directory = directory;
   }
 
-  /**
-   * Returns the guest's last launch, and how much longer its instance may be unlisted.
-   * @throws AgentError OPERATION_FAILED
-   */
+  /** `leftMs` is how much longer the launch's instance may be unlisted. @throws AgentError OPERATION_FAILED */
   async find(name: string, lagMs: number): Promise<(RecordedLaunch & { readonly leftMs: number }) | undefined> {
     return this.#withFile(name, async (file) => {
       const leftMs = lagMs - Math.abs(Date.now() - (await stat(file)).mtimeMs);
@@ -45,10 +40,7 @@ export class RecentLaunches {
     });
   }
 
-  /**
-   * Records a launch. A torn write leaves a record that matches no request, which only delays a launch.
-   * @throws AgentError OPERATION_FAILED
-   */
+  /** A torn record matches no request, which only delays a launch. @throws AgentError OPERATION_FAILED */
   async record(name: string, { digest, instanceId }: RecordedLaunch): Promise<void> {
     await this.#withFile(name, async (file, directory) => {
       await mkdir(directory, { recursive: true });
@@ -56,10 +48,7 @@ export class RecentLaunches {
     });
   }
 
-  /**
-   * Records a launch with an unknown request, since the guest's previous manager may have sent one.
-   * @throws AgentError OPERATION_FAILED
-   */
+  /** The guest's previous manager may have sent a launch request. @throws AgentError OPERATION_FAILED */
   recordTakeover(name: string): Promise<void> {
     return this.record(name, { digest: "", instanceId: "" });
   }

@@ -26,10 +26,7 @@ export class RequestResolver {
     this.#settings = settings;
   }
 
-  /**
-   * Returns the completed request. Resolving it again changes nothing.
-   * @throws AgentError XML_INVALID if the request names something that does not exist
-   */
+  /** Idempotent. @throws AgentError XML_INVALID if the request names something that does not exist */
   async resolve(stated: InstanceRequest): Promise<InstanceRequest> {
     const request = stated as Request;
     const { ImageId, UserData, KeyName = this.#settings.key } = request;

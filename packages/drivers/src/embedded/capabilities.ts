@@ -1,4 +1,3 @@
-/** The embedded hypervisor's capabilities in libvirt's format: one x86_64 host that supports every domain type. */
 export const embeddedCapabilitiesXml = `<capabilities>
   <host>
     <uuid>00000000-0000-4000-8000-000000000000</uuid>

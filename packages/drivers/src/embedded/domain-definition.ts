@@ -39,10 +39,7 @@ export function readDomainDefinition(xml: string, name: string): { uuid: string;
   return { uuid, definition };
 }
 
-/**
- * Writes the definition's vCPU count and memory size into its XML.
- * @throws AgentError OPERATION_INVALID above the maximum
- */
+/** @throws AgentError OPERATION_INVALID if the vCPU count or memory size is above the maximum */
 export function resizeDefinition(definition: EmbeddedDefinition): EmbeddedDefinition {
   const { vcpus, memoryKib } = definition;
   if (vcpus.current > vcpus.maximum) {
@@ -67,7 +64,6 @@ export function resizeDefinition(definition: EmbeddedDefinition): EmbeddedDefini
   return { ...definition, xml: writeXml(root) };
 }
 
-/** Parses a definition and checks its root element and name, as libvirt does first. */
 export function parseRoot(xml: string, kind: "domain" | "network", name: string): XmlElement {
   const parsed = parseXml(xml);
   if (!parsed.ok) {
@@ -166,7 +162,6 @@ function fillInDevices(devices: XmlElement): XmlElement {
   return childNamed(withEmulator, "memballoon") === undefined ? withChild(withEmulator, balloon) : withEmulator;
 }
 
-/** Generates a MAC address in QEMU's range, 52:54:00. */
 export function newMac(): string {
   return `52:54:00:${[...randomBytes(3)].map((byte) => byte.toString(16).padStart(2, "0")).join(":")}`;
 }

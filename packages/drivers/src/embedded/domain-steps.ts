@@ -5,10 +5,7 @@ import { readDomainDefinition, resizeDefinition } from "./domain-definition.ts";
 import type { EmbeddedDefinition, EmbeddedDomain, EmbeddedState } from "./embedded-state.ts";
 import { applyLiveStep } from "./live-changes.ts";
 
-/**
- * Applies a step to a domain of the embedded hypervisor, by the rules of libvirt's drivers. Steps are idempotent,
- * because a convergence run may be killed between a step's effect and its report.
- */
+/** Steps are idempotent, because a convergence run may be killed between a step's effect and its report. */
 export function applyDomainStep(state: EmbeddedState, step: DomainStep): void {
   const next = afterStep(state, step);
   if (next === undefined) state.domains.delete(step.domain);
@@ -77,7 +74,6 @@ function applyToExisting(
   }
 }
 
-/** Creates or replaces the definition that the next start uses. A transient domain becomes persistent. */
 function defineDomain(state: EmbeddedState, name: string, xml: string): EmbeddedDomain {
   const existing = state.domains.get(name);
   const { uuid, definition } = readDomainDefinition(xml, name);

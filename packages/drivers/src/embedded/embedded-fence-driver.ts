@@ -1,7 +1,4 @@
-/**
- * The fence driver for the embedded hypervisor. It shares the state file with the agent, which may be frozen at any
- * time, so a suspend waits only briefly for the file lock, and a kill takes no lock.
- */
+/** The agent may freeze while it holds the state file's lock, so a suspend waits briefly and a kill takes no lock. */
 import { join } from "node:path";
 import type { DeadManObservation } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -101,7 +98,6 @@ class EmbeddedFenceDriver implements FenceDriver {
   }
 }
 
-/** Finds a domain by UUID if that is known, as libvirt does, and otherwise by name. */
 function find(domains: Iterable<EmbeddedDomain>, { guest, uuid }: NamedGuest): EmbeddedDomain | undefined {
   return [...domains].find((domain) => (uuid === "" ? domain.name === guest : domain.uuid === uuid.toLowerCase()));
 }

@@ -35,10 +35,7 @@ export interface EmbeddedDependencies {
  */
 export class EmbeddedHypervisor implements Hypervisor {
   readonly uri = "embedded:///";
-  /**
-   * The limits are high because concurrent changes share one write of the state file, whose size grows with the number
-   * of guests.
-   */
+  /** The limits are high because concurrent changes share one write of the state file, which grows with each guest. */
   readonly concurrency: StepConcurrency = { changes: 4096, stops: 4096 };
   /** There is no connection that could be lost. */
   readonly alive = true;
@@ -166,9 +163,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     this.#unwatch = undefined;
   }
 
-  /**
-   * Reports this process's own step immediately, and updates `#known` so that the file watch does not report it again.
-   */
+  /** Updates `#known`, so that the file watch does not report this process's own step again. */
   #emitOwn({ name, before, after, change }: DomainChange): void {
     if (after === undefined) this.#known.delete(name);
     else this.#known.set(name, after);
@@ -198,7 +193,6 @@ export class EmbeddedHypervisor implements Hypervisor {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Waits for the simulated start duration, if one is configured, before the start takes effect. */
   async #awaitStartDelay(name: string, signal: AbortSignal | undefined): Promise<void> {
     const { startMs } = this.#store.options;
     if (startMs === 0 || this.#store.read().domains.get(name)?.active !== undefined) return;
@@ -225,7 +219,6 @@ export class EmbeddedHypervisor implements Hypervisor {
     }
   }
 
-  /** Whether the guest stays active after a shutdown request, because it ignores the request or is paused. */
   #ignoresShutdown(name: string): boolean {
     const domain = this.#store.read().domains.get(name);
     return domain?.active !== undefined && (domain.active.ignoresShutdown || domain.state !== "running");

@@ -1,7 +1,4 @@
-/**
- * Simulated live migration. Embedded guests have neither memory nor disks, so one byte per KiB of memory is sent over
- * the real link, at the pace of a real migration.
- */
+/** Embedded guests have no memory or disks, so one byte per KiB is sent over the real link, at a realistic pace. */
 import { hash } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, type Server } from "node:net";

@@ -1,10 +1,6 @@
 import type { DomainState } from "@berth/model";
 
-/**
- * The embedded hypervisor's state: for each domain and network, the persistent definition, the live definition and
- * libvirt's flags. A record without a persistent definition is transient. The records are stored as JSON, so their
- * field names are fixed.
- */
+/** The records are stored as JSON, so their field names are fixed. */
 export interface EmbeddedState {
   readonly domains: Map<string, EmbeddedDomain>;
   readonly networks: Map<string, EmbeddedNetwork>;
@@ -26,9 +22,7 @@ export interface EmbeddedDomain {
   readonly managedSave: boolean;
   readonly inactive?: EmbeddedDefinition;
   readonly active?: EmbeddedDefinition;
-  /**
-   * Identifies one run from start to stop, as a process ID does for a real guest. Present while the domain is active.
-   */
+  /** Identifies one run from start to stop, like a process ID. Present while the domain is active. */
   readonly run?: string;
 }
 
@@ -37,7 +31,6 @@ export interface EmbeddedDefinition extends EmbeddedSize {
   readonly xml: string;
   /** Networks that must be active before the guest starts. */
   readonly networks: readonly string[];
-  /** The guest ignores the power button. */
   readonly ignoresShutdown: boolean;
 }
 

@@ -25,9 +25,7 @@ export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }
 
-/**
- * Appends entries in one write, so that lines of different processes do not interleave. File system errors propagate.
- */
+/** Uses one write, so that lines of different processes do not interleave. File system errors propagate. */
 export function appendExecutions(statePath: string, entries: readonly ExecutionEntry[]): void {
   if (entries.length === 0) return;
   const text = entries.map((entry) => `${JSON.stringify(entry)}\n`).join("");
@@ -46,7 +44,6 @@ export function activeRuns(state: EmbeddedState): ReadonlyMap<string, ActiveRun>
 
 type Change = Omit<ExecutionEntry, "ms">;
 
-/** The entries to append before a state change is persisted, and those to append after it. */
 export interface ExecutionChanges {
   readonly begins: readonly Change[];
   readonly ends: readonly Change[];

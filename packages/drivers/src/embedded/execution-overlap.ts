@@ -1,6 +1,3 @@
-/**
- * Computes how long guests executed on two hosts at once, by overlaying the intervals from each host's execution log.
- */
 import type { ExecutionEntry } from "./execution-journal.ts";
 
 /** An interval in which a guest executed on a host. `toMs` is absent while the guest is still executing. */
@@ -38,7 +35,6 @@ export function executionIntervals(host: string, entries: readonly ExecutionEntr
   return [...done, ...open.values()].toSorted((left, right) => left.fromMs - right.fromMs);
 }
 
-/** Returns every pair of overlapping intervals of one guest on different hosts. Open intervals end at `nowMs`. */
 export function executionOverlaps(intervals: readonly ExecutionInterval[], nowMs: number): readonly ExecutionOverlap[] {
   const overlaps: ExecutionOverlap[] = [];
   for (const ofGuest of Map.groupBy(intervals, ({ guest }) => guest).values()) {

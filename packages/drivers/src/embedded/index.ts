@@ -1,4 +1,3 @@
-/** The embedded hypervisor's state and records, for simulations and tests that control it from outside. */
 export { embeddedOptionsPath } from "./embedded-options.ts";
 export { type ExecutionEntry, monotonicMs, readExecutions } from "./execution-journal.ts";
 export * from "./execution-overlap.ts";

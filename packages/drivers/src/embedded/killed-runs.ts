@@ -17,7 +17,6 @@ export function killRun(statePath: string, run: string): void {
   appendFileSync(killedRunsPath(statePath), `${run}\n`, { mode: 0o600 });
 }
 
-/** Stops the domains of killed runs in a state that was just read. */
 export function applyKills(statePath: string, state: EmbeddedState): void {
   const killed = readKills(statePath);
   if (killed.size === 0) return;

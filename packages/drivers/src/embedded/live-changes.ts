@@ -15,7 +15,6 @@ import {
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** Steps that change a running guest, other than its vCPU count and memory size. */
 export type EmbeddedLiveStep = Extract<
   DomainStep,
   { kind: "change-device" | "set-metadata" | "limit-disk" | "limit-guest" | "set-iothreads" | "pin-thread" }

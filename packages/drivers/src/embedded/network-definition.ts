@@ -15,7 +15,6 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { newMac, parseRoot } from "./domain-definition.ts";
 import type { EmbeddedNetwork } from "./embedded-state.ts";
 
-/** Parses a network definition and normalizes it as libvirt does, adding the UUID, MAC address and bridge name. */
 export function readNetworkDefinition(
   xml: string,
   name: string,

@@ -28,7 +28,6 @@ export function bootNetworks(store: StateStore): Promise<void> {
   });
 }
 
-/** Adds the network `default` as libvirt installs it, and starts it. */
 export function addDefaultNetwork(store: StateStore): Promise<void> {
   const step = { network: "default", reason: "simulation", tag: "live" } as const;
   const xml = "<network><name>default</name><forward mode='nat'/><ip address='192.168.122.1' prefix='24'/></network>";

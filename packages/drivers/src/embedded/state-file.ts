@@ -20,10 +20,7 @@ const format = "berth-embedded-1";
 /** Identifies one version of the state file. Equal stamps mean that no process has written the file in between. */
 export type FileStamp = string;
 
-/**
- * Returns the state and the file's stamp, or an empty state if there is no file.
- * @throws AgentError STATE_FILE_CORRUPT
- */
+/** Returns an empty state if there is no file. @throws AgentError STATE_FILE_CORRUPT */
 export function readStateFile(path: string): { state: EmbeddedState; stamp: FileStamp } {
   const stamp = stampOf(path);
   if (stamp === "") return { state: emptyState(), stamp };

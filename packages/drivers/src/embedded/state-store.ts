@@ -20,10 +20,7 @@ interface PendingChange {
   readonly reject: (error: unknown) => void;
 }
 
-/**
- * Number of pending changes that are written without delay. Applying 32 changes takes as long as writing a thousand
- * guests.
- */
+/** A batch of this size is written without delay. Applying 32 changes takes as long as writing a thousand guests. */
 const immediateBatchSize = 32;
 
 /**
@@ -52,10 +49,7 @@ export class StateStore {
     return this.#options;
   }
 
-  /**
-   * Returns the current state, including other processes' changes. Modify it only through {@link change}.
-   * @throws AgentError STATE_FILE_CORRUPT, STATE_FILE_UNAVAILABLE
-   */
+  /** Modify the state only through {@link change}. @throws AgentError STATE_FILE_CORRUPT, STATE_FILE_UNAVAILABLE */
   read(): EmbeddedState {
     try {
       // The kill file's stamp is read first, so a kill that arrives between the two reads is found by the next call.
@@ -77,8 +71,7 @@ export class StateStore {
   change(apply: (state: EmbeddedState) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ apply, resolve, reject });
-      // The flush is deferred: if it failed synchronously, it would clear `#flushing` before this assignment, and the
-      // field would stay set forever.
+      // Deferred, or a synchronous failure would clear `#flushing` before this assignment and leave it set forever.
       this.#flushing ??= Promise.resolve().then(() => this.#flush());
     });
   }

@@ -1,7 +1,4 @@
-/**
- * Turns other processes' changes of the state file into lifecycle events. A file watch reports that the file was
- * replaced, and the new state is compared with the previous one.
- */
+/** Turns other processes' changes of the state file into lifecycle events. */
 import { watch } from "node:fs";
 import { basename, dirname } from "node:path";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
@@ -15,14 +12,11 @@ const pollMs = 1_000;
 
 export type KnownDomains = ReadonlyMap<string, EmbeddedDomain>;
 
-/** Returns a copy of the domain map that later state changes do not affect. */
 export function knownDomains(state: EmbeddedState): Map<string, EmbeddedDomain> {
   return new Map(state.domains);
 }
 
-/**
- * Calls `onChange` whenever the state file or its kill file may have changed. Returns a function that stops watching.
- */
+/** Also watches the kill file, and may call `onChange` spuriously. Returns a function that stops watching. */
 export function watchStateFile(path: string, onChange: () => void): () => void {
   makeStateDirectory(path);
   const names = new Set([basename(path), basename(killedRunsPath(path))]);
@@ -38,7 +32,6 @@ export function watchStateFile(path: string, onChange: () => void): () => void {
   };
 }
 
-/** Returns the lifecycle events that lead from `before` to `after`, in lifecycle order for each domain. */
 export function lifecycleDifferences(before: KnownDomains, after: KnownDomains): readonly LifecycleEvent[] {
   const names = new Set([...before.keys(), ...after.keys()]);
   return [...names].flatMap((name) => {

@@ -1,4 +1,3 @@
-/** Decides which virtual machine a guest name refers to, and whether its state is known. */
 import { childrenNamed, descend } from "@berth/domain-xml";
 import type { DomainState } from "@berth/model";
 import { type ManagedObject, nameOf, type ObjectProperties, textAt, textIn } from "./vsphere-objects.ts";
@@ -14,21 +13,16 @@ export interface ListedGuest {
   readonly memoryKib: number;
   readonly object: ManagedObject;
   readonly host: string;
-  /**
-   * The name of the machine's `.vmx` file without the extension; renaming the machine does not change it. Empty if
-   * unknown.
-   */
+  /** The `.vmx` file's name without the extension, which renaming the machine does not change. Empty if unknown. */
   readonly fileStem: string;
   readonly isTemplate: boolean;
   /** Whether the machine is the standby of a Fault Tolerance pair, which has the same name as its primary. */
   readonly isSecondary: boolean;
 }
 
-/** The part of the inventory that the URI names. */
 export interface GuestScope {
   /** The datacenter and the IDs of its machines. Absent for a standalone ESX host, which has only one datacenter. */
   readonly datacenter?: { readonly name: string; readonly machines: ReadonlySet<string> } | undefined;
-  /** The cluster or host, if the URI names one. */
   readonly compute?: { readonly name: string; readonly hosts: ReadonlySet<string> } | undefined;
 }
 
@@ -85,7 +79,6 @@ export function listedGuest(found: ObjectProperties): ListedGuest {
   return reason === undefined ? guest : unknown(guest, reason);
 }
 
-/** Returns why vSphere's data about a machine is unreliable, or undefined if it is reliable. */
 export function whyUnreliable(found: ObjectProperties): string | undefined {
   const connection = textAt(found, "runtime.connectionState");
   if (connection !== "connected" && connection !== "")
@@ -97,10 +90,7 @@ export function whyUnreliable(found: ObjectProperties): string | undefined {
   return pendingQuestion(found);
 }
 
-/**
- * Describes a pending vSphere question, which blocks the guest and its tasks. Berth never answers a question, since a
- * wrong answer can change the guest's identity or lose data.
- */
+/** A question blocks its guest. Berth never answers, since a wrong answer can change its identity or lose data. */
 export function pendingQuestion({ properties }: ObjectProperties): string | undefined {
   const question = properties.get(questionPath);
   if (question === undefined) return undefined;
@@ -120,15 +110,11 @@ function guestName(found: ObjectProperties): string {
 const placeholderName = /^(Unknown( \d+)?)?$/;
 const stemOf = (path: string) => /(?:\/|\] )([^/]+)\.vmx$/.exec(path)?.[1];
 
-/** Whether a machine whose UUID cannot be read could be the guest of this name. */
 export function mayBeGuest({ uuid, name, fileStem }: ListedGuest, guest: string): boolean {
   return uuid === "" && (fileStem === guest || (fileStem === "" && placeholderName.test(name)));
 }
 
-/**
- * Returns one guest per name, excluding templates. Names are unique only within a folder, and a guest can be moved out
- * of the scope.
- */
+/** Excludes templates. Names are unique only within a folder, and a guest can be moved out of the scope. */
 export function guestsByName(all: readonly ListedGuest[], scope: GuestScope): ReadonlyMap<string, ListedGuest> {
   const guests = all.filter(({ isTemplate }) => !isTemplate);
   const groups = [...Map.groupBy(guests, ({ name }) => name)];
@@ -157,7 +143,6 @@ function chooseAmong(all: readonly ListedGuest[], scope: GuestScope): ListedGues
   return unknown(guest, `a copy of it may be running ${where}; remove or rename one`);
 }
 
-/** Returns the datacenter, cluster or host of the scope that a machine is outside of, if any. */
 function violatedScope({ object, host }: ListedGuest, { datacenter, compute }: GuestScope): string | undefined {
   if (datacenter?.machines.has(object.id) === false) return `the datacenter ${datacenter.name}`;
   // A machine with an unknown host may be inside the scope.

@@ -1,7 +1,4 @@
-/**
- * Converts a guest in vSphere's inventory to a `Machine`. The original device elements are kept, because a change must
- * send a device back with all its properties.
- */
+/** The original device elements are kept, because a change must send a device back with all its properties. */
 import {
   childNamed,
   type DriveBus,
@@ -113,10 +110,7 @@ function driveOf(device: XmlElement, controllers: readonly InventoryController[]
   return [[drive, device] as const];
 }
 
-/**
- * Returns a drive's files, newest first. For every type of backing, each snapshot adds a delta file whose `parent` is
- * the previous file.
- */
+/** Newest first. For every type of backing, each snapshot adds a delta file whose `parent` is the previous file. */
 export function backingChain(device: XmlElement): readonly string[] {
   const files: string[] = [];
   for (let link = childNamed(device, "backing"); link !== undefined; link = childNamed(link, "parent"))

@@ -14,10 +14,7 @@ export interface VsphereLogin {
 
 const shape = z.strictObject({ user: z.string().min(1), password: z.string() });
 
-/**
- * Reads the credentials. Called for each login, so that a changed password needs no restart.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** Called for each login, so that a changed password needs no restart. @throws AgentError HYPERVISOR_UNREACHABLE */
 export function readLogin(path: string): VsphereLogin {
   const { text, version } = readPrivately(path);
   let content: unknown;

@@ -9,19 +9,13 @@ import { readLogin, type VsphereLogin } from "./login-file.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 
-/**
- * Delay before retrying rejected credentials. It exceeds the lockout, so that a correct password that was rejected
- * during a lockout succeeds at the next attempt.
- */
+/** Exceeds the lockout, so that a correct password that was rejected during a lockout succeeds on the retry. */
 const retryAfterMs = 30 * 60_000;
 
 const refusalShape = z.object({ version: z.string(), at: z.number(), message: z.string() });
 type Refusal = z.infer<typeof refusalShape>;
 
-/**
- * Rejected logins by server and login file. They outlive connections, since each convergence run reconnects after a
- * failure.
- */
+/** Keyed by server and login file. They outlive connections, since each convergence run reconnects on failure. */
 const refusals = new Map<string, Refusal>();
 const attempts = new Map<string, Promise<unknown>>();
 

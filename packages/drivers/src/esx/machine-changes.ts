@@ -1,7 +1,4 @@
-/**
- * Computes the `VirtualMachineConfigSpec` that turns a guest's current configuration into the desired one. The spec's
- * elements have a fixed order. No files are created or deleted: a detached disk stays in its datastore.
- */
+/** The elements of a `VirtualMachineConfigSpec` have a fixed order. No files are created or deleted. */
 import {
   childNamed,
   type DriveBus,
@@ -16,7 +13,6 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { backingChain, type InventoryMachine, nicTypes, scsiTypes } from "./inventory-machine.ts";
 import { encodeName } from "./vsphere-objects.ts";
 
-/** Returns the `<backing>` element that connects a NIC to the named port group. */
 export type NicBacking = (network: string) => XmlElement;
 
 /**
@@ -69,10 +65,7 @@ export function refuseDiskLoss({ detached, attached }: ReturnType<typeof driveCh
   }
 }
 
-/**
- * Disables the MAC address check for new NICs whose address is outside VMware's range; ESX would otherwise refuse to
- * start the guest. Source: libvirt.org/drvesx.html
- */
+/** Without these, ESX refuses to start a guest whose MAC is outside VMware's range (libvirt.org/drvesx.html). */
 function macCheckOverrides({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
   const known = new Set(before?.cards.map(({ mac }) => mac));
   return cards.flatMap(({ mac }, index) => {
@@ -156,7 +149,6 @@ class DeviceChanges {
     return newElement("device", { "xsi:type": "VirtualCdrom" }, parts);
   }
 
-  /** Matches NICs by MAC address, and NICs without one by position. */
   #nics(): readonly XmlElement[] {
     const unmatched = new Map(this.#current?.cards ?? []);
     const take = (fits: (card: MachineNic) => boolean) => {

@@ -56,10 +56,7 @@ export class VirtualSwitches {
     return { name, uuid: this.uuidOf(name), active: true, persistent: true, autostart: true, alwaysActive: true };
   }
 
-  /**
-   * Creates the switch, or updates its port groups.
-   * @throws AgentError CHANGE_WAITS for a change that would disrupt connected guests
-   */
+  /** @throws AgentError CHANGE_WAITS for a change that would disrupt connected guests */
   async define(wanted: VirtualSwitch): Promise<void> {
     const system = await this.#networkSystem();
     if (system === undefined) {

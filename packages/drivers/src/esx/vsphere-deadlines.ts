@@ -1,7 +1,5 @@
 export interface VsphereDeadlines {
-  /** Timeout of one request, from connecting to the end of its response. */
   readonly requestMs: number;
-  /** Timeout for all pages of one query. */
   readonly queryMs: number;
   readonly taskMs: number;
   /** Timeout of tasks that write a whole disk or a guest's memory. */

@@ -12,10 +12,7 @@ export function readRoot(xml: string): XmlElement {
   throw new AgentError("XML_INVALID", `the XML cannot be read: ${parse.problem.message}`);
 }
 
-/**
- * Parses a domain definition into a `Machine`.
- * @throws AgentError XML_INVALID listing everything that vSphere cannot represent
- */
+/** @throws AgentError XML_INVALID listing everything that vSphere cannot represent */
 export function parseMachine(root: XmlElement, name?: string) {
   const { machine, errors } = readMachine(root);
   const problems = errors.map(({ message }) => message);

@@ -22,10 +22,7 @@ export class VsphereDisks {
     return new Set(paths.filter((_, index) => found[index]));
   }
 
-  /**
-   * Creates a thin-provisioned disk, or a copy of the backing disk, and its directory. An existing disk is left
-   * unchanged.
-   */
+  /** Creates a thin-provisioned disk or a copy of the backing disk. An existing disk is left unchanged. */
   async create({ path, capacityBytes = 0, backing }: VolumeStep, signal: AbortSignal | undefined): Promise<void> {
     if (await this.#exists(path)) return;
     const datacenter = reference("datacenter", await this.#locations.datacenter());

@@ -1,9 +1,7 @@
-/** A vSphere fault as an AgentError. The message keeps VMware's own text. */
 import { childNamed, elementsOf, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 
 export class VsphereFault extends AgentError {
-  /** VMware's name for the fault, such as `InvalidPowerState`. */
   readonly fault: string;
 
   constructor(fault: string, text: string) {

@@ -10,10 +10,7 @@ import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 
-/**
- * Batch size of device queries. One guest's devices take tens of kilobytes, and a response must fit the XML parser's
- * limit of 1 MiB.
- */
+/** One guest's devices take tens of kilobytes, and a response must fit the XML parser's limit of 1 MiB. */
 const machinesPerQuery = 10;
 
 /** Faults by which vSphere reports that a change requires the guest to be off. */
@@ -30,10 +27,7 @@ export class VsphereGuests {
   readonly #locations: VsphereLocations;
   readonly #disks: VsphereDisks;
   #known: ReadonlyMap<string, ListedGuest> = new Map();
-  /**
-   * Changes that vSphere rejected for a running guest, by guest name. They are not retried while it runs, because each
-   * attempt adds an error to vSphere's task list.
-   */
+  /** Changes rejected for a running guest. They are not retried while it runs, since vSphere lists each failure. */
   readonly #deferred = new Map<string, { readonly wanted: string; readonly why: string }>();
 
   constructor(session: VsphereSession, locations: VsphereLocations, disks: VsphereDisks) {
@@ -42,20 +36,15 @@ export class VsphereGuests {
     this.#disks = disks;
   }
 
-  /** Returns one guest for each name on the server, excluding templates. */
   async list(): Promise<readonly ListedGuest[]> {
-    // The inventory is read before the scope, so that a machine created in between does not appear to be outside the
-    // scope.
+    // Read the inventory first, so that a machine created in between does not appear to be outside the scope.
     const all = await this.#inventory();
     this.#known = guestsByName(all, await this.#locations.scope());
     for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#deferred.delete(name);
     return [...this.#known.values()];
   }
 
-  /**
-   * Returns the guest's current state.
-   * @throws AgentError OPERATION_FAILED if the state is unknown, so that no step touches the guest
-   */
+  /** @throws AgentError OPERATION_FAILED if the state is unknown, so that no step touches the guest */
   async find(name: string): Promise<ListedGuest | undefined> {
     const known = this.#known.get(name);
     if (known !== undefined && known.state !== "unknown") {
@@ -68,10 +57,7 @@ export class VsphereGuests {
     return guest;
   }
 
-  /**
-   * Returns each guest's configuration, or the reason why it is unknown. Guests that no longer exist are in neither
-   * map.
-   */
+  /** Guests that no longer exist are in neither of the returned maps. */
   async machines(names: readonly string[]) {
     if (names.some((name) => (this.#known.get(name)?.state ?? "unknown") === "unknown")) await this.list();
     const guests = names.flatMap((name) => this.#known.get(name) ?? []);
@@ -173,7 +159,6 @@ export class VsphereGuests {
     return found.map(listedGuest);
   }
 
-  /** Reads properties of machines, omitting those that no longer exist. */
   async #read(objects: readonly ManagedObject[], paths: readonly string[]): Promise<readonly ObjectProperties[]> {
     try {
       const found = await this.#session.retrieve(objects, "VirtualMachine", paths, { partial: true });

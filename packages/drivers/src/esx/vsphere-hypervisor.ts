@@ -1,7 +1,4 @@
-/**
- * The driver for type `esx`: an ESX host or a vCenter, accessed through VMware's API. Its guests run remotely, not on
- * this host.
- */
+/** The driver for type `esx`: an ESX host or a vCenter. Its guests run remotely, not on this host. */
 import { setTimeout as delay } from "node:timers/promises";
 import {
   machineElement,
@@ -30,7 +27,6 @@ import { runTask } from "./vsphere-tasks.ts";
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
-/** The poll interval during a shutdown, which takes several seconds. */
 const shutdownPollMs = 1000;
 
 /** Connects to vSphere and logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
@@ -85,9 +81,7 @@ class VsphereHypervisor implements Hypervisor {
     return this.#lastObservation;
   }
 
-  /**
-   * vSphere has a single definition per guest, which also applies while the guest runs, so the active view is empty.
-   */
+  /** vSphere has one definition per guest, which also applies while it runs, so the active view is empty. */
   async domainXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     if (view === "active") return { texts: new Map(), refused: new Map() };
     const { machines, refused } = await this.#guests.machines(names);
@@ -104,7 +98,6 @@ class VsphereHypervisor implements Hypervisor {
     return { texts: new Map(texts), refused: new Map() };
   }
 
-  /** Returns the definition in the form that {@link domainXml} would return. */
   async readDefinition(xml: string): Promise<ReadDefinition> {
     try {
       const root = readRoot(xml);
@@ -120,9 +113,7 @@ class VsphereHypervisor implements Hypervisor {
 
   existingVolumes: Hypervisor["existingVolumes"] = (paths) => this.#disks.existing(paths);
 
-  /**
-   * Reports no sizes, so Berth never grows a disk. That is done in vSphere, which accounts for the disk's snapshots.
-   */
+  /** Reports no sizes, so disks are grown only in vSphere, which accounts for their snapshots. */
   async volumeBytes(): Promise<ReadonlyMap<string, number>> {
     return new Map();
   }

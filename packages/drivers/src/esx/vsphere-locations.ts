@@ -1,7 +1,3 @@
-/**
- * Resolves where guests are created: datacenter, host or cluster, datastore and networks. The datacenter is cached per
- * connection.
- */
 import { childNamed, type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { GuestScope } from "./guest-listing.ts";
@@ -113,10 +109,7 @@ export class VsphereLocations {
     return this.#datacenter;
   }
 
-  /**
-   * Resolves the compute resource in the URI: a cluster, a standalone host (a compute resource with the host's name),
-   * or one `host` of a cluster.
-   */
+  /** The URI names a cluster, a standalone host (a compute resource of the same name), or one `host` of a cluster. */
   async #compute() {
     const datacenter = await this.datacenter();
     const [computes, hosts] = await Promise.all([
@@ -132,7 +125,6 @@ export class VsphereLocations {
     return { compute, host, hosts: host === undefined ? members : [host] };
   }
 
-  /** Returns the datastore with the most free space, for a guest without a disk. */
   async #emptiestDatastore(datacenter: ManagedObject): Promise<string> {
     const stores = await this.#session.retrieveAll("Datastore", ["name", "summary"], datacenter, partial);
     const sized = stores.flatMap((store) => {
@@ -147,10 +139,7 @@ export class VsphereLocations {
     return first.name;
   }
 
-  /**
-   * Returns the distributed port groups, which only a vCenter has. The cache expires, because an administrator may add
-   * groups.
-   */
+  /** Only a vCenter has distributed port groups. The cache expires, because an administrator may add groups. */
   #distributed(): Promise<readonly DistributedGroup[]> {
     if (!this.#session.isVcenter) return Promise.resolve([]);
     const forget = () => {

@@ -1,4 +1,3 @@
-/** Managed objects and their properties, as the vSphere Web Services API encodes them. */
 import { attributeOf, childNamed, childrenNamed, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import { faultOfTask, type VsphereFault } from "./vsphere-faults.ts";
 

@@ -1,7 +1,4 @@
-/**
- * A session with the vSphere Web Services API. It logs in again after it has expired, which happens after 30 idle
- * minutes.
- */
+/** A vSphere session expires after 30 idle minutes, and then logs in again. */
 import {
   attributeOf,
   childNamed,
@@ -31,10 +28,7 @@ export interface SessionOptions {
 }
 
 interface QueryOptions {
-  /**
-   * Also returns objects with properties that the server could not read; the caller checks `missing`. @default such
-   * objects fail the query
-   */
+  /** Also returns objects with unreadable properties (see `missing`). @default such objects fail the query */
   readonly partial?: boolean;
 }
 
@@ -97,7 +91,6 @@ export class VsphereSession {
     return checked(await this.#withSession(() => this.#retrieve(type, paths, objects.map(objectSet))), options);
   }
 
-  /** Returns properties of all objects of a type, at any depth below a folder. */
   async retrieveAll(
     type: string,
     paths: readonly string[],
@@ -124,9 +117,7 @@ export class VsphereSession {
     return checked(found, options);
   }
 
-  /**
-   * Runs `work`, and retries it once after a new login if the session has expired. Concurrent calls share one login.
-   */
+  /** Retries once after a new login if the session has expired. Concurrent calls share one login. */
   async #withSession<Result>(work: () => Promise<Result>): Promise<Result> {
     await this.#login;
     const logins = this.#logins;
@@ -232,8 +223,7 @@ export class VsphereSession {
       this.#alive = false;
       throw error;
     });
-    // Only these calls set the cookie: a late response from the expired session must not replace the new session's
-    // cookie.
+    // A late response from the expired session must not replace the new session's cookie.
     if (method === "Login" || method === "RetrieveServiceContent") this.#cookie = response.cookie ?? this.#cookie;
     const parse = parseXmlWithOffsets(response.text);
     const body = parse.ok ? elementsOf(parse.root).find(({ name }) => localName(name) === "Body") : undefined;
@@ -260,7 +250,6 @@ const namespaces = {
 
 const localName = (name: string) => name.slice(name.indexOf(":") + 1);
 
-/** Returns an object set that selects the members of a container view, but not the view itself. */
 function throughView(view: ManagedObject): XmlElement {
   const traversal = newElement("selectSet", { "xsi:type": "TraversalSpec" }, [
     newElement("type", {}, ["ContainerView"]),

@@ -1,5 +1,3 @@
-/** The ESX host or vCenter to connect to, and how to verify its certificate, as parsed from the URI. */
-
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";

@@ -4,10 +4,7 @@ import { libvirtFailure, unreachable } from "./libvirt-failure.ts";
 /** A daemon that does not respond within this time counts as absent. A local daemon responds in milliseconds. */
 const probeDeadlineMs = 2000;
 
-/**
- * Returns libvirt's version, such as `9.0.0`, over a short-lived read-only connection.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** Returns a version such as `9.0.0`. @throws AgentError HYPERVISOR_UNREACHABLE */
 export async function readLibvirtVersion(uri: string): Promise<string> {
   const connection = await connect(uri, { readOnly: true, deadlineMs: probeDeadlineMs, keepAlive: false }).catch(
     (error: unknown) => {

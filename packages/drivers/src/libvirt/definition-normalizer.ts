@@ -9,13 +9,9 @@ import type { ReadDefinition } from "../hypervisor.ts";
 import { isDaemonError, isUnknownFlag } from "./libvirt-failure.ts";
 import { defineDomain } from "./older-libvirt.ts";
 
-/** Name prefix of temporary domains and networks. A random suffix follows. */
 export const temporaryPrefix = "berth-reading-";
 
-/**
- * Drivers on which defining a domain has no external effect. On other drivers it would create a machine that users see,
- * or pay for.
- */
+/** On other drivers, defining a domain would create a machine that users see, or pay for. */
 const definesWithoutSideEffects = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
 
 export class DefinitionNormalizer {

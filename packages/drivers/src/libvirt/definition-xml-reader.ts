@@ -27,7 +27,6 @@ interface XmlSource<Handle> {
   readonly lookUp: (name: string) => Promise<Handle>;
   readonly fingerprint: (name: string) => string;
   readonly read: (handle: Handle) => Promise<string>;
-  /** Whether secrets were omitted when the handle's XML was last read. */
   readonly isRedacted: (handle: Handle) => boolean;
 }
 
@@ -37,18 +36,12 @@ interface XmlCollection {
   readonly redacted: Set<string>;
 }
 
-/**
- * Number of concurrent XML reads, enough to keep the connection busy. A thousand pending calls would cost more in
- * garbage collection than in reading, and delay polls.
- */
+/** Enough to keep the connection busy. A thousand pending calls would be costly to garbage-collect and delay polls. */
 const concurrentReads = 8;
 
-/**
- * Reads the XML of one hypervisor's domains and networks, and caches it until it changes. Throws libvirt's own errors.
- */
+/** Caches XML until it changes. Throws libvirt's own errors. */
 export class DefinitionXmlReader {
   readonly #deps: DefinitionXmlReaderDependencies;
-  /** Definitions, by UUID and view, whose secrets could not be read. */
   readonly #redacted = new Set<string>();
   #activeReads = 0;
 
@@ -74,8 +67,7 @@ export class DefinitionXmlReader {
     return this.#collect(names, view, options, {
       handles: networkHandles,
       lookUp: (name) => reads.networks.lookupByName(name),
-      // The live XML counts the connected interfaces, and no event reports a change of that count, so every read gets a
-      // new fingerprint.
+      // No event reports a change of the live XML's interface count, so every read gets a new fingerprint.
       fingerprint: () => (view === "active" ? String(++this.#activeReads) : ""),
       read: (network) => this.#readNetwork(network, view),
       isRedacted: () => false,
@@ -112,10 +104,7 @@ export class DefinitionXmlReader {
     }
   }
 
-  /**
-   * Returns the XML for each name, from the cache or by concurrent reads. An error for one name does not affect the
-   * others, and a name that libvirt no longer knows is omitted.
-   */
+  /** An error for one name does not affect the others, and a name that libvirt no longer knows is omitted. */
   async #collect<Handle extends { readonly uuid: string }>(
     names: readonly string[],
     view: XmlView,

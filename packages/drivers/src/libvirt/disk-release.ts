@@ -93,11 +93,7 @@ async function unlessRefused(command: Promise<unknown>): Promise<boolean> {
   }
 }
 
-/**
- * Cancels block jobs, such as an operator's copy or commit. A job can be restarted, whereas a killed guest loses its
- * memory.
- * @returns whether there was a job
- */
+/** Cancels block jobs, which can be restarted, whereas a killed guest loses its memory. Returns whether any ran. */
 async function endBlockJobs(execute: Execute): Promise<boolean> {
   const jobs = async () =>
     ((await execute("query-block-jobs")) as BlockJob[]).filter(({ status }) => status !== "concluded");
@@ -118,16 +114,12 @@ interface BlockJob {
   readonly status: string;
 }
 
-/** The parts of QEMU's block graph that show who uses each disk, and with which permissions. */
 export interface BlockGraph {
   readonly nodes: readonly { readonly id: number; readonly type: string }[];
   readonly edges: readonly { readonly parent: number; readonly perm: readonly string[] }[];
 }
 
-/**
- * Returns which of its disks the guest may write to. `some` means that a release stopped halfway and must not be
- * retried.
- */
+/** `some` means that a release stopped halfway and must not be retried. */
 function heldDisks(graph: BlockGraph): "all" | "some" | "none" {
   if (!graph.edges.some(({ perm }) => perm.includes("write"))) return "none";
   return diskPermissions(graph).some((perm) => perm.length === 0) ? "some" : "all";

@@ -10,10 +10,7 @@ export type ProbeResult = { readonly is: "working" } | { readonly is: "broken" |
 
 const deadlineMs = 20_000;
 
-/**
- * Tests the libvirt hook. It works if libvirt relays a refusal from `berth hook`, which requires the script, Node and
- * Berth.
- */
+/** The hook works if libvirt relays a refusal from `berth hook`, which requires the script, Node and Berth. */
 export function probeHook(uri: string): Promise<ProbeResult> {
   return connected(uri, async (connection) => {
     try {
@@ -27,10 +24,7 @@ export function probeHook(uri: string): Promise<ProbeResult> {
   });
 }
 
-/**
- * Has QEMU listen on the socket that a migration would use.
- * @param use connects to the socket, and returns the reason if that fails
- */
+/** Has QEMU listen on a migration socket. `use` connects to the socket, and returns the reason if that fails. */
 export function probeMigrationSocket(
   uri: string,
   use: (path: string) => Promise<string | undefined>,
@@ -67,10 +61,7 @@ async function connected(uri: string, probe: (connection: Connection) => Promise
   }
 }
 
-/**
- * Starts a paused probe domain without devices, which never executes. libvirt destroys it when the connection ends for
- * any reason.
- */
+/** The probe domain has no devices and never executes. libvirt destroys it when the connection ends in any way. */
 function startPaused({ domains }: Connection, name: string): Promise<Domain> {
   const devices = "<devices><controller type='usb' model='none'/><memballoon model='none'/></devices>";
   const xml = `<domain type='qemu'><name>${name}</name><memory unit='MiB'>16</memory><os><type>hvm</type></os>${devices}</domain>`;

@@ -34,10 +34,7 @@ const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
   "remove-managed-save",
 ]);
 
-/**
- * Performs domain steps on a read-write connection. If libvirt rejects a step because it has already taken effect, the
- * step succeeds, so a convergence run can be repeated after a crash.
- */
+/** A step that libvirt rejects because it has already taken effect succeeds, so it can be repeated after a crash. */
 export class DomainPerformer {
   readonly #connection: Connection;
   readonly #stops: DomainStops;
@@ -112,10 +109,7 @@ export class DomainPerformer {
     if (paused && state === "running") await domains.suspend(domain);
   }
 
-  /**
-   * Refuses to start a guest from an incomplete disk copy. The check is here because every start comes through here: in
-   * a fleet or on a single host, with or without a state record.
-   */
+  /** Every start comes through this check: in a fleet or on a single host, with or without a state record. */
   async #refuseUnfinishedCopy(definition: XmlElement): Promise<void> {
     const files = await writtenFiles(this.#connection, definition);
     if (files.length === 0) return;
@@ -124,9 +118,7 @@ export class DomainPerformer {
     if (problem !== undefined) throw new AgentError("REFUSED", problem);
   }
 
-  /**
-   * Starts the domain, paused if requested. A driver that cannot do that leaves it running, and the caller suspends it.
-   */
+  /** A driver that cannot start a domain paused leaves it running, and the caller suspends it. */
   async #create(domain: Domain, paused: boolean): Promise<void> {
     const { domains } = this.#connection;
     try {
@@ -207,10 +199,7 @@ export class DomainPerformer {
     }
   }
 
-  /**
-   * Whether the domain is inactive or stops within `withinMs`. libvirt loses the monitor of an exiting guest shortly
-   * before it reports the guest as off.
-   */
+  /** libvirt loses the monitor of an exiting guest shortly before it reports the guest as off. */
   async #isGone(domain: Domain, withinMs: number): Promise<boolean> {
     const stop = this.#stops.expect(domain.uuid);
     try {
@@ -220,10 +209,7 @@ export class DomainPerformer {
     }
   }
 
-  /**
-   * Destroys the domain and its storage connections. Writes stuck in those connections could otherwise be sent after
-   * another host has started the guest.
-   */
+  /** Also destroys the storage connections, whose stuck writes could be sent after another host starts the guest. */
   async #destroy(domain: Domain): Promise<void> {
     const process = guestProcess({ guest: domain.name, uuid: domain.uuid });
     const connections = process === undefined ? [] : connectionsOf(openFiles(process.pid), tcpConnections());

@@ -1,9 +1,6 @@
 import { connect } from "node-libvirt";
 
-/**
- * Reboots or resets a domain on a dedicated connection, because libvirt first tries the guest agent, which may take a
- * minute to respond.
- */
+/** Uses a dedicated connection, because libvirt first tries the guest agent, which may take a minute to respond. */
 export async function rebootDomain(uri: string, name: string, force: boolean): Promise<void> {
   const connection = await connect(uri);
   try {

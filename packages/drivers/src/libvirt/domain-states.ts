@@ -1,7 +1,4 @@
-/**
- * Reads the state of every domain of a connection: in one call if the libvirt driver has bulk statistics, otherwise
- * from filtered lists.
- */
+/** Reads all domain states in one call if the libvirt driver has bulk statistics, otherwise from filtered lists. */
 
 import { isDoctorDomain } from "@berth/model";
 import type { Connection, Domain, DomainStats } from "node-libvirt";
@@ -12,10 +9,7 @@ export type DomainWithState = Pick<DomainStats, "domain" | "state">;
 /** Connections whose driver lacks bulk statistics. Only the QEMU and test drivers have them. */
 const withoutStatistics = new WeakSet<Connection>();
 
-/**
- * Requests no vCPU or balloon statistics: libvirt would query each guest's QEMU for them, and one hung QEMU would block
- * the call.
- */
+/** Requests no vCPU or balloon statistics: libvirt would ask each QEMU, and one hung QEMU would block the call. */
 export async function readDomainStates(connection: Connection): Promise<readonly DomainWithState[]> {
   return (await readAllStates(connection)).filter(({ domain }) => !isDoctorDomain(domain.name));
 }
@@ -52,7 +46,6 @@ async function statesFromLists({ domains }: Connection): Promise<readonly Domain
   return found.flat();
 }
 
-/** Queries one domain's state. Returns an empty list if the domain no longer exists. */
 async function queryState(
   { domains }: Pick<Connection, "domains">,
   domain: Domain,

@@ -33,7 +33,6 @@ export class DomainStops {
     for (const resolve of this.#waiting.get(uuid) ?? []) resolve("stopped");
   }
 
-  /** Ends all waits, because the connection that delivers the events is lost. */
   lost(): void {
     for (const waiters of this.#waiting.values()) for (const resolve of waiters) resolve("lost");
   }

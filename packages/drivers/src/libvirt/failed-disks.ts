@@ -2,10 +2,7 @@ import { connect } from "node-libvirt";
 
 const disksMax = 16;
 
-/**
- * Describes a domain's failed disks, such as `vda (no space)`. Uses a dedicated connection, because the call queries
- * the guest's process, which may hang along with its storage.
- */
+/** Uses a dedicated connection, because the call queries the guest's process, which may hang with its storage. */
 export async function failedDisks(uri: string, name: string): Promise<readonly string[]> {
   const connection = await connect(uri, { readOnly: true });
   try {

@@ -21,7 +21,6 @@ const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 
 interface Dependencies {
   readonly reads: Connection;
-  /** Opens a writable connection. */
   readonly open: () => Promise<Connection>;
 }
 
@@ -35,10 +34,7 @@ export class GuestClocks {
     this.#deps = dependencies;
   }
 
-  /**
-   * Queues a clock correction. If one is in progress, the guest is checked again afterwards, because a call that
-   * spanned a pause sets an outdated time.
-   */
+  /** A correction in progress is followed by another check, because a call that spans a pause sets an outdated time. */
   correct(name: string): void {
     this.#due.add(name);
     this.#next();
@@ -81,10 +77,7 @@ export class GuestClocks {
   }
 }
 
-/**
- * Sets the guest's clock if it is behind.
- * @returns whether the clock was behind; the caller then checks again, because the call may have been slow
- */
+/** Returns whether the clock was behind. The caller then checks again, because the call may have been slow. */
 async function advance({ domains }: Connection, domain: Domain, signal: AbortSignal): Promise<boolean> {
   const requestedMs = Date.now();
   const { seconds, nanoseconds } = await domains.time(domain, { ...noDeadline, signal });
@@ -99,9 +92,7 @@ function isAgentUnresponsive({ code }: LibvirtError): boolean {
   return ["VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT"].includes(code);
 }
 
-/**
- * Whether the guest agent is connected, and the definition does not give the guest a clock independent of the host's.
- */
+/** Requires a connected guest agent, and a definition that gives the guest no independent clock. */
 function followsHostClock(xml: string): boolean {
   const parse = parseXml(xml);
   if (!parse.ok) return false;

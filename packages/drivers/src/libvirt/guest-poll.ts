@@ -1,16 +1,10 @@
-/**
- * Determines each guest's state for the dead-man. The process shows whether a guest exists, and libvirt whether it is
- * paused.
- */
+/** For the dead-man, the process shows whether a guest exists, and libvirt whether it is paused. */
 import type { DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import type { TrackedGuest } from "../fence-driver.ts";
 import { findGuestProcesses, guestProcess, hasEnded, type ProcessPaths } from "./guest-process.ts";
 import type { DomainReading } from "./libvirt-power.ts";
 
-/**
- * Observes all guests once. `domains` is libvirt's response, or undefined if none arrived in time. In that case a guest
- * is off only if it has no process on this host, and `unknown` otherwise.
- */
+/** If libvirt did not respond in time (`domains` is undefined), guests with a process are `unknown`, the rest off. */
 export function pollGuests(
   guests: readonly TrackedGuest[],
   domains: readonly DomainReading[] | undefined,

@@ -1,7 +1,4 @@
-/**
- * Finds, identifies and kills hypervisor processes without libvirt. The kernel reuses PIDs, so a process is identified
- * by its PID and start time, which are unique until the next boot.
- */
+/** The kernel reuses PIDs, so a process is identified by its PID and start time, which are unique until reboot. */
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
@@ -9,7 +6,7 @@ import { readOrUndefined, readTextOrUndefined } from "@berth/runtime/state/read-
 import type { NamedGuest } from "../fence-driver.ts";
 
 export interface ProcessPaths {
-  /** Directory of libvirt's PID files for QEMU guests. @default "/run/libvirt/qemu" */
+  /** @default "/run/libvirt/qemu" */
   readonly pidDirectory?: string;
   /** Where cgroup v2 is mounted. @default "/sys/fs/cgroup" */
   readonly cgroupRoot?: string;
@@ -28,8 +25,7 @@ export type KillOutcome = "killed" | "gone" | "failed";
 export function processAt(pid: number): ProcessIdentity | undefined {
   const stat = readOrUndefined(`/proc/${pid}/stat`);
   if (stat === undefined) return undefined;
-  // The command name is in parentheses and may contain any character, so fields are counted from the last ")"
-  // (proc_pid_stat(5)).
+  // The command name may contain any character, so fields are counted from the last ")" (proc_pid_stat(5)).
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ended = isEnded(stat) && liveThread(pid) === undefined;
   return ended ? undefined : { pid, startTicks: Number(fields[19]) };
@@ -39,7 +35,6 @@ function isEnded(stat: string): boolean {
   return /^[ZX]/.test(stat.slice(stat.lastIndexOf(")") + 2));
 }
 
-/** The procfs directory of a thread that has not ended. */
 function liveThread(pid: number): string | undefined {
   return threadsOf(pid).find((thread) => {
     const stat = readOrUndefined(`${thread}/stat`);
@@ -65,10 +60,7 @@ function threadsOf(pid: number): readonly string[] {
   }
 }
 
-/**
- * Identifies a process's executable by device and inode, which distinguishes it from a binary that has since replaced
- * it on disk.
- */
+/** Uses device and inode, which distinguish an executable from a binary that has since replaced it on disk. */
 export function programOf(pid: number): string {
   try {
     const { dev, ino } = statSync(`/proc/${pid}/exe`);
@@ -82,9 +74,7 @@ export function isAlive(process: ProcessIdentity): boolean {
   return processAt(process.pid)?.startTicks === process.startTicks;
 }
 
-/**
- * Whether the process has certainly ended. Returns false if procfs cannot be read, as when file descriptors run out.
- */
+/** True only if certain: false if procfs cannot be read, as when file descriptors run out. */
 export function hasEnded(target: ProcessIdentity): boolean {
   if (isAlive(target)) return false;
   try {
@@ -107,12 +97,9 @@ export function guestProcess(named: NamedGuest, paths: ProcessPaths = {}): Proce
   return Number.isSafeInteger(pid) ? identify(pid, named) : undefined;
 }
 
-/** Command lines of this host's processes by PID, split into arguments. Kernel threads have none. */
 export type CommandLines = ReadonlyMap<number, readonly string[]>;
 
-/**
- * Reads all command lines, which takes a few milliseconds for a thousand processes. Throws rather than omit a process.
- */
+/** Takes a few milliseconds for a thousand processes. Throws rather than omit a process. */
 export function readCommandLines(): CommandLines {
   const lines = new Map<number, readonly string[]>();
   for (const entry of readdirSync("/proc")) {
@@ -123,10 +110,7 @@ export function readCommandLines(): CommandLines {
   return lines;
 }
 
-/**
- * Scans all processes, for when neither libvirt nor its pid files are available.
- * @param lines a recent scan to reuse
- */
+/** For when neither libvirt nor its PID files are available. `lines` is a recent scan to reuse. */
 export function findGuestProcesses(
   guests: readonly NamedGuest[],
   lines?: CommandLines,
@@ -157,10 +141,7 @@ export function killProcess(target: ProcessIdentity, paths: ProcessPaths = {}): 
   return "killed";
 }
 
-/**
- * Kills a cgroup. Kernels before 5.14 and hosts with only cgroup v1 lack `cgroup.kill`; there only the process is
- * killed.
- */
+/** Kernels before 5.14 and hosts with only cgroup v1 lack `cgroup.kill`; there only the process is killed. */
 function killCgroup(directory: string): void {
   try {
     writeFileSync(join(directory, "cgroup.kill"), "1", { flag: "r+" });
@@ -169,10 +150,7 @@ function killCgroup(directory: string): void {
   }
 }
 
-/**
- * Matches only a cgroup that libvirt created for one guest. If a hypervisor runs in its daemon's cgroup, killing that
- * cgroup would take down the daemon, or the host.
- */
+/** Matches only a guest's own cgroup. Killing a daemon's cgroup would take down the daemon, or the host. */
 const guestScope =
   /^0::(?<scope>(?:\/[^/\n]+)*?\/(?:machine-(?:qemu|lxc)[^/\n]*\.scope|[^/\n]+\.libvirt-(?:qemu|lxc)))(?:\/|$)/m;
 
@@ -192,17 +170,13 @@ function identify(pid: number, named: NamedGuest): ProcessIdentity | undefined {
 function commandOf(pid: number, read = readOrUndefined): readonly string[] {
   const command = read(`/proc/${pid}/cmdline`);
   if (command !== "") return command?.split("\0") ?? [];
-  // The command line is empty for a kernel thread, and after the main thread has exited. In the latter case another
-  // thread may still have it.
+  // The command line is empty for a kernel thread, or if the main thread has exited; another thread may still have it.
   const firstEnded = isEnded(readOrUndefined(`/proc/${pid}/stat`) ?? "");
   const thread = firstEnded ? liveThread(pid) : undefined;
   return thread === undefined ? [] : (readOrUndefined(`${thread}/cmdline`)?.split("\0") ?? []);
 }
 
-/**
- * Whether a command line belongs to the guest. QEMU is started with `-uuid` and `-name guest=NAME,...`, with commas
- * doubled.
- */
+/** QEMU is started with `-uuid` and `-name guest=NAME,...`, with commas doubled. */
 function namesGuest(command: readonly string[], { guest, uuid }: NamedGuest): boolean {
   const after = (option: string) => command[command.indexOf(option) + 1] ?? "";
   if (uuid !== "") return command.includes("-uuid") && after("-uuid").toLowerCase() === uuid.toLowerCase();

@@ -13,7 +13,6 @@ const run = promisify(execFile);
 
 /** Enough bytes for the partition table and its entries, with either 512-byte or 4 KiB sectors. */
 const tableBytes = 64 * 1024;
-/** Timeout for qemu-img, which reads only `tableBytes`. */
 const timeoutMs = 10_000;
 
 /** Whether the image at an absolute path boots only with UEFI. False if that cannot be determined. */

@@ -3,10 +3,7 @@ import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
 
-/**
- * Base class for hypervisors that use libvirt for definitions, disks and events, but observe and act directly where
- * libvirt's driver is insufficient.
- */
+/** Uses libvirt for definitions, disks and events. Subclasses act directly where libvirt's driver is insufficient. */
 export abstract class LibvirtBasedHypervisor implements Hypervisor {
   protected readonly libvirt: Hypervisor;
 

@@ -54,10 +54,7 @@ export class LibvirtChanges {
     await Promise.all([performers?.connection.close(), liveConnection?.close()]);
   }
 
-  /**
-   * Performs a live change. A hung guest process blocks the connection on which it is called, so live changes use a
-   * separate connection, which is dropped when a guest does not respond.
-   */
+  /** A hung guest blocks its connection, so live changes use a separate one, which is dropped if a guest hangs. */
   async #performLive(step: LiveStep): Promise<void> {
     const opening = this.#liveConnection ?? connect(this.#uri);
     this.#liveConnection = opening;

@@ -1,7 +1,4 @@
-/**
- * Guest consoles through libvirt. Each attachment has its own connection, because an unread stream stalls its whole
- * connection.
- */
+/** Each console attachment has its own connection, because an unread stream stalls its whole connection. */
 import { once } from "node:events";
 import { connect as connectSocket, type NetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
@@ -13,9 +10,7 @@ import { type ConsoleRequest, consoleInUse, missingDevice, notRunning } from "..
 import { isDaemonError, isLibvirtCode, isUnknownFlag, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
 const deadlineMs = 5_000;
-/**
- * libvirt frees a console only shortly after the previous client's connection has closed, so a busy console is retried.
- */
+/** libvirt frees a console only shortly after the previous client's connection has closed. */
 const busyRetries = 5;
 const busyRetryMs = 100;
 const wildcards: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
@@ -90,7 +85,6 @@ async function openDisplay(
   }
 }
 
-/** Returns the address of a running domain's VNC server, from the devices of its live definition. */
 export function vncEndpoint(devices: XmlElement): NetConnectOpts | undefined {
   const graphics = childrenNamed(devices, "graphics").find((each) => attributeOf(each, "type") === "vnc");
   if (graphics === undefined) return undefined;

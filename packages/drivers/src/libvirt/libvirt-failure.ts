@@ -2,10 +2,7 @@ import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { LibvirtError } from "node-libvirt";
 
-/**
- * Maps libvirt errors to AgentError codes. The message keeps libvirt's own text, which matches libvirt's log and can be
- * searched for.
- */
+/** Messages keep libvirt's own text, which matches libvirt's log and can be searched for. */
 const codes: Readonly<Record<string, AgentErrorCode>> = {
   VIR_ERR_NO_DOMAIN: "NOT_FOUND",
   VIR_ERR_NO_NETWORK: "NOT_FOUND",
@@ -27,10 +24,7 @@ const codes: Readonly<Record<string, AgentErrorCode>> = {
   ABORTED: "ABORTED",
 };
 
-/**
- * Converts the error of a libvirt call to an AgentError. Errors that do not come from libvirt are bugs and are
- * rethrown.
- */
+/** Errors that do not come from libvirt are bugs and are rethrown. */
 export function libvirtFailure(error: unknown): AgentError {
   if (error instanceof AgentError) return error;
   if (!(error instanceof LibvirtError)) throw error;

@@ -32,10 +32,7 @@ class LibvirtFenceDriver implements FenceDriver {
   readonly #releasing = new Map<GuestId, AbortController>();
   readonly #suspending = new Map<GuestId, Promise<CallOutcome>>();
   #degraded: readonly string[] = [];
-  /**
-   * Process scan, cached for one event loop iteration: all of a host's guests are killed in the same iteration, and
-   * each may need the scan.
-   */
+  /** Cached for one event loop iteration, in which all of a host's guests are killed and each may need the scan. */
   #commandLines: CommandLines | undefined;
 
   readonly freezer: GuestFreezer = {

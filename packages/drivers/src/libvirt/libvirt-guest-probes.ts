@@ -68,20 +68,14 @@ export class LibvirtGuestProbes implements GuestProbes {
     );
   }
 
-  /**
-   * Concurrent callers share one ping. libvirt would queue a second ping, which would then look like a stall of
-   * libvirtd.
-   */
+  /** Concurrent callers share one ping. libvirt would queue a second one, which would look like a libvirtd stall. */
   ping(name: string): Promise<PingResult> {
     const ping = this.#pings.get(name) ?? this.#ping(name).finally(() => this.#pings.delete(name));
     this.#pings.set(name, ping);
     return ping;
   }
 
-  /**
-   * Uses a raw agent command. libvirt's ordinary agent calls have no timeout once the agent has responded, so they
-   * would never detect a hang.
-   */
+  /** Uses a raw command, because libvirt's ordinary agent calls have no timeout once the agent has responded. */
   async #ping(name: string): Promise<PingResult> {
     try {
       await this.#command(name, "guest-ping");

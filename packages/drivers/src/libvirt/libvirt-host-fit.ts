@@ -1,6 +1,3 @@
-/**
- * Checks whether this host meets a QEMU guest's requirements. Used for failover readiness and before a live migration.
- */
 import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -14,10 +11,7 @@ import { seedToolShortfall } from "./seed-image.ts";
 
 type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
 
-/**
- * The error domains VIR_FROM_XML and VIR_FROM_DOMAIN. Features that a machine type lacks are reported in the QEMU
- * driver's domain instead.
- */
+/** VIR_FROM_XML and VIR_FROM_DOMAIN. Features that a machine type lacks are reported in the QEMU driver's domain. */
 const parserDomains = [5, 20];
 
 export function libvirtHostFit(uri: string): HostFit {
@@ -70,9 +64,7 @@ function isHidden(path: string | null | undefined, { disks }: FitContext): boole
   return path?.includes("/tmp/") === true && locatePath(path, disks)?.mount.root.includes("/systemd-private-") === true;
 }
 
-/**
- * @param path null for a volume that QEMU reaches over the network, undefined for a volume that is in no active pool
- */
+/** @param path null for a volume that QEMU reaches over the network, undefined for one in no active pool */
 function fileShortfall(
   file: Of<"path" | "volume">,
   path: string | null | undefined,

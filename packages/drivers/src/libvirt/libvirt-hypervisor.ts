@@ -41,10 +41,7 @@ const passesUntilRefresh = 12;
  */
 const stopsMax = 64;
 
-/**
- * Opens a read-only connection to a URI. Nothing is changed before the first step.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** Read-only until the first step. @throws AgentError HYPERVISOR_UNREACHABLE */
 export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
   const reads = await connect(uri, { readOnly: true }).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -59,7 +56,6 @@ export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
   return hypervisor;
 }
 
-/** Steps that do not require a full poll afterwards. */
 const statesOnly: ReadonlySet<Step["kind"]> = new Set([
   "resume-domain",
   "wake-domain",

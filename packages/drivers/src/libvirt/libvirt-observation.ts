@@ -14,10 +14,7 @@ export interface LibvirtObservation {
 
 const unknownSize = { current: 0, maximum: 0 };
 
-/**
- * Observes all domains and networks in a constant number of calls: one for the states, and one filtered list for each
- * flag.
- */
+/** Takes a constant number of calls: one for the states, and one filtered list for each flag. */
 export async function observeConnection(connection: Connection, halts: HaltedGuests): Promise<LibvirtObservation> {
   const { domains, networks } = connection;
   const [stats, persistent, autostart, managedSave, allNetworks, activeNetworks, persistentNetworks, autoNetworks] =
@@ -57,10 +54,7 @@ export async function observeConnection(connection: Connection, halts: HaltedGue
   };
 }
 
-/**
- * Observes only the states, and takes the other fields from an earlier observation. Returns undefined if a domain has
- * appeared since then.
- */
+/** Takes all fields but the state from `earlier`. Returns undefined if a domain has appeared since then. */
 export async function observeStates(
   connection: Connection,
   earlier: ReadonlyMap<string, ObservedDomain>,
@@ -114,7 +108,6 @@ function uuids(handles: readonly { readonly uuid: string }[]): ReadonlySet<strin
   return new Set(handles.map(({ uuid }) => uuid));
 }
 
-/** Queries each domain for its sizes. A domain that no longer exists is returned unchanged. */
 export async function withSizes(
   { domains }: Connection,
   { domains: observed, domainHandles }: LibvirtObservation,
@@ -153,9 +146,7 @@ function observedDomain(
   };
 }
 
-/**
- * Summarizes a domain's polled state for the XML cache, so that some changes without an event still invalidate its XML.
- */
+/** The fingerprint lets some changes without an event still invalidate the domain's cached XML. */
 export function fingerprintOf(domain: ObservedDomain | undefined): string {
   if (domain === undefined) return "";
   return `${domain.state} ${domain.persistent} ${domain.run ?? ""}`;

@@ -41,25 +41,15 @@ export interface LibvirtPower {
 
 /** Timeout of a poll: a hundred times its usual duration, and a third of K1. */
 const pollDeadlineMs = 150;
-/**
- * Timeout after which a call fails and its connection is replaced. It is no less than K1, when the guest is killed in
- * any case.
- */
+/** A call's connection is replaced after this time. It is at least K1, when the guest is killed in any case. */
 const callDeadlineMs = 5_000;
-/**
- * Number of connections for calls. Each handles four calls at a time, and guests whose storage hangs must not block the
- * others.
- */
+/** Each connection handles four calls at a time, and guests whose storage hangs must not block the others. */
 const callConnections = 3;
-/**
- * Maximum delay between connection attempts. It is short because libvirtd may return at any time, and a deadline may be
- * near.
- */
+/** The maximum delay is short, because libvirtd may return at any time and a deadline may be near. */
 const reconnectMs = 500;
 /** Timeout of a connection attempt, so that a hung daemon is retried. */
 const connectDeadlineMs = 2_000;
 
-/** Opens one connection for polls and several for calls, and keeps them open. Returns immediately. */
 export function openLibvirtPower(uri: string): LibvirtPower {
   const keepAlive = { intervalMs: 1_000, count: 2 };
   const options = { delayMinimumMs: 50, delayMaximumMs: reconnectMs, deadlineMs: connectDeadlineMs, keepAlive };
@@ -81,10 +71,7 @@ class PooledLibvirtPower implements LibvirtPower {
   readonly #handles = new Map<GuestId, Domain>();
   readonly #retired = new WeakSet<Connection>();
   readonly #releaseMethods = new Map<string, Promise<ReleaseMethod>>();
-  /**
-   * The connection on which the last poll failed. Its replacement counts as up, because the next poll may not come
-   * until a lease expires.
-   */
+  /** The last poll failed here. A new connection counts as up, since no poll may come until a lease expires. */
   #failed: Connection | undefined;
 
   constructor(deps: { readonly polls: ConnectionKeeper; readonly calls: readonly PooledConnection[] }) {

@@ -40,7 +40,6 @@ async function setAutostart({ networks }: Connection, network: Network, autostar
   await networks.setAutostart(network, autostart);
 }
 
-/** Runs `action`, and ignores a libvirt error if the network is already in the desired state. */
 async function unlessAlready(
   connection: Connection,
   network: Network,

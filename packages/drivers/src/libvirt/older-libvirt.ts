@@ -17,7 +17,6 @@ import {
 import type { Connection, Domain } from "node-libvirt";
 import { isDaemonError } from "./libvirt-failure.ts";
 
-/** Defines the XML as it is or, if libvirt rejects it, without a newer libvirt's additions. */
 export async function defineDomain({ domains }: Pick<Connection, "domains">, xml: string): Promise<Domain> {
   try {
     return await domains.define(xml);
@@ -30,9 +29,7 @@ export async function defineDomain({ domains }: Pick<Connection, "domains">, xml
   }
 }
 
-/**
- * Removes a newer libvirt's additions without changing the guest's hardware. Returns its argument if there are none.
- */
+/** The guest's hardware stays the same. Returns its argument if a newer libvirt has added nothing. */
 export function withoutAdditions(domain: XmlElement): XmlElement {
   return withChosenFirmware(withoutBuiltInWatchdog(domain));
 }

@@ -1,7 +1,4 @@
-/**
- * Freezes QEMU with SIGSTOP. Unlike the cgroup freezer, this needs no dedicated cgroup and shows which threads are
- * still blocked in the kernel.
- */
+/** Unlike the cgroup freezer, SIGSTOP needs no dedicated cgroup and shows which threads are blocked in the kernel. */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
 import { type GuestStorage, isOnReplica, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
 import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
@@ -11,10 +8,7 @@ export class QemuFreezer {
   readonly #probes = new MountProbes();
   /** The writable files of each frozen guest. They can be cached, since a frozen process opens and closes nothing. */
   readonly #files = new Map<GuestId, readonly WritableFile[]>();
-  /**
-   * Frozen guests without remote storage. Their locks count too, because hosts that are containers may share a file
-   * system that looks local.
-   */
+  /** Frozen guests without remote storage. Their locks count too: container hosts may share a "local" file system. */
   readonly #allLocal = new Set<GuestId>();
 
   constructor(storage: Pick<GuestStorage, "isRemote">) {
@@ -64,10 +58,7 @@ export class QemuFreezer {
     this.#allLocal.delete(guest);
   }
 
-  /**
-   * Probes the files' remote mounts. Thread states are not enough: with `io='native'` or `io_uring`, no thread blocks
-   * on its requests.
-   */
+  /** Thread states are not enough: with `io='native'` or `io_uring`, no thread blocks on its requests. */
   #probeMounts(files: readonly WritableFile[]): ReadonlySet<string> {
     return new Set(files.flatMap(({ remoteMount, path }) => (remoteMount ? this.#probes.ask(remoteMount, path) : [])));
   }

@@ -1,7 +1,4 @@
-/**
- * A guest controls what its agent reports and what the ARP table learns, so addresses are validated and their number is
- * limited.
- */
+/** A guest controls what its agent reports and the ARP table learns, so addresses are validated and limited. */
 import { BlockList, isIP, SocketAddress } from "node:net";
 import { addressesMax } from "../guest-probes.ts";
 
@@ -10,7 +7,6 @@ export interface ReportedInterface {
   readonly addresses: readonly { readonly address: string }[];
 }
 
-/** Ignored addresses: unspecified, loopback, link-local, multicast and broadcast. */
 const ignored = new BlockList();
 ignored.addSubnet("0.0.0.0", 8);
 ignored.addSubnet("127.0.0.0", 8);
@@ -32,10 +28,7 @@ export function usableAddresses(interfaces: readonly ReportedInterface[], macs: 
   return defined.length > 0 ? defined : addressesOf(interfaces);
 }
 
-/**
- * @param response the guest agent's response to `guest-network-get-interfaces`
- * @throws if the response is malformed
- */
+/** Parses the guest agent's response to `guest-network-get-interfaces`. @throws if the response is malformed */
 export function agentInterfaces(response: string | null | undefined): readonly ReportedInterface[] {
   type AgentInterface = { "hardware-address"?: unknown; "ip-addresses"?: { "ip-address": unknown }[] };
   return (JSON.parse(response ?? "") as { return: AgentInterface[] }).return.map((nic) => ({

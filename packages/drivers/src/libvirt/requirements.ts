@@ -1,7 +1,4 @@
-/**
- * Derives host requirements from a QEMU guest's definition. Only requirements whose absence is certain to fail a start
- * are listed. Source: libvirt.org/formatdomain.html
- */
+/** Lists only requirements whose absence is certain to fail a start. Source: libvirt.org/formatdomain.html */
 import {
   attributeOf,
   childNamed,
@@ -39,7 +36,6 @@ export function diskRequirements(domain: XmlElement): Requirement[] {
   });
 }
 
-/** Returns all requirements except the images of disks and media. */
 export function hostRequirements(domain: XmlElement): Requirement[] {
   const text = (...path: string[]) => {
     const element = descend(domain, ...path);
@@ -157,10 +153,7 @@ function hex(number: string, digits: number): string {
   return Number(number).toString(16).padStart(digits, "0");
 }
 
-/**
- * Returns the CPU element to compare with the host's. An emulated CPU is the same everywhere, and the host's own model
- * always matches.
- */
+/** An emulated CPU is the same everywhere, and the host's own model always matches, so neither is compared. */
 function comparedCpu(domain: XmlElement): { cpu?: string } {
   const cpu = childNamed(domain, "cpu");
   if (cpu === undefined || attributeOf(domain, "type") !== "kvm" || attributeOf(cpu, "check") === "none") return {};

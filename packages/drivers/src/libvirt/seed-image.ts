@@ -6,10 +6,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { runTool, ToolError } from "@berth/storage";
 import type { Shortfall } from "../host-fit.ts";
 
-/**
- * Size of every seed image. It must never change: live migration needs the same size on both hosts, whichever tool
- * built each image.
- */
+/** Must never change: live migration needs the same size on both hosts, whichever tool built each image. */
 const seedBytes = 1024 ** 2;
 
 export function seedToolShortfall(): Shortfall | undefined {

@@ -1,7 +1,4 @@
-/**
- * Translates `<disk type='volume'>` to the file, device or network disk behind it. Source:
- * libvirt.org/formatstorage.html
- */
+/** Resolves `<disk type='volume'>` to a file, device or network disk. Source: libvirt.org/formatstorage.html */
 import { addAbortListener } from "node:events";
 import { join } from "node:path";
 import { attributeOf, childNamed, childrenNamed, descend, newElement, parseXml, textOf } from "@berth/domain-xml";

@@ -1,13 +1,9 @@
-/**
- * If libvirtd cannot read a guest's status file when it restarts, it reports the guest as shut off and leaves its QEMU
- * running.
- */
+/** If a restarting libvirtd cannot read a guest's status file, it reports the guest as off but leaves QEMU running. */
 import { readdirSync } from "node:fs";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { guestProcess, isAlive } from "./guest-process.ts";
 
-/** Polls, and reports as unknown each guest that is shut off according to libvirt but whose process is alive. */
 export async function withUntrackedGuests(
   poll: () => Promise<Observation>,
   pidDirectory = "/run/libvirt/qemu",

@@ -13,8 +13,8 @@ const createDeadlineMs = 300_000;
 const guestDeadlineMs = 10_000;
 
 /**
- * Creates and grows disks through libvirt's storage pools, so that libvirt knows each file and sets its owner. Steps
- * run one at a time, because libvirt refuses to refresh a pool while it creates a volume there.
+ * Storage pools let libvirt know each file and set its owner. Steps run one at a time, because libvirt refuses to
+ * refresh a pool while it creates a volume there.
  */
 export class VolumePerformer {
   readonly #connection: Connection;
@@ -90,7 +90,6 @@ export async function volumeExists(connection: Connection, path: string): Promis
   }
 }
 
-/** Returns a volume's virtual size in bytes, or `undefined` if no pool has the volume. */
 export async function volumeCapacity({ volumes }: Connection, path: string): Promise<number | undefined> {
   try {
     return (await volumes.info(await volumes.lookupByPath(path))).capacityBytes;

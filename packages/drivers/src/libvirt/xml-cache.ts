@@ -14,7 +14,6 @@ export class XmlCache {
   /** Invalidation count by UUID, so that XML requested before an event is not cached after it. */
   readonly #generations = new Map<string, number>();
 
-  /** @param passesUntilRefresh - number of full polls after which the cache is cleared */
   constructor(passesUntilRefresh: number) {
     this.#passesUntilRefresh = passesUntilRefresh;
   }
@@ -52,7 +51,6 @@ export class XmlCache {
     this.#entries.delete(uuid);
   }
 
-  /** Invalidates all entries, for when events may have been lost. */
   clear(): void {
     for (const uuid of [...this.#entries.keys()]) this.invalidate(uuid);
   }
@@ -67,6 +65,5 @@ export class XmlCache {
 interface CachedXml {
   readonly fingerprint: string;
   readonly xml: string;
-  /** The number of the poll during which the XML was read. */
   readonly poll: number;
 }

@@ -1,4 +1,3 @@
-/** Fences containers without libvirtd: the kernel freezes and kills them. */
 import type { CallOutcome, DeadManObservation } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { FenceDriver, NamedGuest } from "../fence-driver.ts";
@@ -32,7 +31,6 @@ interface FoundContainer {
 
 class ContainerFenceDriver implements FenceDriver {
   readonly #paths: Paths;
-  /** The last container list that could be read. */
   #found: Containers = { groups: [], records: [] };
   /** Whether `#found` was read in this event loop iteration, in which all of a host's guests are queried. */
   #isFresh = false;

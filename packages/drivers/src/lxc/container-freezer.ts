@@ -3,10 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type ContainerGroup, freezerState, setFrozen } from "./container-groups.ts";
 
-/**
- * Timeout of a freeze. A process blocked on a hung disk freezes only when its call returns; the dead-man kills it long
- * before this timeout.
- */
+/** A process blocked on a hung disk freezes only when its call returns; the dead-man kills it long before this. */
 const freezeDeadlineMs = 4_000;
 const pollMs = 2;
 

@@ -167,7 +167,6 @@ function unlessGone(action: () => void): void {
   }
 }
 
-/** Whether the error means that the process or the cgroup no longer exists. */
 function isGone(error: unknown): boolean {
   return ["ESRCH", "ENOENT", "ENODEV"].includes((error as NodeJS.ErrnoException).code ?? "");
 }

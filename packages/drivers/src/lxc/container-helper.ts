@@ -1,6 +1,4 @@
-/**
- * libvirt's helper process of a container. It runs outside the container's pid namespace, so the guest cannot alter it.
- */
+/** libvirt's helper process runs outside the container's PID namespace, so the guest cannot alter it. */
 import { readdirSync } from "node:fs";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
@@ -10,10 +8,7 @@ export function isHelperOf(pid: number, name: string): boolean {
   return args[0]?.endsWith("/libvirt_lxc") === true && args[args.indexOf("--name") + 1] === name;
 }
 
-/**
- * Returns the helper's children, which include the container's init. When init dies, the kernel kills its whole PID
- * namespace.
- */
+/** The children include the container's init. When init dies, the kernel kills its whole PID namespace. */
 export function childrenOf(helper: number): readonly number[] {
   const pids = readdirSync("/proc").map(Number).filter(Number.isSafeInteger);
   return pids.filter((pid) => {

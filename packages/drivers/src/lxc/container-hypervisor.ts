@@ -34,10 +34,7 @@ export interface ContainerHypervisorDependencies extends ContainerPaths {
 export class ContainerHypervisor extends LibvirtBasedHypervisor {
   readonly #paths: ContainerPaths;
   #domains: readonly ObservedDomain[] = [];
-  /**
-   * Whether this process has ever seen a container's cgroup. Only then does a missing cgroup prove that a container has
-   * ended.
-   */
+  /** Only if this process has ever seen a container's cgroup does a missing one prove that a container has ended. */
   #seesGroups = false;
   /** Containers that have ended, but that libvirt reported as running at the last poll. */
   #missed = new Set<string>();
@@ -94,9 +91,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     }
   }
 
-  /**
-   * The lxc driver cannot start a container paused, so the container runs for a few milliseconds until it is frozen.
-   */
+  /** The lxc driver cannot start a container paused, so it runs for a few milliseconds until it is frozen. */
   async #start(step: StepOf<"start-domain">): Promise<void> {
     const running = this.#groupOf(step.domain);
     if (running === undefined) await this.libvirt.perform({ ...step, paused: false, discardSave: false });
@@ -151,9 +146,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     }
   }
 
-  /**
-   * A frozen container is killed directly, because its processes do not exit and libvirt would wait for them in vain.
-   */
+  /** A frozen container is killed directly, because libvirt would wait in vain for its processes to exit. */
   async #destroy(step: StepOf<"destroy-domain">): Promise<void> {
     const stopped = this.#groupOf(step.domain);
     if (stopped !== undefined && freezerState(stopped) !== "thawed") killContainer(stopped);
@@ -168,10 +161,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     }
   }
 
-  /**
-   * Throws if the container's state is unknown. A step could otherwise start a second copy, or kill another guest's
-   * container.
-   */
+  /** In an unknown state, a step could start a second copy, or kill another guest's container. */
   async #requireKnown(name: string): Promise<void> {
     const candidates = groupsOf({ name, uuid: "" }, findContainers(this.#paths).groups);
     if (candidates.every(({ owner }) => owner !== undefined)) return;
@@ -185,10 +175,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     return this.#match(name, findContainers(this.#paths).groups).group;
   }
 
-  /**
-   * Finds a guest's cgroup. An ownerless cgroup is attributed to the guest only if its name matches no other inactive
-   * guest.
-   */
+  /** An ownerless cgroup is attributed to the guest only if its name matches no other inactive guest. */
   #match(name: string, groups: readonly ContainerGroup[]): { group?: ContainerGroup; unknownReason?: string } {
     const ownerOf = ({ owner, machine }: ContainerGroup) =>
       owner?.name ??

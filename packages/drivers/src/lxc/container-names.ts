@@ -43,25 +43,18 @@ export function isSameContainer(one: NamedContainer, other: NamedContainer): boo
   return one.uuid.toLowerCase() === other.uuid.toLowerCase();
 }
 
-/**
- * Extracts the machine name from a container's cgroup name, with or without systemd-machined. Returns undefined for
- * other cgroups.
- */
+/** Handles cgroup names with or without systemd-machined. Returns undefined for a cgroup that is no container's. */
 export function machineOf(directory: string): string | undefined {
   const [, scope, plain] = /^(?:machine-(lxc.*)\.scope|(.+)\.libvirt-lxc)$/.exec(directory) ?? [];
   return scope?.replaceAll("\\x2d", "-") ?? plain;
 }
 
-/**
- * Builds the machine name as libvirt does. The guest's name is reduced to a hostname of 64 characters, so `web_1` and
- * `web1` differ only in their IDs.
- */
+/** As in libvirt, the name is reduced to a 64-character hostname, so `web_1` and `web1` differ only in their IDs. */
 export function machineName(id: number, name: string): string {
   const reduced = `-${name.replace(/[^A-Za-z0-9.-]/g, "")}`.replace(/([.-])[.-]+/g, "$1");
   return `lxc-${id}${reduced}`.slice(0, 64).replace(/[.-]+$/, "");
 }
 
-/** Whether some run of a guest with this name could have this machine name. */
 export function fitsMachine(name: string, machine: string): boolean {
   const id = /^lxc-(\d+)/.exec(machine)?.[1];
   return id === undefined ? machine === name : machine === machineName(Number(id), name);

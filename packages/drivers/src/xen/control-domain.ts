@@ -5,7 +5,6 @@ export function isControlDomain(): boolean {
   return (Number.parseInt(readHypervisorProperty("properties/features").slice(-8), 16) & (1 << 11)) !== 0;
 }
 
-/** Whether the guests behind a URI are those that this process reaches with `xl`. */
 export function isLocalXen(uri: string): boolean {
   return /^xen(?:\+unix)?:\/\/\//.test(uri) && process.getuid?.() === 0 && isControlDomain();
 }

@@ -79,10 +79,7 @@ export class XenFenceDriver implements FenceDriver {
     this.#rest.sever(named);
   }
 
-  /**
-   * Kills asynchronously, so that no poll has to wait. A later poll shows that the guest is gone, and the next call
-   * reports whether this kill failed.
-   */
+  /** Does not wait: a later poll shows that the guest is gone, and the next call reports whether this kill failed. */
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): CallOutcome {
     const { guest } = named;
     if (!this.#killing.has(guest)) {
@@ -117,7 +114,6 @@ export class XenFenceDriver implements FenceDriver {
     return domainOf(this.#domains, guest, uuid);
   }
 
-  /** Lists Xen's domains. Returns undefined if `xl` fails. */
   async #list(): Promise<readonly XenDomain[] | undefined> {
     try {
       this.#domains = await this.#xl.domains();

@@ -1,7 +1,4 @@
-/**
- * Guests of libvirt's libxl driver. libvirt defines and starts them and manages their networks; their state is read
- * from Xen.
- */
+/** libvirt's libxl driver defines and starts guests and manages their networks; their state is read from Xen. */
 import type { GuestMemory, Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";

@@ -1,7 +1,4 @@
-/**
- * Steps that start, pause or stop Xen guests. libvirt is tried first, so that its other clients see the change; Xen's
- * state is authoritative.
- */
+/** Steps try libvirt first, so that its other clients see the change; Xen's state is authoritative. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -13,13 +10,9 @@ import { domainOf, type XenDomain, type Xl } from "./xl.ts";
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
 const pollMs = 500;
-/**
- * How long to wait for libvirt's destroy before using `xl`. After an ignored `virsh shutdown`, libvirt would take 60 s.
- */
+/** After this time `xl` destroys the guest. After an ignored `virsh shutdown`, libvirt would take 60 s. */
 const destroyWaitMs = 10_000;
-/** Number of polls to wait for libvirt to notice a destroy that it did not perform. */
 const libvirtCatchUpPolls = 20;
-/** The maximum pause count of a Xen domain. */
 const pausesMax = 255;
 
 export class XenSteps {
@@ -47,10 +40,7 @@ export class XenSteps {
     if (domain?.state === "running") await this.#xl.command("pause", domain);
   }
 
-  /**
-   * libvirt undoes only its own pause, not the dead-man's. Xen counts pauses, so each is undone separately, after a
-   * lease check.
-   */
+  /** libvirt does not undo the dead-man's pause. Xen counts pauses, so each is undone in turn, after a lease check. */
   async resume(step: StepOf<"resume-domain">, mayBegin: () => void = () => {}): Promise<void> {
     const refusal = await refusalOf(this.#libvirt.perform(step, undefined, mayBegin));
     if (refusal?.code === "ABORTED") throw refusal;
@@ -64,10 +54,7 @@ export class XenSteps {
     throw new AgentError("OPERATION_FAILED", `'${step.domain}' is paused again as often as it is resumed`);
   }
 
-  /**
-   * Shuts a guest down with `xl`. libvirt would wait a minute for an unresponsive guest, and list no guests in the
-   * meantime.
-   */
+  /** Uses `xl`, because libvirt would wait a minute for an unresponsive guest and list no guests in the meantime. */
   async shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const endMs = performance.now() + step.timeoutMs;
     const initial = await this.#find(step);

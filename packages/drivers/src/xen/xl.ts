@@ -1,7 +1,4 @@
-/**
- * A wrapper around Xen's `xl` tool, which needs no libvirtd. Domains are addressed by ID, because `xl` would take a
- * name such as "7" for an ID.
- */
+/** Xen's `xl` needs no libvirtd. Domains are addressed by ID, because `xl` would take a name like "7" for an ID. */
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -32,10 +29,7 @@ export class Xl {
     this.#run = deps.run ?? runXl;
   }
 
-  /**
-   * Lists all guests, as of some time after the call. One `xl list` runs at a time, and all callers that arrive before
-   * it starts share its result.
-   */
+  /** The list is never older than the call. One `xl list` runs at a time, shared by all who called before it began. */
   domains(): Promise<readonly XenDomain[]> {
     this.#next ??= this.#last.then(async () => {
       this.#next = undefined;
@@ -50,10 +44,7 @@ export class Xl {
     await this.#runChecked([what, String(id)]);
   }
 
-  /**
-   * Resolves when the guest has acknowledged the request, or fails after a minute. A guest without Xen drivers gets a
-   * power button event.
-   */
+  /** Waits up to a minute for the guest's acknowledgment. A guest without Xen drivers gets a power button event. */
   async requestShutdown({ id }: XenDomain, signal: AbortSignal): Promise<void> {
     await this.#runChecked(["shutdown", "-F", String(id)], signal);
   }

@@ -7,7 +7,6 @@ import { findShortfalls } from "../libvirt-host-fit.ts";
 import { hostRequirements, machineOf } from "../requirements.ts";
 import { childAttribute, rootOf } from "./running-disks.ts";
 
-/** Returns all unmet requirements, except disks, as one obstacle. */
 export async function hostObstacle(connection: Connection, root: XmlElement): Promise<Obstacle | undefined> {
   // Nothing starts a network for an incoming migration.
   const context = { disks: diskHost(), promisedNetworks: new Set<string>() };
@@ -16,7 +15,6 @@ export async function hostObstacle(connection: Connection, root: XmlElement): Pr
   return found.length === 0 ? undefined : { why: all("why"), remedy: all("remedy") };
 }
 
-/** Returns an obstacle with libvirt's message if libvirt rejects the call. */
 export async function obstacleOf(call: Promise<unknown>, remedy: string): Promise<Obstacle | undefined> {
   try {
     await call;
@@ -27,10 +25,7 @@ export async function obstacleOf(call: Promise<unknown>, remedy: string): Promis
   }
 }
 
-/**
- * Replaces a host-passthrough or maximum CPU with this host's explicit model, because those modes mean a different CPU
- * on each host.
- */
+/** The modes host-passthrough and maximum mean a different CPU on each host, so this host's model replaces them. */
 export async function withExplicitCpu({ host }: Connection, root: XmlElement): Promise<XmlElement> {
   if (!["host-passthrough", "maximum"].includes(childAttribute(root, "cpu", "mode") ?? "")) return root;
   const offered = childNamed(rootOf(await host.domainCapabilities(machineOf(root))), "cpu");

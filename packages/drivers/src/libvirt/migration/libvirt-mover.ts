@@ -1,7 +1,4 @@
-/**
- * Live migration of QEMU guests. Each agent calls the migration phases on its own libvirtd, so no host needs access to
- * another's libvirtd.
- */
+/** Each agent calls the migration phases on its own libvirtd, so no host needs access to another's libvirtd. */
 
 import { isIPv6 } from "node:net";
 import { domainSize, writeXml } from "@berth/domain-xml";
@@ -33,10 +30,7 @@ const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT */
 const migrationOut = 5;
 
-/**
- * Opens a dedicated connection, because libvirt cleans up a migration when its connection ends.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** libvirt cleans up a migration when this dedicated connection ends. @throws AgentError HYPERVISOR_UNREACHABLE */
 export async function openLibvirtMover(uri: string, guest: string): Promise<MigrationDriver> {
   const connection = await connect(uri).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -70,9 +64,7 @@ class LibvirtMover implements MigrationDriver {
     };
   }
 
-  /**
-   * Without `changeProtection`, the begin phase only validates. Disks are checked later, together with the destination.
-   */
+  /** Without `changeProtection`, the begin phase only validates. Disks are checked later, with the destination. */
   async sourceObstacle(): Promise<Obstacle | undefined> {
     const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
     return obstacleOf(checked, "detach it from the guest first");
@@ -127,8 +119,7 @@ class LibvirtMover implements MigrationDriver {
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(options);
     const parameters = parametersOf(options, await this.sockets(), direct);
-    // Without `listen_address`, QEMU listens on every address. Only this phase accepts it together with a unix socket
-    // for disks.
+    // Without `listen_address`, QEMU listens everywhere. Only this phase accepts it along with a unix disk socket.
     const listen = direct === undefined ? [] : [["listen_address", direct.address] as const];
     const xml = ["destination_xml", withoutBacking(offer.xml, options.copied)] as const;
     const { cookie } = await migration.prepare([...parameters, ...listen, xml], offer.cookie, flags, noDeadline);

@@ -13,7 +13,6 @@ import { rootOf } from "./running-disks.ts";
  */
 const directory = "/run/libvirt/berth";
 
-/** Creates the socket directory, accessible to QEMU's group, and returns the guest's socket paths. */
 export async function migrationSockets({ host }: Connection, guest: string): Promise<MigrationSockets> {
   const group = /<baselabel type='\w+'>\+\d+:\+(\d+)</.exec(await host.capabilities())?.[1];
   await mkdir(directory, { recursive: true });

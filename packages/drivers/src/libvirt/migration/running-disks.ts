@@ -28,7 +28,6 @@ export function childAttribute(element: XmlElement, child: string, attribute: st
   return childNamed(element, child)?.attributes.get(attribute);
 }
 
-/** Returns the domain's disks that are files or devices on this host. */
 export async function runningDisks(connection: Connection, domain: Domain, root: XmlElement): Promise<RunningDisk[]> {
   const disks: RunningDisk[] = [];
   for (const disk of devicesOf(root, "disk")) {
@@ -46,10 +45,7 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
   return disks;
 }
 
-/**
- * Returns the files that a QEMU guest writes to. A volume that libvirt cannot find is omitted, since the start then
- * fails anyway.
- */
+/** A volume that libvirt cannot find is omitted, since the start then fails anyway. */
 export async function writtenFiles(connection: Connection, root: XmlElement): Promise<string[]> {
   if (!["kvm", "qemu"].includes(root.attributes.get("type") ?? "")) return [];
   const disks = devicesOf(root, "disk").filter(isWritableDisk);
@@ -76,10 +72,7 @@ function backingOf(image: XmlElement): readonly string[] {
   return below === undefined || path === undefined ? [] : [path, ...backingOf(below)];
 }
 
-/**
- * Removes the backing chains of copied disks. A copied disk arrives as a single image, and a file with the backing
- * image's name at the destination may hold other data.
- */
+/** A copied disk arrives as one image, and a destination file with the backing image's name may hold other data. */
 export function withoutBacking(xml: string, targets: readonly string[]): string {
   const root = rootOf(xml);
   const devices = childNamed(root, "devices");
