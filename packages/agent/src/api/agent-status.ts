@@ -2,7 +2,6 @@ import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { alarmsMs, type JudgedStatus, statusItem } from "../status/views/status-item.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
-/** Builds the agent's current `berth status` summary, including its findings. */
 export function agentStatus(agent: RunningAgent, snapshot: AgentSnapshot = agent.snapshot()): JudgedStatus {
   return statusItem(snapshot, agent.events(0, snapshot.wallClockMs - alarmsMs));
 }

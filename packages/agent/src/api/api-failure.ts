@@ -7,7 +7,6 @@ export interface ApiFailure {
   readonly remedy?: string;
 }
 
-/** An error with an explicit HTTP status. Routes throw it, and the server turns it into the response. */
 export class RefusedRequest extends Error {
   readonly status: number;
   readonly failure: ApiFailure;
@@ -30,7 +29,6 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_AUTHORISED: 403,
 };
 
-/** Maps an error thrown by a route to an HTTP status and body. */
 export function failureOf(error: unknown): { readonly status: number; readonly failure: ApiFailure } {
   if (error instanceof RefusedRequest) return { status: error.status, failure: error.failure };
   if (error instanceof AgentError) {

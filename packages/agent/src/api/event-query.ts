@@ -19,15 +19,12 @@ export const eventsQuery = z
 
 export type EventsQuery = z.infer<typeof eventsQuery>;
 
-/** Whether an event matches the query. The event log has already applied `sinceMs`. */
+/** The event log has already applied `sinceMs`. */
 export function matchesQuery({ guest, id }: AgentEvent, query: EventsQuery): boolean {
   return id > query.sinceId && (query.guest === undefined || guest === query.guest);
 }
 
-/**
- * Merges in the events that peers reported for a guest, whose history is spread over the hosts that ran it. A client
- * that pages by id gets only this host's events.
- */
+/** A guest's history is spread over the hosts that ran it. A client that pages by id gets only this host's events. */
 export function withPeerEvents(
   own: readonly EventItem[],
   { guest, sinceId, sinceMs = 0 }: EventsQuery,

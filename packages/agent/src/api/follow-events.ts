@@ -4,17 +4,13 @@ import type { AgentEvent } from "../core/events/event-file.ts";
 import { type EventsQuery, matchesQuery } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
-/** Bytes of new events that may queue up for a stalled client before it is disconnected. */
 const waitingBytesMax = 1_048_576;
 /** Interval between empty keep-alive lines, which let each side notice that the other is gone. */
 const keepAliveMs = 5_000;
 /** Keep-alive intervals that a client may go without reading before it is disconnected (one minute). */
 const stalledMax = 12;
 
-/**
- * Streams events as one JSON object per line: first the backlog, at the client's pace, then each new event. A client
- * that stops reading is disconnected, and can resume from the id of the last event it received.
- */
+/** Streams NDJSON, backlog first. A client that stops reading is disconnected and can resume from its last event id. */
 export function followEvents(agent: RunningAgent, query: EventsQuery, response: ServerResponse): void {
   response.writeHead(200, { "content-type": "application/x-ndjson; charset=utf-8", "cache-control": "no-store" });
   response.flushHeaders();

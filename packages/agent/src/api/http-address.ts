@@ -13,7 +13,7 @@ export interface HttpAddress {
   readonly port: number;
 }
 
-/** Parses `host:port`. @throws AgentError CONFIG_INVALID */
+/** @throws AgentError CONFIG_INVALID */
 export function parseHttpAddress(text: string): HttpAddress {
   const match = /^(?:\[([0-9a-fA-F:]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
@@ -25,22 +25,17 @@ export function parseHttpAddress(text: string): HttpAddress {
   return { host: match[1] ?? match[2] ?? "", port };
 }
 
-/** Matches `localhost`, 127.0.0.0/8 and ::1. */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
 
-/** The host names for which a listener accepts requests. */
 export interface ServedNames {
   readonly listen: HttpAddress;
   /** This machine's names and those added by the configuration. Compared case-insensitively. */
   readonly names: readonly string[];
 }
 
-/**
- * Whether a Host header refers to this listener, either by a known name or by an IP address, which DNS rebinding cannot
- * redirect.
- */
+/** Any IP address is accepted besides the known names, because DNS rebinding cannot redirect one. */
 export function isServedName(header: string | undefined, { listen, names }: ServedNames): boolean {
   if (header === undefined) return true;
   const match = /^(?:\[([0-9a-fA-F:]+)\]|([^:]*))(?::\d+)?$/.exec(header);

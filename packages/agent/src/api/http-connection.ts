@@ -1,6 +1,3 @@
-/**
- * The HTTP/1.1 layer under the routes: request limits, parsing and responses. The limits bound the cost of any request.
- */
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -17,7 +14,6 @@ export const requestLimits = {
    * take longer than a lease.
    */
   listItems: 20_000,
-  /** Maximum number of fields in one object or in the query. */
   fields: 64,
   depth: 16,
 } as const;
@@ -28,7 +24,6 @@ const requestMs = 10_000;
 /** Ample for operators, scripts, scrapers and the hooks of starting guests, none of which keeps a connection open. */
 const connectionsMax = 128;
 
-/** Applies the timeouts and connection limits. The header size limit is set through {@link serverOptions}. */
 export function limitServer(server: Server): void {
   server.headersTimeout = headersMs;
   server.requestTimeout = requestMs;
@@ -65,7 +60,7 @@ export function checkDeclaredSize(request: IncomingMessage): void {
   if (declared > requestLimits.bodyBytes) throw tooLarge(`of ${declared} bytes `);
 }
 
-/** Reads the whole body as UTF-8. @throws RefusedRequest 413 */
+/** @throws RefusedRequest 413 */
 export async function readBody(request: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -123,7 +118,7 @@ function tooManyFields(what: string, count: number): RefusedRequest {
   );
 }
 
-/** Splits a request target into decoded path segments and the query. @throws RefusedRequest 400 */
+/** @throws RefusedRequest 400 */
 export function parseTarget(target: string): { readonly path: readonly string[]; readonly query: URLSearchParams } {
   const split = target.indexOf("?");
   const query = new URLSearchParams(split === -1 ? "" : target.slice(split + 1));
@@ -136,7 +131,6 @@ export function parseTarget(target: string): { readonly path: readonly string[];
   }
 }
 
-/** Sends a complete response, unless a response has already begun or the connection is closed. */
 export function send(response: ServerResponse, status: number, text: string, type = "application/json"): void {
   if (response.headersSent || response.destroyed) return;
   response.writeHead(status, {

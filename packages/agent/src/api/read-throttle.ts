@@ -3,10 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 
 export type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
-/**
- * Returns a wrapper for request handlers. All wrapped handlers together serve one read request per event loop
- * iteration. POST requests skip the queue, so that libvirt's hook and operator commands never wait for a page.
- */
+/** Serves one read per event loop iteration. POSTs skip the queue, so the hook and commands never wait for a page. */
 export function createReadThrottle(): (handler: RequestHandler) => RequestHandler {
   let last: Promise<unknown> = Promise.resolve();
   return (handler) => (request, response) => {

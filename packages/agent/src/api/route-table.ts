@@ -208,7 +208,6 @@ function describe(kind: DescribedKind, listKind: string): View {
   };
 }
 
-/** Resolves a typed name that differs from a known name only in Unicode form or, for hosts, in letter case. */
 function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): string {
   if (kind === "network")
     return knownName(
@@ -219,7 +218,7 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
   return knownName(typed, known, kind === "guest");
 }
 
-/** Responds to `/readyz`. A witness is ready without a hypervisor, dead-man, lease or policy. */
+/** A witness is ready without a hypervisor, dead-man, lease or policy. */
 function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): void {
   const { claims, hypervisorProblem, deadMan, policy, members, self } = snapshot;
   const missing: string[] = [];
@@ -233,9 +232,7 @@ function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): voi
   send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
 }
 
-/**
- * Runs an operator command. The whole command is logged, because some commands assert facts that Berth cannot verify.
- */
+/** The whole command is logged, because some commands assert facts that Berth cannot verify. */
 async function operate(
   { agent, log, response }: RouteContext,
   request: OperationRequest,

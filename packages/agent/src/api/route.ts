@@ -44,17 +44,13 @@ export interface Route<Input = unknown> {
    * different domain. @default false
    */
   readonly exactNames?: boolean;
-  /**
-   * @returns a JSON value or serialized JSON, sent with `response.statusCode`; undefined if the handler sent the
-   * response
-   */
+  /** @returns a JSON value or JSON text, sent with `response.statusCode`; undefined if the handler has responded */
   handle(context: RouteContext, input: Input): Reply | Promise<Reply>;
 }
 
 // biome-ignore lint/suspicious/noConfusingVoidType: handlers that respond themselves return nothing
 type Reply = object | string | void;
 
-/** Infers the handler's input from the schema. */
 export function route<Input>(definition: Route<Input>): Route {
   return definition;
 }
@@ -64,10 +60,7 @@ interface Match {
   readonly name: string;
 }
 
-/**
- * Finds the matching route among those that the caller may use. Public routes accept any method, because health probes
- * differ in the method they use.
- */
+/** Public routes accept any method, because health probes differ in the method they use. */
 export function findRoute(
   routes: readonly Route[],
   method: string,

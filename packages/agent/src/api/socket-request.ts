@@ -1,4 +1,3 @@
-/** HTTP requests over the agent's Unix socket, with each kind of failure mapped to an error for the operator. */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
@@ -7,7 +6,6 @@ export interface SocketTarget {
   readonly socketPath: string;
   /** Timeout for the whole request. @default 5000 */
   readonly deadlineMs?: number;
-  /** Sent as JSON by POST; absent for GET. */
   readonly body?: object;
 }
 
@@ -16,7 +14,7 @@ const defaultDeadlineMs = 5_000;
 /** Response size limit. A snapshot of 10,000 guests is about 20 MB. */
 const responseBytesMax = 268_435_456;
 
-/** Returns the body of a successful response. @throws AgentError see {@link toAgentError} */
+/** @throws AgentError see {@link toAgentError} */
 export async function textRequest(target: SocketTarget, path: string): Promise<string> {
   const { signal, done } = deadline(target);
   try {
@@ -31,7 +29,6 @@ export async function textRequest(target: SocketTarget, path: string): Promise<s
   }
 }
 
-/** Yields the non-empty lines of a streaming response, until `signal` aborts or the agent closes the stream. */
 export async function* lineRequest(target: SocketTarget, path: string, signal: AbortSignal): AsyncGenerator<string> {
   const first = deadline(target);
   let response: IncomingMessage;
@@ -115,7 +112,6 @@ const unreachable: Readonly<Record<string, string>> = {
   EPIPE: "the connection was closed; the agent is stopping",
 };
 
-/** Maps a system error to NOT_AUTHORISED (permission denied) or AGENT_UNREACHABLE. */
 function toAgentError(error: unknown, { socketPath }: SocketTarget): Error {
   if (error instanceof AgentError) return error;
   const { code = "" } = error as NodeJS.ErrnoException;

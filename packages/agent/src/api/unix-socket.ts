@@ -1,7 +1,4 @@
-/**
- * The agent's socket file. A stale file left by a dead agent is replaced. A socket on which an agent listens is not,
- * because two agents on one host would each report only part of its state.
- */
+/** A stale socket file is replaced, but a live one is not: two agents would each report part of the host's state. */
 import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, lstatSync, unlinkSync } from "node:fs";
 import type { Server } from "node:http";
@@ -11,15 +8,9 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Capacity of the kernel's `sun_path`, without the terminating NUL (unix(7)). */
 const pathBytesMax = 107;
-/** Only the owner and the group may connect. */
 const socketMode = 0o660;
 
-/**
- * Listens on a Unix socket.
- *
- * @throws AgentError STATE_FILE_LOCKED if an agent already listens there, STATE_FILE_UNAVAILABLE if the socket cannot
- * be created, CONFIG_INVALID if the path is too long or is not a socket
- */
+/** @throws AgentError STATE_FILE_LOCKED if in use, CONFIG_INVALID if too long or no socket, STATE_FILE_UNAVAILABLE */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > pathBytesMax) {
     throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMax} bytes`);
@@ -36,12 +27,7 @@ export async function listenOnSocket(server: Server, path: string): Promise<void
   });
 }
 
-/**
- * Grants a group access to the socket. Until then only its owner can connect, because a new socket is not writable by
- * other users.
- *
- * @returns the reason why the group could not be set, or undefined on success
- */
+/** Until this call, only the socket's owner can connect. @returns the reason for a failure, or undefined */
 export function openToGroup(path: string, group: string): string | undefined {
   let problem: string | undefined;
   if (group !== "") {
@@ -81,7 +67,6 @@ async function clearPath(path: string): Promise<void> {
   unlinkSync(path);
 }
 
-/** Whether a process accepts connections on the socket. A refused connection means that the listener is gone. */
 function isListening(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);

@@ -1,7 +1,3 @@
-/**
- * After a convergence run, reads back the applied definitions and stores each with the policy text it was built from.
- */
-
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import {
@@ -44,7 +40,7 @@ export async function rememberApplied(request: AppliedRequest): Promise<void> {
   }
 }
 
-/** Definitions read back per batch, so that those of a whole new fleet are never in memory at once. */
+/** Keeps the definitions of a whole new fleet from being in memory at once. */
 const batchSize = 256;
 
 interface Observed {
@@ -75,10 +71,7 @@ async function rememberBatch(
   }
 }
 
-/**
- * Whether nothing needs storing, the common case: no step was planned, and both the policy text and the definition
- * match the stored ones.
- */
+/** The common case: no step was planned, and the policy text and the definition match the stored ones. */
 function isUnchanged(item: PromisePlan, request: AppliedRequest): boolean {
   if (item.steps.length > 0) return false;
   if (item.inForce === undefined) return true;
@@ -91,9 +84,7 @@ function knownOf({ definitions }: AppliedRequest, { promise }: PromisePlan): App
   return (promise.kind === "guest" ? definitions.domains : definitions.networks).applied.get(promise.name);
 }
 
-/**
- * Whether the definition is the one that the plan intended. A guest that fails to start still has its new definition.
- */
+/** Whether the definition is the planned one. A guest that fails to start still has its new definition. */
 function isSettled(item: PromisePlan, { results, redacted }: AppliedRequest): boolean {
   const result = results.get(item);
   if (item.inForce === undefined || item.withheld !== undefined || item.failure !== undefined) return false;

@@ -1,10 +1,6 @@
 import { ComparisonCache } from "@berth/domain-xml";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 
-/**
- * State kept between the convergence runs of one process: a comparison cache per connection, and the last applied
- * definitions.
- */
 export class ConnectionCaches {
   readonly applied: AppliedDefinitions;
   readonly #byUri = new Map<string, ComparisonCache>();

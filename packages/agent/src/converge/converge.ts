@@ -39,10 +39,7 @@ export type HostObservation = { readonly type: GuestType; readonly uri?: string 
   | { readonly error: FailureReport }
 );
 
-/**
- * The local host: its configuration, hypervisor connections and caches. Reuse one instance for many convergence runs.
- * Call {@link BerthHost.close} when done, or declare the instance with `await using`.
- */
+/** Reuse one instance for many convergence runs. Call {@link BerthHost.close} when done, or use `await using`. */
 export class BerthHost implements AsyncDisposable {
   readonly #config: BerthConfig;
   readonly #connections: HypervisorConnections;
@@ -57,8 +54,7 @@ export class BerthHost implements AsyncDisposable {
   }
 
   /**
-   * Performs one convergence run: evaluates policy, plans each promise and executes the plan. Failures are in the
-   * report. Rejects only on a bug or if the state directory cannot be used (AgentError STATE_FILE_LOCKED).
+   * Failures are in the report. Rejects only on a bug or an unusable state directory (AgentError STATE_FILE_LOCKED).
    */
   async converge(options: ConvergeOptions): Promise<PassReport> {
     const startedAt = new Date();
@@ -75,8 +71,7 @@ export class BerthHost implements AsyncDisposable {
       },
     );
     const rounds = new PromiseRounds(pass, this.#locks(options));
-    // Classes defined by promise outcomes may enable further promises and reports. Like CFEngine, evaluate up to three
-    // rounds.
+    // Classes from promise outcomes may enable more promises and reports. Like CFEngine, evaluate up to three rounds.
     for (let round = 0; round < 3 && !hasErrors(load.diagnostics); round += 1) {
       await rounds.run(load.promises);
       const defined = rounds.definedClasses(load.classes);
@@ -99,10 +94,7 @@ export class BerthHost implements AsyncDisposable {
     };
   }
 
-  /**
-   * Observes all guests and networks of the hypervisors, promised or not. @param types defaults to the hypervisors that
-   * need no configuration
-   */
+  /** Includes what is not promised. @param types defaults to the hypervisors that need no configuration */
   async observations(types: readonly GuestType[] = guestTypes): Promise<readonly HostObservation[]> {
     return Promise.all(
       types.map(async (type): Promise<HostObservation> => {
@@ -118,7 +110,6 @@ export class BerthHost implements AsyncDisposable {
     );
   }
 
-  /** Reads the inactive definitions (those for the next start) of the named guests from the hypervisor at `uri`. */
   async guestDefinitions(uri: string, names: readonly string[]): Promise<XmlResults> {
     return (await this.#connections.get(uri)).domainXml(names, "inactive");
   }

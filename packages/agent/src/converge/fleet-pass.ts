@@ -63,7 +63,6 @@ export class FleetPass {
     this.#locks = new PromiseLocks(path, () => Math.floor(Date.now() / 1000));
   }
 
-  /** Converges all promises of the policy in force. Failures are in the report. */
   async run(): Promise<PassReport> {
     const policy = this.#deps.policy.inForce;
     const startedAt = new Date();
@@ -112,10 +111,7 @@ export class FleetPass {
     return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
   }
 
-  /**
-   * Returns a lookup of the handles that a promise waits for. A convergence run waits only for dependencies that it can
-   * fulfill on this host; the ownership protocol orders guest starts.
-   */
+  /** A run waits only for dependencies that it can fulfill on this host; the ownership protocol orders guest starts. */
   #awaited({ promises }: PolicyInForce): (promise: EnvironmentPromise) => readonly string[] {
     const isOurs = ({ kind, type, name }: EnvironmentPromise) =>
       kind === "network" || (isManagedType(type) && this.#deps.ownership.owns(name));
@@ -147,10 +143,7 @@ export class FleetPass {
     return new Map([...here, ...there]);
   }
 
-  /**
-   * Creates everything that a guest needs in order to start. Requests that arrive while a batch is being prepared form
-   * the next batch. @throws AgentError OPERATION_FAILED with the reason
-   */
+  /** Requests that arrive during a batch form the next batch. @throws AgentError OPERATION_FAILED with the reason */
   async prepare(guest: GuestId): Promise<void> {
     this.#waiting ??= this.#nextBatch();
     const { guests, reports } = this.#waiting;
@@ -160,7 +153,6 @@ export class FleetPass {
     throw new AgentError("OPERATION_FAILED", report.reason);
   }
 
-  /** Opens a batch, which accepts guests until the previous batch has finished. */
   #nextBatch(): PreparedBatch {
     const guests = new Set<GuestId>();
     const reports = this.#preparing.then(async () => {
@@ -174,7 +166,6 @@ export class FleetPass {
     return { guests, reports };
   }
 
-  /** Converges only the given guests and the networks of their hypervisors. */
   async #prepareAll(guests: ReadonlySet<GuestId>): Promise<ReadonlyMap<GuestId, PromiseReport>> {
     const { promises } = this.#deps.policy.inForce;
     const wanted = promises.filter(({ kind, name }) => kind === "guest" && guests.has(name));
@@ -235,10 +226,7 @@ export class FleetPass {
     };
   }
 
-  /**
-   * Removes the power steps from a plan. A guest is undefined only if it is already off and this host has released its
-   * claim.
-   */
+  /** A guest is undefined only if it is already off and this host has released its claim. */
   #withoutPower(item: PromisePlan): PromisePlan {
     const isOff = item.steps.every(({ kind }) => !powerSteps.has(kind));
     const mayUndefine = isOff && !this.#deps.ownership.owns(item.promise.name);
@@ -251,10 +239,7 @@ function isGuest({ kind }: EnvironmentPromise): boolean {
   return kind === "guest";
 }
 
-/**
- * Fills in an empty reason with the protocol's explanation of why the guest is or is not on this host. A guest that
- * should run but does not is reported as failed, even if convergence cannot repair it.
- */
+/** A guest that should run but does not is reported as failed, even if convergence cannot repair it. */
 function withReason(report: PromiseReport, view: GuestView | undefined): PromiseReport {
   const trouble = report.kind === "guest" && report.outcome === "kept" ? view?.trouble : undefined;
   if (trouble !== undefined) return { ...report, outcome: "failed", reason: trouble };

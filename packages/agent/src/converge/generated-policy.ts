@@ -1,4 +1,3 @@
-/** Helpers for the policy that `berth import` and `berth new` generate. */
 import { hash } from "node:crypto";
 import { generatedHeading } from "@berth/policy";
 
@@ -29,7 +28,6 @@ export function shortDigest(text: string): string {
   return hash("sha256", text).slice(0, 6);
 }
 
-/** Returns a policy string literal that evaluates to `text`. */
 export function quoted(text: string): string {
   return `"${text.replace(/[\\"]/g, "\\$&").replace(/\$(?=[({])/g, "$(const.dollar)")}"`;
 }

@@ -33,7 +33,6 @@ export interface ImportedGuests {
   readonly notes: readonly string[];
 }
 
-/** Generates the policy without changing anything on the host. */
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
   const { observations, isWanted, hostname, bundle } = request;
   const found = await Promise.all(observations.map((observed) => readHypervisor(host, observed, isWanted)));
@@ -59,7 +58,6 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
 
 type HypervisorImport = Pick<ImportedGuests, "existing" | "notes">;
 
-/** Reads the selected guests of one hypervisor and the networks that they use. */
 async function readHypervisor(
   host: BerthHost,
   observed: HostObservation,
@@ -102,10 +100,7 @@ async function readHypervisor(
   };
 }
 
-/**
- * Derives the guest type from the XML, because one connection can serve several types, as the embedded hypervisor's
- * does.
- */
+/** One connection can serve several guest types, as the embedded hypervisor's does, so the XML decides. */
 function typeIn(xml: string): string | undefined {
   const parse = parseXml(xml);
   const stated = (parse.ok && attributeOf(parse.root, "type")) || "";

@@ -20,10 +20,7 @@ export interface ImportInit {
   readonly bundle?: string | undefined;
 }
 
-/**
- * Whether a name can be a promiser. A promiser with `$(` or `${` counts as containing an unknown variable, however it
- * is escaped.
- */
+/** A promiser with `$(` or `${` counts as containing an unknown variable, however it is escaped. */
 export function canBePromised(name: string): boolean {
   return !/\$[({]/.test(name);
 }
@@ -34,8 +31,7 @@ export function importedPolicy({ existing, environmentHost, bundle }: ImportInit
   const taken = new Set([...blockWords, "control"]);
   const suffix = shortDigest(JSON.stringify([existing, environmentHost]));
   for (const item of existing) {
-    // Another import may have the same network, or a guest whose name differs only in punctuation, so those get a
-    // suffix.
+    // The suffix is needed because another import may have the same network, or a guest name that canonifies alike.
     const mayRecur = item.type.endsWith("_net") || canonify(item.name) !== item.name;
     const own = mayRecur ? `${item.name}_${suffix}` : item.name;
     bodies.set(item, freeName(canonify(bundle === undefined ? own : `${bundle}_${item.name}`), taken));
@@ -64,7 +60,7 @@ function promiseOf({ name, type, state }: Existing, body: string, environmentHos
 `;
 }
 
-/** Returns a unique body name. Distinct names can collide once their invalid characters are replaced. */
+/** Distinct names can collide once their invalid characters are replaced. */
 function freeName(wanted: string, taken: Set<string>): string {
   const start = /^[0-9]/.test(wanted) ? `_${wanted}` : wanted;
   let name = start;

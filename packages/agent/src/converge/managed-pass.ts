@@ -40,7 +40,6 @@ const waitMs = 5_000;
 
 type Reports = ReadonlyMap<EnvironmentPromise, PromiseReport>;
 
-/** Runs convergence for the clouds, one run at a time. */
 export class ManagedPass {
   readonly #deps: Dependencies;
   readonly #connections: HypervisorConnections;
@@ -52,7 +51,6 @@ export class ManagedPass {
   #running: Promise<void> | undefined;
   #inProgress: ReadonlySet<EnvironmentPromise> = new Set();
   #next: readonly EnvironmentPromise[] | undefined;
-  /** The reports of the last run, keyed by kind and name. */
   #last: ReadonlyMap<string, PromiseReport> = new Map();
 
   constructor(dependencies: Dependencies) {
@@ -98,10 +96,7 @@ export class ManagedPass {
     await this.#connections.close();
   }
 
-  /**
-   * Runs until no work is queued, so that a newly managed guest waits only for the run in progress and not for the next
-   * scheduled one.
-   */
+  /** Runs until no work is queued, so that a newly managed guest does not wait for the next scheduled run. */
   async #runAll(first: readonly EnvironmentPromise[]): Promise<void> {
     let promises: readonly EnvironmentPromise[] | undefined = first;
     while (promises !== undefined && !this.#end.signal.aborted) {
@@ -134,10 +129,7 @@ export class ManagedPass {
     this.#last = new Map([...reports.values()].map((report) => [`${report.kind} ${report.name}`, report]));
   }
 
-  /**
-   * Records failovers of cloud guests, which another host may just have launched. Returns the error for each guest
-   * whose failover could not be recorded.
-   */
+  /** Another host may just have launched these guests. Returns the error for each failover that was not recorded. */
   async #recordTakeovers(promises: readonly EnvironmentPromise[]): Promise<ReadonlyMap<GuestId, unknown>> {
     const { config, ownership } = this.#deps;
     const launches = new RecentLaunches(tokenDirectoryOf(config));
@@ -158,10 +150,7 @@ export class ManagedPass {
     return unrecorded;
   }
 
-  /**
-   * Returns a check of whether this host manages a guest. That requires the claim and a lease, as for a local guest,
-   * and that no other host expects the guest in another cloud or region.
-   */
+  /** Managing a guest requires its claim, a lease, and that no other host expects it in another cloud or region. */
   #management(): (guest: GuestId) => Management {
     const { ownership, config, home, hypervisors } = this.#deps;
     const isLeased = ownership.standing().leaseRemainingMs > 0;

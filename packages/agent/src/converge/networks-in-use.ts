@@ -1,19 +1,14 @@
 /**
- * Finds the guests still attached to networks that policy stops or deletes.
- *
- * A plan stops guests before their network. In a fleet the protocol stops them later, or not at all, so each such
- * network must be checked for attached guests. libvirt counts the interfaces, including those of guests that Berth does
- * not know.
+ * A plan stops guests before their network, but in a fleet the protocol stops them later or not at all, so a network
+ * must be checked for attached guests. libvirt counts the interfaces, including those of guests that Berth does not
+ * know.
  */
 import { attributeOf, parseXml } from "@berth/domain-xml";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, hypervisorOf, isManagedType } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 
-/**
- * Describes what is attached to each network that is promised to be down or deleted. Unused networks are omitted. Never
- * rejects.
- */
+/** Describes what is attached to each network to be stopped or deleted. Omits unused networks and never rejects. */
 export async function networksInUse(
   promises: readonly EnvironmentPromise[],
   connections: HypervisorConnections,

@@ -50,7 +50,6 @@ body environment_interface ${label}
   return formatted.kind === "formatted" ? formatted.text : text;
 }
 
-/** Returns the paths of the disks that a promised guest writes to. */
 export function writtenPaths(promise: GuestPromise, volumeDirectory: string): readonly string[] {
   const built = volumePath(promise, { ...defaultPlannerSettings, volumeFolder: volumeDirectory });
   if (built !== undefined) return [built];

@@ -2,14 +2,10 @@ import type { Diagnostic, EnvironmentPromise, GuestType, Outcome, SourcePosition
 import type { FailedPromise } from "@berth/p2p/agent-notice";
 import type { PendingChange, PolicyDrift, Step } from "@berth/planner";
 
-/**
- * The result of one convergence run, as plain data. The CLI renders it as a table or as JSON and the agent snapshot
- * contains it, so its field names are fixed. Times are RFC 3339 in UTC, and durations are in seconds.
- */
+/** Sent as JSON, so the field names are fixed. Times are RFC 3339 in UTC. */
 export interface PassReport {
   readonly startedAt: string;
   readonly durationSeconds: number;
-  /** True if nothing was changed (`-n`, `berth plan`). Steps then have the result `planned`. */
   readonly dryRun: boolean;
   /** True if a signal ended the run early. Steps that had not begun have the result `not-run`. */
   readonly interrupted: boolean;
@@ -32,13 +28,11 @@ export interface PromiseReport {
   /** The reason for the outcome; for a failure, the hypervisor's own message. Empty for an ordinary `kept`. */
   readonly reason: string;
   readonly steps: readonly StepReport[];
-  /** The machine-readable form of a failure; `reason` is the human-readable form. */
   readonly failure?: FailureReport;
   /** Differences that wait for the guest's next start, or that Berth does not apply automatically. */
   readonly pending: readonly PendingChange[];
   /** Disks that policy no longer describes. Absent if there are none. */
   readonly drift?: readonly PolicyDrift[];
-  /** Problems that did not prevent the promise from being carried out. */
   readonly warnings: readonly string[];
   /** How the state is reached, line by line. Present only on request (`-v`). */
   readonly explanation?: readonly string[];
@@ -68,7 +62,6 @@ export interface HypervisorReport {
   /** Absent if the configuration names no host for the type. */
   readonly uri?: string;
   readonly reachable: boolean;
-  /** libvirt's error if the hypervisor is unreachable. */
   readonly error?: FailureReport;
 }
 

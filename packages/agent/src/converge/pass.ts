@@ -36,12 +36,8 @@ export interface PassInit {
   readonly ownership?: (promises: readonly EnvironmentPromise[]) => OwnershipMap;
   /** Options for observing the hypervisor. @default a full observation */
   readonly pollOptions?: PollOptions;
-  /** See {@link ExecutionInit.mayBegin}. */
   readonly mayBegin?: ExecutionInit["mayBegin"];
-  /**
-   * Reduces each item of the checked plan to the steps that this run executes, if another component performs the rest.
-   * @default all steps
-   */
+  /** Leaves out the steps of the checked plan that another component performs. @default all steps */
   readonly restrict?: (item: PromisePlan) => PromisePlan;
 }
 
@@ -210,7 +206,6 @@ export class Pass {
   }
 }
 
-/** Has the cloud driver fill in the values that each instance request leaves unspecified. */
 async function readRequests(hypervisor: Hypervisor, requests: ReadonlyMap<string, string>) {
   return new Map(
     await Promise.all(
@@ -219,15 +214,11 @@ async function readRequests(hypervisor: Hypervisor, requests: ReadonlyMap<string
   );
 }
 
-/** The ownership on a standalone host, which owns whatever its classes match. */
 function soleOwnership(promises: readonly EnvironmentPromise[]): ReadonlyMap<string, Ownership> {
   return new Map(promises.filter(({ kind }) => kind === "guest").map(({ name }) => [name, { kind: "sole" }]));
 }
 
-/**
- * Combines the inactive and active definitions. A refusal of either counts for both, so that nothing is planned from
- * partial data.
- */
+/** A refusal of either definition counts for both, so that nothing is planned from partial data. */
 function xmlTexts(inactive: XmlResults, active: XmlResults): XmlTexts {
   return {
     inactive: inactive.texts,
@@ -237,10 +228,7 @@ function xmlTexts(inactive: XmlResults, active: XmlResults): XmlTexts {
   };
 }
 
-/**
- * Fails an item that would redefine a guest from XML without its passwords. That would remove the passwords and open
- * the guest's display to every user.
- */
+/** Redefining a guest from redacted XML would remove its passwords and open its display to every user. */
 function failIfRedacted(item: PromisePlan, redacted: ReadonlySet<string>): PromisePlan {
   const { name } = item.promise;
   if (!redacted.has(name) || item.steps.every(({ kind }) => kind !== "define-domain")) return item;

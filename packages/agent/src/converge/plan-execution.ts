@@ -6,15 +6,10 @@ import type { FailureReport, StepReport } from "./pass-report.ts";
 
 export interface ItemResult {
   readonly steps: readonly StepReport[];
-  /**
-   * Live changes that were requested but refused or have not taken effect yet. Maps the name of each change to the
-   * reason.
-   */
+  /** The reason for each live change that was refused or has not taken effect yet, by the name of the change. */
   readonly asked: Readonly<Record<string, string>>;
-  /** The live changes that were refused and remain pending. */
   readonly waiting: readonly PendingChange[];
   readonly failure?: FailureReport;
-  /** Whether the signal aborted before all steps had begun. */
   readonly interrupted: boolean;
 }
 
@@ -120,7 +115,7 @@ function limiterOf(step: Step, limiters: Limiters): Semaphore {
   return ["shutdown-domain", "destroy-domain", "stop-network"].includes(step.kind) ? limiters.stops : limiters.changes;
 }
 
-/** Converts a driver's error to a report. Anything but an {@link AgentError} is a bug and is rethrown. */
+/** Anything but an {@link AgentError} is a bug and is rethrown. */
 export function failureOf(error: unknown): FailureReport {
   if (!(error instanceof AgentError)) throw error;
   return {

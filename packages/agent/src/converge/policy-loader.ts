@@ -9,10 +9,7 @@ import type { PolicyLoad } from "../policy/policy-load-types.ts";
 import { PolicyMemo } from "../policy/policy-memo.ts";
 import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
 
-/**
- * Loads the policy and detects changes to its files. It polls them, because editors write a file in several steps or
- * replace it, and network file systems send no events.
- */
+/** Polls the files, because editors write in several steps or replace them, and network file systems send no events. */
 export class PolicyLoader {
   readonly #config: BerthConfig;
   readonly #memo: PolicyMemo;
@@ -34,10 +31,7 @@ export class PolicyLoader {
     return isSettled;
   }
 
-  /**
-   * Loads the policy and returns the successor of `current`, or undefined if nothing changed. A policy with errors
-   * contributes only its diagnostics.
-   */
+  /** Returns undefined if nothing changed. A policy with errors contributes only its diagnostics. */
   async load(current: PolicyInForce): Promise<PolicyInForce | undefined> {
     const config = withFollowedPolicy(this.#config);
     const load = await loadPolicy({ files: [], config, othersWait: true }, this.#memo);
@@ -63,7 +57,7 @@ export class PolicyLoader {
   }
 }
 
-/** Hashes the policy files. File names are relative to the policy's directory, so that hosts can compare digests. */
+/** File names are hashed relative to the policy's directory, so that hosts can compare digests. */
 function digestOf({ sources }: PolicyLoad, directory: string): string {
   const named = [...sources].map(([file, text]) => `${relative(directory, file)}\0${text}\0`);
   return createHash("sha256").update(named.sort().join("")).digest("hex");

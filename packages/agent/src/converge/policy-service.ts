@@ -25,13 +25,9 @@ import { writePromisedGuests } from "../store/promised-guests-file.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { PolicyLoader } from "./policy-loader.ts";
 
-/**
- * Bounds of the delay for batching submissions. The delay grows on a slow host, so that submissions take at most 5% of
- * the time.
- */
+/** The batching delay grows on a slow host, so that submissions take at most 5% of the time. */
 const batchMs = { min: 100, max: 10_000 };
 
-/** Codes of the findings about how the fleet protects the promised guests. They are recomputed at each submission. */
 const fleetCodes = new Set([
   "META_RULE_INVALID",
   ...fleetFindingCodes,
@@ -58,14 +54,11 @@ export class PolicyService implements Service {
   readonly #pools: ReturnType<typeof poolVolumes>;
   #volumeGroups = listedGroups();
   #submitted = "";
-  /**
-   * The guest names last written to disk. Initially undefined, because an earlier agent run may have written others.
-   */
+  /** Initially undefined, because an earlier agent run may have written other names. */
   #persistedNames: string | undefined;
   #problem = "";
   #loggedFindings: ReadonlySet<string> = new Set();
   #conflicts: { readonly promises: PolicyInForce["promises"]; readonly findings: readonly Diagnostic[] } | undefined;
-  /** Set when a submission fails, so that the next reload repeats it. */
   #needsRetry = false;
   #batchMs = batchMs.min;
   #loading: Promise<PolicyInForce> | undefined;
@@ -98,7 +91,6 @@ export class PolicyService implements Service {
     return this.#loading;
   }
 
-  /** Logs a failure instead of rejecting. */
   async tryReload(): Promise<void> {
     await this.reload().catch((error: unknown) => this.#failed(error));
   }
@@ -131,7 +123,6 @@ export class PolicyService implements Service {
     if (await this.#refreshPools()) this.submit();
   }
 
-  /** Schedules a submission. Calls in quick succession share one submission. */
   submitSoon(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
@@ -158,10 +149,7 @@ export class PolicyService implements Service {
     return policy.inForce;
   }
 
-  /**
-   * Refreshes the storage pools and LVM volumes, on which disk identities and findings also depend. Returns whether
-   * they changed.
-   */
+  /** Disk identities and findings also depend on storage pools and LVM volumes. Returns whether those changed. */
   async #refreshPools(): Promise<boolean> {
     const { policy } = this.#deps;
     const usesKvm = [...policy.inForce.promises, ...policy.inForce.guarded].some(({ type }) => type === "kvm");
@@ -214,10 +202,7 @@ export class PolicyService implements Service {
     this.#persistedNames = names.join("\n");
   }
 
-  /**
-   * Finds identity and storage conflicts. They are errors for a pushed policy but only warnings for the policy in
-   * force, where the claims keep the second guest from starting.
-   */
+  /** Conflicts are only warnings in the policy in force, because the claims keep the second guest from starting. */
   #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
     if (this.#conflicts?.promises !== promises) {
       const { agent, home } = this.#deps;
@@ -231,7 +216,6 @@ export class PolicyService implements Service {
     return this.#conflicts.findings;
   }
 
-  /** Adds the findings to the policy's diagnostics in status, and logs each new finding. */
   #report(findings: readonly Diagnostic[]): void {
     const { policy, eventLog } = this.#deps;
     const own = policy.inForce.diagnostics.filter(({ code }) => !fleetCodes.has(code));

@@ -31,10 +31,7 @@ export class PromiseLocks {
     this.#nowSeconds = nowSeconds;
   }
 
-  /**
-   * Locks each promise that may be evaluated now, and returns the reason for each that may not. A promise without a
-   * verdict needs no lock.
-   */
+  /** Locks each promise that may be evaluated now. A promise without a verdict needs no lock. */
   async take(promises: readonly EnvironmentPromise[]): Promise<ReadonlyMap<EnvironmentPromise, LockVerdict>> {
     const now = this.#nowSeconds();
     const verdicts = new Map<EnvironmentPromise, LockVerdict>();
@@ -52,7 +49,6 @@ export class PromiseLocks {
     return verdicts;
   }
 
-  /** Releases the locks, and records the current time for the promises in `evaluated`. */
   async release(taken: readonly EnvironmentPromise[], evaluated: ReadonlySet<EnvironmentPromise>): Promise<void> {
     const now = this.#nowSeconds();
     const lockable = taken.filter(isLockable);

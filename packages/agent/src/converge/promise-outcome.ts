@@ -4,16 +4,12 @@ import { describeStep, explainPlan, type PlanViolation, type PolicyDrift, type P
 import type { FailureReport, PromiseReport, StepReport } from "./pass-report.ts";
 import type { ItemResult } from "./plan-execution.ts";
 
-/**
- * Derives a promise's report from its plan and the execution result. The outcome is decided only here, so the table,
- * the JSON, the exit code and the outcome classes always agree.
- */
+/** The outcome is decided only here, so the table, the JSON, the exit code and the outcome classes always agree. */
 export interface OutcomeInput {
   readonly item: PromisePlan;
   /** Absent in a dry run, or if there was nothing to do. */
   readonly result?: ItemResult;
   readonly violation?: PlanViolation;
-  /** Whether to include an explanation of the steps (`-v`). */
   readonly explain: boolean;
 }
 
@@ -34,9 +30,7 @@ function driftWarning({ what, remedy }: PolicyDrift): string {
   return `policy has drifted: ${what}. The guest keeps its current image; ${remedy}`;
 }
 
-/**
- * Redacts a step's XML. Reports are printed, logged and sent, so they must not contain what libvirt shows only to root.
- */
+/** Reports are printed, logged and sent, so they must not contain what libvirt shows only to root. */
 function withoutPasswords(report: StepReport): StepReport {
   const { step } = report;
   if (step.kind === "define-domain" && step.otherwise !== undefined) {
@@ -113,7 +107,6 @@ const classKeys: Readonly<Record<Outcome, readonly string[]>> = {
   skipped: [],
 };
 
-/** Returns the classes that a promise defines for an outcome, through CFEngine's `body classes` attributes. */
 export function outcomeClasses(promise: EnvironmentPromise, outcome: Outcome): readonly string[] {
   return classKeys[outcome].flatMap((key) => promise.classes[key] ?? []);
 }

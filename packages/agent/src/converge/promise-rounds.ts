@@ -4,7 +4,6 @@ import type { PromiseReport } from "./pass-report.ts";
 import type { PromiseLocks } from "./promise-locks.ts";
 import { outcomeClasses, reportUnplanned } from "./promise-outcome.ts";
 
-/** Evaluates each promise of a convergence run once, in the order that `depends_on` requires. */
 export class PromiseRounds {
   readonly #pass: Pick<Pass, "run">;
   readonly #locks: PromiseLocks | undefined;
@@ -23,12 +22,10 @@ export class PromiseRounds {
     this.#locks = locks;
   }
 
-  /** The reports in policy order. */
   get reports(): readonly PromiseReport[] {
     return [...this.#order].flatMap((key) => this.#done.get(key)?.report ?? []);
   }
 
-  /** Returns the classes that the outcomes so far define and that are not yet in `holding`. */
   definedClasses(holding: ReadonlySet<string>): readonly string[] {
     const defined = [...this.#done.values()].flatMap(({ promise, report }) => outcomeClasses(promise, report.outcome));
     return [...new Set(defined)].filter((name) => !holding.has(name));
@@ -53,10 +50,6 @@ export class PromiseRounds {
     }
   }
 
-  /**
-   * Runs the promises without dependencies, then their dependents, and so on. Promises whose dependencies cannot be met
-   * are skipped.
-   */
   async #runInOrder(promises: readonly EnvironmentPromise[]): Promise<void> {
     let waiting = promises;
     while (waiting.length > 0) {
@@ -73,7 +66,6 @@ export class PromiseRounds {
     }
   }
 
-  /** Describes the unmet dependency of each promise that has one. */
   #obstacles(waiting: readonly EnvironmentPromise[]): ReadonlyMap<EnvironmentPromise, string> {
     const obstacles = new Map<EnvironmentPromise, string>();
     const dependent = waiting.filter(({ dependsOn }) => dependsOn.length > 0);
@@ -93,10 +85,7 @@ export class PromiseRounds {
     return obstacles;
   }
 
-  /**
-   * False if the promise failed or was interrupted, so that the next convergence run retries it regardless of
-   * `ifelapsed`.
-   */
+  /** False if the promise failed or was interrupted, so that the next run retries it regardless of `ifelapsed`. */
   #wasEvaluated(promise: EnvironmentPromise): boolean {
     const report = this.#done.get(promiseKey(promise))?.report;
     if (report === undefined) return false;
@@ -108,7 +97,6 @@ export class PromiseRounds {
   }
 }
 
-/** Whether a dependency is met: it was kept or repaired or, in a dry run, would be repaired. */
 function isMet({ outcome, steps }: PromiseReport): boolean {
   return outcome === "kept" || outcome === "repaired" || steps.some(({ result }) => result === "planned");
 }

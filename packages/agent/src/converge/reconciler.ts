@@ -10,9 +10,7 @@ interface Dependencies extends Pick<HostContext, "agent" | "home" | "eventLog"> 
   readonly passes: Pick<FleetPass, "run">;
 }
 
-/**
- * Performs one convergence run at a time, periodically and on request. A request during a run schedules one more run.
- */
+/** Performs one convergence run at a time. A request during a run schedules one more run. */
 export class Reconciler implements Service {
   lastReport: PassReport | undefined;
   running: Promise<void> | undefined;
@@ -39,10 +37,7 @@ export class Reconciler implements Service {
     });
   }
 
-  /**
-   * Requests a run, unless the current run loaded the change itself. Otherwise a policy that evaluates differently each
-   * time would cause endless runs.
-   */
+  /** Ignores a change that the current run loaded, or a policy that varies at each load would cause endless runs. */
   onPolicyChanged(): void {
     if (!this.#isLoadingPolicy) this.request();
   }

@@ -23,10 +23,6 @@ interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
-/**
- * Wraps every guest start by the agent: acquire the disks, check the state record, restore it, apply policy on top,
- * start the guest paused, and record the new state.
- */
 export class StartPreparer {
   readonly #deps: Dependencies;
   readonly #applied: AppliedDefinitions;
@@ -36,10 +32,7 @@ export class StartPreparer {
     this.#applied = new AppliedDefinitions(dependencies.config);
   }
 
-  /**
-   * @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; any error of
-   * the hypervisor
-   */
+  /** @throws AgentError REFUSED if the guest lacks the state it last wrote; DiskAccessError; hypervisor errors */
   prepare(guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>): Promise<void> {
     return this.#deps.diskAccess.use(guest, "start", async (acquire) => {
       await this.#prepare(guest, required, this.#deps.replicas.guard(guest, acquire));
@@ -108,8 +101,7 @@ export class StartPreparer {
   }
 
   /**
-   * Restores the recorded definition and the policy text it was built from. Convergence then applies only later policy
-   * changes, as it would have on the previous host.
+   * Also restores the recorded policy text, so that convergence applies only later changes, as on the previous host.
    */
   async #define(record: StoredRecord): Promise<void> {
     const { records } = this.#deps;
@@ -121,8 +113,7 @@ export class StartPreparer {
       if (policy === undefined) this.#applied.forget(uuid);
       else this.#applied.put(uuid, { stated: policy.stated, applied });
     } catch {
-      // A full state disk must not prevent a failover. Policy is then compared as for a definition seen for the first
-      // time.
+      // A full state disk must not prevent a failover. The definition then counts as seen for the first time.
     }
     records.markApplied(record);
   }

@@ -23,14 +23,11 @@ export class PolicyState {
   /** Resolves volumes against the most recently read storage pools. */
   resolveVolume: VolumeResolver | undefined;
 
-  /** Undefined for a guest that the policy does not name. */
   modeOf(guest: GuestId): Mode | undefined {
     return this.guests.get(guest)?.mode;
   }
 
-  /**
-   * Whether the promise lacks a definition for the guest, so that only a state record can define it on another host.
-   */
+  /** Whether the promise lacks a definition, so that only a state record can define the guest on another host. */
   needsDefinition(guest: GuestId): boolean {
     const promise = this.promises.get(guest);
     return (
@@ -38,7 +35,6 @@ export class PolicyState {
     );
   }
 
-  /** Whether the guest runs in a cloud or in vSphere instead of on a host of the fleet. */
   isManaged(guest: GuestId): boolean {
     return isManagedType(this.promises.get(guest)?.type ?? "");
   }

@@ -13,9 +13,7 @@ import type { EventLog } from "./events/event-log.ts";
 import type { ObservedDomains } from "./observed-domains.ts";
 import type { Ownership } from "./ownership.ts";
 
-/**
- * Events that services emit to higher layers. Delivery is synchronous; all subscriptions are in `daemon/services.ts`.
- */
+/** Events to higher layers. Delivery is synchronous; all subscriptions are in `daemon/services.ts`. */
 export interface HostEvents {
   /** The protocol requests an action. The result must be delivered in a later turn of the event loop. */
   action: [Action];
@@ -25,7 +23,6 @@ export interface HostEvents {
   fatal: [unknown];
   "domain-event": [LifecycleEvent];
   "guest-signal": [GuestId, GuestSignal];
-  /** A domain's definition may have changed. */
   "domain-changed": [GuestId];
   /** The protocol has seen the result of a poll. */
   "domains-polled": [];
@@ -46,7 +43,6 @@ export interface HostEvents {
   "promised-guests-changed": [];
 }
 
-/** Dependencies available to every service. Each service picks the members that it uses. */
 export interface HostContext {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;
@@ -60,9 +56,7 @@ export interface HostContext {
   readonly ownership: Ownership;
 }
 
-/** Access to the current signed member list. */
 export interface Membership {
   readonly members: MemberDocument;
-  /** Whether this host has been removed from the member list. */
   readonly isRemoved: boolean;
 }

@@ -7,7 +7,6 @@ export class DomainState {
   uris: ReadonlyMap<string, string> = new Map();
   /** Undefined before the first successful poll. */
   observation: { readonly what: Observation; readonly bootMs: number } | undefined;
-  /** Why a hypervisor does not respond. */
   problem: string | undefined;
 
   get isReachable(): boolean {

@@ -1,7 +1,6 @@
 import type { GuestId, Host, HostId } from "@berth/claims";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 
-/** A read-only view of the ownership protocol. Each call returns the current state. */
 export class Ownership {
   readonly #machine: Host;
   readonly #clock: HostClock;
@@ -19,7 +18,7 @@ export class Ownership {
     return this.guest(guest)?.owned === true;
   }
 
-  /** Returns the configuration, lease and holds. Cheaper than `view` because it omits the guests. */
+  /** Cheaper than `view` because it omits the guests. */
   standing() {
     return this.#machine.summary(this.#clock.now());
   }
@@ -37,7 +36,6 @@ export class Ownership {
     return this.#machine.placementSnapshot(this.#clock.now());
   }
 
-  /** Returns the reason why this host would refuse a live migration of the guest, if any. */
   refusesArrival(guest: GuestId, from: HostId): string | undefined {
     return this.#machine.refusesArrival(guest, from, this.#clock.now());
   }

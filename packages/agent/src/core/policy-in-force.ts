@@ -1,6 +1,5 @@
 import { type Diagnostic, type EnvironmentPromise, formatPosition, type GuestPromise } from "@berth/model";
 
-/** The active policy, and the diagnostics of the latest load attempt. */
 export interface PolicyInForce {
   /** Increments whenever a new policy becomes active in this agent run; 0 while there is no policy. */
   readonly generation: number;
@@ -18,7 +17,6 @@ export interface PolicyInForce {
   readonly bad: boolean;
 }
 
-/** Returns the error that kept the latest policy from becoming active, or undefined if that policy is active. */
 export function policyProblem({ bad, diagnostics }: PolicyInForce): string | undefined {
   const first = bad ? diagnostics.find(({ severity }) => severity === "error") : undefined;
   return first === undefined ? undefined : `${formatPosition(first.position)}: ${first.message}`;

@@ -26,14 +26,9 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "members">;
 }
 
-/**
- * Resolution of `os.uptime()`. Wake-ups are rounded up to it, since the boot clock would otherwise see them as early.
- */
+/** Resolution of `os.uptime()`. Wake-ups are rounded up to it, or the boot clock would see them as early. */
 const tickMs = 10;
-/**
- * Upper limit on a timer's delay, to stay within the range of Node's timers. The state machine normally asks for
- * seconds.
- */
+/** Keeps a delay within the range of Node's timers. The state machine normally asks for seconds. */
 const timerMaxMs = 60_000;
 
 export class ProtocolLoop {
@@ -80,19 +75,17 @@ export class ProtocolLoop {
     return this.#loop.ended;
   }
 
-  /** The current configuration. It does not depend on the time, so the last clock reading is reused. */
+  /** The configuration does not depend on the time, so the last clock reading is reused. */
   get config(): Configuration {
     const { machine, clock } = this.#deps;
     return machine.summary(this.#steppedAt ?? clock.now()).config;
   }
 
-  /** Handles the start event and schedules the fleet-wide wake-ups. */
   start(event: StartEvent): void {
     this.handle(event);
     if (!this.ended) this.#scheduleCommonWake(this.config.profile.renewMs);
   }
 
-  /** Handles one event. Events are ignored once the loop has ended. */
   handle(event: HostEvent): void {
     this.#loop.handle(event);
   }
@@ -133,15 +126,12 @@ export class ProtocolLoop {
     else network.send(to, message);
   }
 
-  /**
-   * Delivers a message to this host in a later turn of the event loop, so that the batch completes before the reply
-   * arrives.
-   */
+  /** Delivers in a later turn of the event loop, so that the batch completes before the reply arrives. */
   #toSelf(message: Message): void {
     setImmediate(() => this.handle({ kind: "message", from: this.#deps.network.self, message }));
   }
 
-  /** Sets the wake-up timer. Timers do not count system suspend, so a timer that spans one fires late. */
+  /** Timers do not count system suspend, so a timer that spans one fires late. */
   #schedule(nextWakeMs: number, now: Now): void {
     clearTimeout(this.#timer);
     const visible = Math.ceil(nextWakeMs / tickMs) * tickMs;

@@ -3,10 +3,7 @@ import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { HostContext } from "./host-context.ts";
 import { type NoticeHandlers, type NoticeOf, retainMembers, type Service } from "./service.ts";
 
-/**
- * A value that each host publishes about itself and caches for every peer. Delivery is best effort, so no guarantee may
- * depend on it.
- */
+/** Each host publishes its own value and caches its peers'. Delivery is best effort; no guarantee may depend on it. */
 export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Service {
   readonly handlers: NoticeHandlers;
   readonly #context: Pick<HostContext, "clock" | "network">;
@@ -15,10 +12,7 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
   readonly #received = new Map<HostId, { readonly value: NoticeOf<Kind>; readonly bootMs: number }>();
   #published = { whole: "", significant: "", bootMs: 0 };
 
-  /**
-   * @param own returns this host's value, or undefined while there is none
-   * @param significant selects the part of the value whose changes are published immediately
-   */
+  /** @param significant selects the part of the value whose changes are published immediately */
   constructor(
     context: Pick<HostContext, "clock" | "network">,
     kind: Kind,
@@ -34,7 +28,6 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
     };
   }
 
-  /** Returns the value and its age for every host, including this one. */
   all(): ReadonlyMap<HostId, { readonly what: NoticeOf<Kind>; readonly ageMs: number }> {
     const { clock, network } = this.#context;
     const nowMs = clock.now().bootMs;

@@ -11,13 +11,9 @@ export type NoticeHandlers = {
 export interface Service {
   /** Called once the protocol and the peer network run. Services start one after the other. */
   start?(): unknown;
-  /**
-   * May be called without `start`. All services stop concurrently, and a returned promise is awaited for a limited
-   * time.
-   */
+  /** May be called without `start`. All services stop concurrently and are awaited for a limited time. */
   stop?(): unknown;
   tick?(): void;
-  /** Interval between calls of `tick`. @default 1000 */
   readonly tickMs?: number;
   /** Called for each new connection: the peer may have restarted, and notices may have been lost. */
   onPeerUp?(host: HostId): void;

@@ -14,7 +14,6 @@ export interface LastHost {
   readonly busy: readonly GuestId[];
 }
 
-/** Returns the reason why the host cannot leave, or undefined if it can. */
 export function whyNotLeave({ self, members, config, busy }: LastHost): string | undefined {
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   if (others.length > 0) return `${others.join(", ")} are also members of the fleet, and may start its guests`;
@@ -23,10 +22,7 @@ export function whyNotLeave({ self, members, config, busy }: LastHost): string |
   return busy.length > 0 ? `${busy.join(", ")} are being started or changed: try again when that is done` : undefined;
 }
 
-/**
- * Empties the dead-man's guest list, so that it pauses no guest from its next poll on. @throws AgentError
- * DEAD_MAN_FEED_FAILED
- */
+/** The dead-man pauses no guest from its next poll on. @throws AgentError DEAD_MAN_FEED_FAILED */
 export function freeGuests(link: DeadManLink): void {
   const feed = link.readFeed();
   if (feed !== undefined) link.writeFeed({ ...feed, guests: [] });

@@ -8,10 +8,7 @@ import type { Services } from "./services.ts";
 const waitMs = { min: 3_000, max: 8_000 };
 const pollMs = 20;
 
-/**
- * Path of a marker file, created by whatever stops the agent together with its guests, as at host shutdown. A long
- * lease would then only delay their failover.
- */
+/** Marks that the guests stop with the agent, as at host shutdown. A long lease would only delay their failover. */
 function finalStopPath(runDir: string): string {
   return join(runDir, "final-stop");
 }
@@ -20,10 +17,7 @@ export function forgetFinalStop(runDir: string): void {
   rmSync(finalStopPath(runDir), { force: true });
 }
 
-/**
- * Requests the long lease that keeps guests running until the next agent starts. Returns within a bounded time, whether
- * or not the lease is granted.
- */
+/** Requests a long lease that keeps guests running until the next agent starts. The wait for it is bounded. */
 export async function prepareRestart(services: Services): Promise<void> {
   const { agent, protocol, ownership, store } = services;
   if (agent.restartGraceSeconds === 0 || existsSync(finalStopPath(agent.runDir)) || !votersGrantHolds(services)) return;
@@ -36,10 +30,7 @@ export async function prepareRestart(services: Services): Promise<void> {
   await delay(0);
 }
 
-/**
- * Whether a majority of the voters may support long leases. Release 0.1.0 does not, and requests to it would be
- * repeated indefinitely.
- */
+/** Release 0.1.0 does not support long leases, and requests to it would be repeated indefinitely. */
 function votersGrantHolds({ protocol, network }: Services): boolean {
   const { voters } = protocol.config;
   const unable = network

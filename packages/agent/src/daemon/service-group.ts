@@ -4,7 +4,6 @@ import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Service } from "../core/service.ts";
 
-/** Drives the lifecycle of all services, in the order given. */
 export class ServiceGroup {
   readonly #services: readonly Service[];
   readonly #timers: WallTicks[] = [];

@@ -1,7 +1,4 @@
-/**
- * Builds the agent's services from the bottom up and connects them. A service calls only services that were built
- * before it and reports upwards through events. Every subscription is in `subscribe`.
- */
+/** A service calls only services that were built before it, and reports upwards through the events in `subscribe`. */
 
 import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
@@ -63,7 +60,6 @@ import { StoreProber } from "../storage/store-prober.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
 
-/** The resources that `start-agent.ts` opens. */
 export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
   readonly key: HostKey;
   readonly networkKey: Uint8Array | undefined;

@@ -1,7 +1,6 @@
 /**
- * Logging to standard error that cannot harm the dead-man. Node buffers without limit what a hung log daemon does not
- * read, and ends the process when the log daemon is gone. The dead-man must survive both, so excess lines are counted
- * and dropped, and write errors are ignored.
+ * Node buffers without limit what a hung log daemon does not read, and exits when the daemon is gone. The dead-man must
+ * survive both, so excess lines are counted and dropped, and write errors are ignored.
  */
 import type { Writable } from "node:stream";
 

@@ -7,7 +7,6 @@ export interface DeadManSources {
   readonly agent: AgentConfig;
 }
 
-/** Derives the dead-man's settings from the host's configuration. The dead-man connects to the QEMU hypervisor. */
 export function configuredDeadMan({ config, agent }: DeadManSources): DeadManSettings {
   return {
     ...defaultDeadManSettings,

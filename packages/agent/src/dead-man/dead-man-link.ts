@@ -5,7 +5,6 @@ export interface DeadManHeartbeat {
   /** Increments with every poll. A restarted dead-man counts from the beginning, with another `pid`. */
   readonly poll: number;
   readonly bootId: string;
-  /** The dead-man's own clocks at this poll. */
   readonly at: Now;
   /** Whether the deadline in the feed has passed or is missing, in which case protected guests are being stopped. */
   readonly expired: boolean;
@@ -13,31 +12,19 @@ export interface DeadManHeartbeat {
   readonly expiredMs?: number;
   /** Whether the dead-man's libvirt connection works. Without it the dead-man can kill guests but not suspend them. */
   readonly libvirtUp: boolean;
-  /**
-   * State of the watchdog device. `absent`: none is configured. `failed`: it cannot be opened or written. `stopped`: it
-   * is no longer fed, so that the host resets.
-   */
+  /** `absent`: none configured. `failed`: cannot be opened or written. `stopped`: not fed, so that the host resets. */
   readonly watchdog: "fed" | "stopped" | "failed" | "absent";
-  /**
-   * Timeout of the watchdog device; absent if the kernel does not report it. Must not exceed the protocol's bound W.
-   */
+  /** Absent if the kernel does not report it. Must not exceed the protocol's bound W. */
   readonly watchdogTimeoutMs?: number;
-  /**
-   * Messages about capabilities that the dead-man lacks, such as priority, watchdog or permission to kill. Empty when
-   * healthy.
-   */
+  /** Messages about what the dead-man lacks, such as priority, watchdog or permission to kill. Empty when healthy. */
   readonly degraded: readonly string[];
-  /**
-   * Guests that have released their disks and not yet reacquired them. Read by the dead-man after a restart. @default
-   * none
-   */
+  /** Guests that released their disks and have not reacquired them. Read by a restarted dead-man. @default none */
   readonly withoutDisks?: readonly GuestId[];
   /** Guests that the dead-man has frozen. Only the dead-man or its successor may thaw or kill them. @default none */
   readonly frozen?: readonly FrozenGuest[];
 }
 
 export type DeadManLiveness =
-  /** A new heartbeat that is recent by this process's clocks. Results in one `dead-man-alive` event. */
   | { readonly kind: "alive"; readonly heartbeat: DeadManHeartbeat }
   /** No new heartbeat since the last call, or only a stale one. */
   | { readonly kind: "silent"; readonly ageMs: number }
@@ -48,15 +35,10 @@ export type DeadManLiveness =
 
 /** The agent's side of the dead-man's files in tmpfs. Synchronous: the files are small and in memory. */
 export interface DeadManLink {
-  /**
-   * Reads the feed that an earlier agent run left in this boot, for the `start` event. Undefined if absent or damaged.
-   */
+  /** Reads the feed that an earlier agent run left in this boot. Undefined if absent or damaged. */
   readFeed(): DeadManFeed | undefined;
   /** Replaces the feed; the dead-man's next poll sees it. @throws AgentError DEAD_MAN_FEED_FAILED */
   writeFeed(feed: DeadManFeed): void;
-  /**
-   * Reads the heartbeat and then the clock. In the opposite order, preemption between the two reads would look like a
-   * clock mismatch. Call every 100 to 500 ms.
-   */
+  /** Call every 100 to 500 ms. Reads the clock after the heartbeat, or preemption would look like a clock mismatch. */
   checkLiveness(clock: () => Now): DeadManLiveness;
 }

@@ -25,11 +25,7 @@ const clockToleranceMs = 20;
 /** A heartbeat older than this is stale, even if its poll number is new. @default 2 s: the protocol's liveness limit */
 const aliveMs = 2_000;
 
-/**
- * Opens the agent's side of the link and creates the run directory. The directory must be on a tmpfs so that writes
- * never wait for a disk; a feed from an earlier boot would be recognized by its boot ID anyway.
- * @throws AgentError DEAD_MAN_FEED_FAILED if the directory cannot be created
- */
+/** `runDir` must be on a tmpfs, so that writes never wait for a disk. @throws AgentError DEAD_MAN_FEED_FAILED */
 export function openDeadManLink(runDir: string, bootId: string): DeadManLink {
   try {
     mkdirSync(runDir, { recursive: true, mode: 0o700 });

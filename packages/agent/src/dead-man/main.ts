@@ -1,4 +1,3 @@
-/** Standalone entry point of the dead-man, for a systemd unit that should load no other part of Berth. */
 import { parseArgs } from "node:util";
 import { defaultDeadManSettings, runDeadMan } from "./run-dead-man.ts";
 

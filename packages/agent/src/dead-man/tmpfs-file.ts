@@ -1,15 +1,10 @@
-/**
- * Format version of the small tmpfs files that one process writes and another reads. A file is one checksummed line of
- * JSON and is replaced by rename, so the reader sees either the old or the new content. Files are not synced, since
- * they are not meant to survive a reboot.
- */
+/** Each file is one checksummed line of JSON, replaced by rename and never synced: it need not survive a reboot. */
 import { renameSync, writeFileSync } from "node:fs";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
 const layout = 1;
 
-/** Replaces the file atomically. File system errors propagate. */
 export function replaceTmpfsFile(path: string, value: unknown): void {
   const draft = `${path}.new`;
   writeFileSync(draft, `${checksummedLine(JSON.stringify({ layout, value }))}\n`, { mode: 0o600 });

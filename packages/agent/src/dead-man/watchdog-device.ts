@@ -10,7 +10,6 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
 
-/** Interval between attempts to open the device. */
 const retryMs = 1_000;
 
 export class WatchdogDevice {
@@ -29,7 +28,6 @@ export class WatchdogDevice {
     return this.#state;
   }
 
-  /** Why the device cannot be fed; empty unless the state is `failed`. */
   get reason(): string {
     return this.#state === "failed" ? this.#reason : "";
   }
@@ -48,10 +46,7 @@ export class WatchdogDevice {
     }
   }
 
-  /**
-   * Lets the timer expire, which resets the host. The device stays open, because closing could be taken for a clean
-   * exit.
-   */
+  /** Lets the timer reset the host. The device stays open, because closing could be taken for a clean exit. */
   starve(): void {
     if (this.#file !== undefined) this.#state = "stopped";
   }
@@ -67,7 +62,6 @@ export class WatchdogDevice {
   }
 }
 
-/** Reads the device's timeout from sysfs. Returns undefined if the kernel does not report it. */
 export function watchdogTimeoutMs(path: string, sysfs = "/sys/class/watchdog"): number | undefined {
   // /dev/watchdog is the legacy name of the first device.
   const name = basename(path) === "watchdog" ? "watchdog0" : basename(path);

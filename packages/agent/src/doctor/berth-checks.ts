@@ -1,7 +1,3 @@
-/**
- * Doctor's checks of Berth's own components on this host: the state directory, the port, the systemd units, libvirt's
- * hook and the agent.
- */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -65,7 +61,6 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
   }
 }
 
-/** The checks in dependency order. */
 export const berthChecks: readonly HostCheck[] = [
   { name: "state", run: state },
   portCheck,

@@ -1,5 +1,3 @@
-/** `berth doctor`: all checks of a host, before or after it joins a fleet. */
-
 import { join } from "node:path";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -14,7 +12,6 @@ import { programsCheck } from "./programs.ts";
 import { readinessCheck } from "./readiness-check.ts";
 import { storeCheck } from "./store-check.ts";
 
-/** A check result with the part of the host that it concerns. */
 export interface Finding extends CheckResult {
   readonly part: string;
 }
@@ -30,7 +27,6 @@ const checks: readonly HostCheck[] = [
   storeCheck,
 ];
 
-/** Runs all checks concurrently and returns their findings in the order of `checks`. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   const home = homeOf(given);
   const hypervisorMembers = home?.members.members.flatMap(({ hostId, hypervisor }) => (hypervisor ? [hostId] : []));
@@ -49,9 +45,7 @@ export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   return found.flat();
 }
 
-/**
- * Returns undefined if the host is in no fleet or its fleet files cannot be read. The agent check reports the latter.
- */
+/** Undefined if the host is in no fleet or its fleet files are unreadable. The agent check reports the latter. */
 function homeOf({ root, config, isMember }: CheckedHost): FleetHome | undefined {
   try {
     return isMember ? openFleetHome(join(root, config.stateDir)) : undefined;

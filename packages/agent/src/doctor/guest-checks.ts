@@ -1,7 +1,3 @@
-/**
- * Doctor's checks of what guests need: a responsive hypervisor, a policy without errors, and disks that are safe for
- * failover.
- */
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
 import { typesToQuery } from "@berth/runtime/config/berth-config";

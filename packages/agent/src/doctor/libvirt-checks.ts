@@ -13,7 +13,6 @@ import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warnin
 const denials = "look for AppArmor or SELinux denials in `journalctl -b`";
 const needsRoot = warning("not checked: it needs root", "run `berth doctor` as root");
 
-/** Returns the QEMU URI if guests run on the local machine, otherwise undefined. */
 function localQemu({ config, root }: CheckedHost): string | undefined {
   const uri = uriOf("kvm", config) ?? "";
   return root === "" && !config.embedded && /^qemu(\+unix)?:\/\/\/system/.test(uri) ? uri : undefined;

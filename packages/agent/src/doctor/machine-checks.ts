@@ -1,4 +1,3 @@
-/** Doctor's checks of the machine: host name, clock, virtualization support and watchdog. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { uriOf } from "@berth/runtime/config/berth-config";
@@ -62,7 +61,6 @@ async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckRes
   return failure(`the configured device ${agent.watchdog} does not exist`, how);
 }
 
-/** The checks in the order in which a host is set up. */
 export const machineChecks: readonly HostCheck[] = [
   { name: "name", run: name },
   { name: "clock", run: clock },

@@ -11,7 +11,6 @@ const codes: readonly string[] = [
   "CLOCK_SKEW",
 ] satisfies FindingCode[];
 
-/** Reports the running agent's findings about the network between this host and its peers. */
 export const networkCheck: HostCheck = { name: "peers", run };
 
 async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {

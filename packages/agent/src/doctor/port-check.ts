@@ -8,10 +8,7 @@ import { listed } from "../status/findings/finding.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
-/**
- * Checks that this host and its peers reach each other's ports. Without a running agent, checks that the peer port is
- * free.
- */
+/** Checks that this host and its peers reach each other's ports or, without an agent, that the peer port is free. */
 export const portCheck: HostCheck = { name: "port", run };
 
 async function run({ agent, isMember, memberName, hostname, peerCount }: CheckedHost): Promise<readonly CheckResult[]> {
@@ -56,7 +53,6 @@ export function portResults({ checked_by: peers, faults }: PortCheck, self: stri
   );
 }
 
-/** Listens briefly on the address, and returns the reason if that fails. */
 async function whyNotFree(address: string): Promise<string | undefined> {
   const [, , where = "", , number = ""] = address.split("/");
   const server = createServer();

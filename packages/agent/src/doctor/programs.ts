@@ -1,7 +1,4 @@
-/**
- * The programs that Berth and its scripts run. `test/platform/deploy/programs.test.ts` keeps this list and the
- * package's relations complete.
- */
+/** `test/platform/deploy/programs.test.ts` keeps this list and the Debian package's relations complete. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { seedDirectory } from "@berth/domain-xml";
@@ -11,20 +8,14 @@ export interface ProgramPackage {
   readonly programs: string;
   /** The Debian package relation. `essential` packages are on every Debian system and are not declared. */
   readonly relation: "essential" | "Depends" | "Recommends" | "Suggests";
-  /**
-   * Where doctor requires the programs: on every host, on hosts that run guests, or on hosts where the given path
-   * exists.
-   */
+  /** Doctor requires the programs on every host, on hosts that run guests, or where the given path exists. */
   readonly neededBy?: "all" | "guests" | `/${string}`;
-  /** Another program that can be used instead. */
   readonly alternative?: string;
 }
 
 const essential = (programs: string): ProgramPackage => ({ programs, relation: "essential", neededBy: "all" });
 
-/**
- * The programs by Debian package. Storage backends and fence devices name their own package when a program is missing.
- */
+/** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
     "cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv readlink rm seq sha256sum sleep sort stat tail timeout touch uname",

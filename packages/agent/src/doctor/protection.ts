@@ -1,4 +1,3 @@
-/** Reports what protects each promised guest from split brain, and whether its storage contributes to that. */
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
@@ -9,7 +8,6 @@ import { lateWriteStoppers } from "../policy/write-protection.ts";
 import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
 
-/** Returns one result per group of guests with the same protection. */
 export function protectionOf(
   guests: readonly GuestPromise[],
   { agent, isMember, memberName }: CheckedHost,
@@ -33,10 +31,7 @@ export function protectionOf(
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }
 
-/**
- * Returns one result per file system that holds guest disks, and one per other backend. Remote storage is not accessed,
- * because it may hang.
- */
+/** Remote storage is not accessed, because it may hang. */
 export function storageOf(guests: readonly GuestPromise[], host: DiskHost): readonly CheckResult[] {
   const disks = guests
     .filter(({ hostHolds }) => hostHolds)

@@ -5,7 +5,6 @@ import type { GuestItem } from "../status/items/status-items.ts";
 import { blockedText, isBlocked } from "../status/views/failover-text.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** Reports the running agent's readiness results: guests that could not fail over to this host, or away from it. */
 export const readinessCheck: HostCheck = { name: "failover", run, forGuests: true };
 
 async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {

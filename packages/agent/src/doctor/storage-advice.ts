@@ -7,10 +7,7 @@ import { type CheckResult, warning } from "./host-check.ts";
 /** Disks examined concurrently. The limit is low because each Ceph tool uses 60 MB of memory. */
 const concurrency = 4;
 
-/**
- * Collects the storage backends' advice on the disks of guests that may run here. Guests with the same advice share one
- * result.
- */
+/** Guests with the same advice share one result. */
 export async function storageAdvice(
   guests: readonly GuestPromise[],
   disks: DiskHost,
@@ -35,7 +32,7 @@ export async function storageAdvice(
   );
 }
 
-/** Finds guests that share a replicated store. All volumes of such a store change their role together. */
+/** All volumes of a replicated store change their role together. */
 export function sharedReplicas(uses: readonly { readonly name: string; readonly disk: ClassifiedDisk }[]) {
   const byStore = Map.groupBy(
     uses,

@@ -3,7 +3,6 @@ import { agentClient } from "../api/client.ts";
 import type { StoreItem } from "../status/items/status-items.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** Reports the results of the running agent's store probes. */
 export const storeCheck: HostCheck = { name: "stores", run, forGuests: true };
 
 const remedies = {

@@ -13,7 +13,7 @@ const actionCodes: Readonly<Record<Action["kind"], readonly [code: string, done:
   "clear-autostart": ["AUTOSTART_CLEARED", "no longer autostarted by libvirt"],
 };
 
-/** Returns the log event for a completed action. The protocol logs failed actions itself. */
+/** The protocol logs failed actions itself. */
 export function actionEvent({ kind, guest, why }: Action, { outcome, reason }: ActionResult): LogEvent | undefined {
   if (outcome !== "done" || kind === "fence-disk") return undefined;
   if (kind === "shutdown" && reason !== undefined)

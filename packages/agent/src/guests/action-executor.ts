@@ -42,33 +42,21 @@ export interface ActionDependencies {
   readonly onStarted?: (guest: GuestId) => Promise<void>;
   /** Runs `start` with the guest listed as the agent's own start, so that libvirt's hook permits it. */
   readonly ownStart: (guest: GuestId, start: () => Promise<void>) => Promise<void>;
-  /** Returns the guest's last observed state, which determines how it is started or resumed. */
   readonly stateOf: (guest: GuestId) => string | undefined;
   readonly shutdownTimeoutMs: number;
-  /**
-   * Fences a host off from a guest's disks. Resolves with a description of how that was done, or rejects with the
-   * reason.
-   */
+  /** Resolves with a description of how the host was fenced off from the guest's disks. */
   readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
-  /** Concurrency limit per lane. @default the limits for libvirt */
   readonly laneSlots?: Readonly<Record<LaneName, number>>;
-  /** Source of event loop backpressure. @default this process's event loop */
   readonly loop?: Pick<LoopBackpressure, "whenResponsive">;
 }
 
-/**
- * Deadlines in ms, after which an action is reported as failed and its connection is replaced. The protocol gives up at
- * 60 s.
- */
+/** In ms. Afterwards the action is reported as failed and its connection is replaced. The protocol gives up at 60 s. */
 const deadlines = { "start-paused": 55_000, resume: 5_000, suspend: 5_000, destroy: 30_000, "clear-autostart": 5_000 };
 
 /** With more actions than this in progress, starts and resumes wait until the event loop is responsive. @default 4 */
 const unpacedActionsMax = 4;
 
-/**
- * Fraction of the remaining lease for which a resume may wait for a responsive event loop. @default 1/8: after twenty
- * waits in a row some of the lease remains
- */
+/** Share of the remaining lease that a resume may wait for the event loop. Some lease remains after twenty waits. */
 const resumeShare = 1 / 8;
 
 /** Longest wait for a guest to shut down before the protocol repeats the request. @default 10 s, as in the protocol */
@@ -76,10 +64,7 @@ const shutdownWaitMaxMs = 10_000;
 
 const liveTag = { tag: "live" } as const;
 
-/**
- * Executes the protocol's actions. Actions for different guests run concurrently. Each kind has its own concurrency
- * limit, so a suspend or destroy never waits behind a start.
- */
+/** Each kind of action has its own concurrency limit, so a suspend or destroy never waits behind a start. */
 export class ActionExecutor {
   readonly #deps: ActionDependencies;
   readonly #lanes: ActionLimiter;
@@ -128,10 +113,7 @@ export class ActionExecutor {
     );
   }
 
-  /**
-   * Runs an action, merging duplicate suspends and destroys. The protocol repeats these every second until it sees
-   * their effect, so one unresponsive guest would otherwise fill all slots.
-   */
+  /** The protocol repeats suspends and destroys every second, so one hung guest would otherwise fill all slots. */
   async #runDeduplicated(action: Action): Promise<void> {
     const run = () =>
       this.#lanes.run(laneOf(action), async () => {
@@ -210,10 +192,7 @@ export class ActionExecutor {
     if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "it was already reported as failed");
   }
 
-  /**
-   * Throws if the resume's deadline has passed. Checked immediately before the hypervisor call, since any earlier step
-   * may have been slow.
-   */
+  /** Call immediately before the hypervisor call, since any earlier step may have been slow. */
   #requireUnexpired(action: Extract<Action, { kind: "resume" }>): void {
     this.#requireInProgress(action);
     if (eitherPassed(action.notAfter, this.#deps.clock.now())) {
@@ -262,10 +241,7 @@ export class ActionExecutor {
   }
 }
 
-/**
- * Throws unless the guest has a managed save. After `virsh save` to a file that libvirt does not track, a start would
- * boot the guest and invalidate that file.
- */
+/** After `virsh save` to a file that libvirt does not track, a start would boot the guest and invalidate that file. */
 async function requireSave(guest: GuestId, hypervisor: Hypervisor): Promise<void> {
   const { domains } = await hypervisor.observe();
   if (domains.find(({ name }) => name === guest)?.managedSave !== true)
@@ -295,7 +271,6 @@ function lockedDiskOf(error: unknown): LockedDisk | undefined {
 /** The guest's memory was saved manually, so only an operator can restore it. */
 class SavedManually extends AgentError {}
 
-/** The guest was asked to shut down but is still running. */
 class ShutdownPending extends AgentError {}
 
 /** The resume was never issued. Unlike a failed resume, it cannot take effect later. */
@@ -305,7 +280,7 @@ function forceKey({ kind, guest }: Action): string {
   return `${kind} ${guest}`;
 }
 
-/** Whether the action is subject to backpressure. Actions that add load may wait; those that stop guests must not. */
+/** Actions that add load may wait; those that stop guests must not. */
 function isPaced({ kind }: Action): boolean {
   return kind === "start-paused" || kind === "resume";
 }

@@ -22,10 +22,7 @@ export const laneSlots: Readonly<Record<LaneName, number>> = {
   fences: 16,
 };
 
-/**
- * Slots per lane for the embedded hypervisor. It writes its whole state once per batch of concurrent changes, so
- * queuing would cause more writes.
- */
+/** The embedded hypervisor writes its whole state per batch of concurrent changes, so queuing would add writes. */
 export const embeddedLaneSlots: Readonly<Record<LaneName, number>> = {
   starts: 16,
   resumes: 16,

@@ -1,9 +1,6 @@
 import { AgentError } from "@berth/runtime/agent-error";
 
-/**
- * A deadline counts down in steps of this length. Event loop delays are not counted, since the response may have been
- * waiting for this process.
- */
+/** Deadlines count down in steps, which omits event loop delays: the response may have waited for this process. */
 const stepMs = 250;
 /** Limit on how far event loop delays can extend a deadline: the protocol abandons an action at 60 s. */
 const extendedMaxMs = 30_000;

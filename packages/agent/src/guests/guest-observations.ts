@@ -15,7 +15,6 @@ export interface GuestRun {
   readonly agentUp?: boolean;
 }
 
-/** Converts the complete list of domains. `runOf` is called for active domains only. */
 export function guestObservations(
   domains: readonly ObservedDomain[],
   runOf: (domain: ObservedDomain) => GuestRun,

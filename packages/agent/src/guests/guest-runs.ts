@@ -18,17 +18,11 @@ interface KnownRun extends GuestRun {
 
 /** How long a cached process is trusted before it is checked again. @default 10 s */
 const recheckMs = 10_000;
-/**
- * Interval between the first `searches` attempts to find a pid file. The file may be missing right after a start, and
- * some drivers never write one.
- */
+/** The pid file is searched for repeatedly: it may be missing right after a start, and some drivers write none. */
 const searchMs = 1_000;
 const searches = 3;
 
-/**
- * Caches each guest's process and start time. They are looked up from libvirt's pid files once per run, because reading
- * a thousand files would dominate the cost of a poll. Lifecycle events invalidate the cache.
- */
+/** Caches each guest's process and start time, because reading a thousand pid files would dominate a poll's cost. */
 export class GuestRuns {
   readonly #paths: ProcessPaths;
   readonly #nowMs: () => number;
@@ -59,7 +53,7 @@ export class GuestRuns {
     return found;
   }
 
-  /** Invalidates the cached run after a lifecycle change. `ended` means that the next lookup belongs to a new run. */
+  /** `ended` means that the next lookup belongs to a new run. */
   forget(name: string, ended: boolean): void {
     const known = this.#known.get(name);
     if (known === undefined) return;
@@ -80,13 +74,11 @@ export class GuestRuns {
   }
 }
 
-/** Converts a process's start ticks to wall-clock time. Returns the current time if there is no process. */
 function startOf(startTicks: number | undefined): number {
   if (startTicks === undefined) return Date.now();
   return Math.round(Date.now() - (bootSeconds() - startTicks / ticksPerSecond) * 1000);
 }
 
-/** Seconds since boot, at the 10 ms resolution of the ticks. */
 function bootSeconds(): number {
   try {
     return Number(readUtf8("/proc/uptime", "state").split(" ", 1)[0]);

@@ -1,6 +1,5 @@
 /**
- * Persists the guest types that this host has ever had. A poll that omitted a hypervisor would report its guests as
- * off, so every hypervisor that was ever used is polled from startup, even if the current policy does not mention it.
+ * Every hypervisor that this host ever used is polled, because a poll that omitted one would report its guests as off.
  */
 import { join } from "node:path";
 import { type GuestType, guestTypes, isGuestType } from "@berth/model";
@@ -57,9 +56,7 @@ function readKnown(stateDir: string): string | undefined {
   }
 }
 
-/**
- * Parses the file; returns undefined if a line is not a guest type. An unterminated last line may be a unique prefix.
- */
+/** Undefined if a line is not a guest type. An unterminated last line may be a unique prefix. */
 function typesIn(text: string): readonly GuestType[] | undefined {
   const last = lastLine(text);
   const candidates = guestTypes.filter((type) => last !== "" && type.startsWith(last));
@@ -72,7 +69,6 @@ function typesIn(text: string): readonly GuestType[] | undefined {
   return [...new Set([...types, ...candidates])];
 }
 
-/** Returns the text after the last newline, which is empty in a complete file. */
 function lastLine(text: string): string {
   return text.slice(text.lastIndexOf("\n") + 1);
 }

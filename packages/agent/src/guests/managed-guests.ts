@@ -11,12 +11,10 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** Pseudo-URI shared by all clouds. */
 export const managedUri = "managed:";
 
 const emptyResults: XmlResults = { texts: new Map(), refused: new Map() };
 
-/** An in-memory hypervisor that records which cloud guests this host manages. */
 export class ManagedGuests implements Hypervisor {
   readonly uri = managedUri;
   readonly alive = true;

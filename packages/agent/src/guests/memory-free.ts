@@ -19,9 +19,7 @@ export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1
   return Math.floor((totalKib - reserveKib) * overcommit);
 }
 
-/**
- * Returns the kernel's estimate of available memory (MemAvailable in proc_meminfo(5)), in KiB, rounded down to a step.
- */
+/** MemAvailable of proc_meminfo(5), rounded down to a step. */
 export function memoryFreeKib(): number {
   let text: string;
   try {
@@ -33,10 +31,7 @@ export function memoryFreeKib(): number {
   return Math.floor(kib / memoryStepKib) * memoryStepKib;
 }
 
-/**
- * A change below this fraction of free memory is reported at most once per `smallChangeMs`, because every report
- * reaches all hosts.
- */
+/** Smaller changes in free memory are reported once per `smallChangeMs`, because each report reaches all hosts. */
 const smallChangeShare = 1 / 16;
 const smallChangeMs = 60_000;
 

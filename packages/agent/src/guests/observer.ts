@@ -1,9 +1,4 @@
-/**
- * Keeps the protocol's view of the hypervisors current by polling after events and at a fixed interval.
- *
- * After each poll the observer pauses for three times the poll's duration, up to `restMaxMs`, so that polling takes
- * about a quarter of the agent's and the hypervisor's time at most.
- */
+/** Polls after events and at a fixed interval. Pauses keep polling to about a quarter of the agent's time at most. */
 import { ObservationOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { PollResult } from "./host-hypervisors.ts";
@@ -13,11 +8,9 @@ export interface ObserverDependencies {
   readonly onPoll: (look: PollResult) => void;
   /** Called after every poll with the reason why a hypervisor did not respond, or with undefined if all did. */
   readonly onReachability: (problem: string | undefined) => void;
-  /** Returns the interval between polls when no events occur. */
   readonly idleMs: () => number;
 }
 
-/** Initial retry delay for an unresponsive hypervisor. The delay doubles with each failure. */
 const retryFirstMs = 250;
 const retryMaxMs = 2_000;
 
@@ -44,10 +37,7 @@ export class Observer {
     if (!this.#stopped && this.#order.request()) this.#schedule(Math.max(0, this.#restUntilMs - performance.now()));
   }
 
-  /**
-   * Signals that an action has ended. `report` passes the result to the protocol, either now or after the poll in
-   * progress.
-   */
+  /** `report` passes the result to the protocol. It is called now, or after the poll in progress. */
   actionEnded(report: () => void): void {
     this.#order.actionEnded(report);
     this.request();

@@ -1,9 +1,7 @@
 /**
- * Path of a tmpfs file that lists the guests that the agent is currently starting, for libvirt's hook.
- *
- * libvirt runs the hook before each start and waits for it. Querying the agent costs one Node process per guest, which
- * would dominate the failover of a hundred guests. The hook, a shell script, therefore checks this file first. The
- * first line is the agent's pid, which must be alive; the other lines are guest names.
+ * The hook, a shell script, first checks a tmpfs file for the guests that the agent is starting. Querying the agent
+ * costs one Node process per guest, which would dominate the failover of a hundred guests. The first line is the
+ * agent's pid, which must be alive; the other lines are guest names.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,10 +43,7 @@ export class OwnStarts {
     else this.#guests.delete(guest);
   }
 
-  /**
-   * Writes the file and ignores errors, so that a successful start is not reported as failed. The hook trusts a stale
-   * entry for only three seconds.
-   */
+  /** A write error must not fail a successful start. The hook trusts a stale entry for only three seconds. */
   #tryWrite(): void {
     try {
       this.#write();
@@ -59,8 +54,7 @@ export class OwnStarts {
 
   #write(): void {
     const draft = `${this.#path}.new`;
-    // A name with a newline would be read as two names. libvirt forbids such names, and the hook would query the agent
-    // for one.
+    // A name with a newline would be read as two. libvirt forbids such names, and the hook would query the agent.
     const names = [...this.#guests.keys()].filter((name) => !name.includes("\n"));
     writeFileSync(draft, `${[process.pid, ...names].join("\n")}\n`, { mode: 0o600 });
     renameSync(draft, this.#path);

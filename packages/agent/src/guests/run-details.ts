@@ -22,19 +22,13 @@ interface QueryState {
   readonly run: number | undefined;
   detail: RunDetail;
   times: number;
-  /** Time of the next query, by `performance.now()`; infinite while a query is in progress. */
   nextQueryMs: number;
 }
 
-/**
- * A guest is queried after every poll this many times, which outlasts any wait for its start, and then every
- * `slowIntervalMs`.
- */
+/** A guest is queried at each of this many polls, which outlast any wait for its start, then every `slowIntervalMs`. */
 const eagerTimes = 150;
 const slowIntervalMs = 10_000;
-/**
- * Limit on queries per poll. Before the first policy is loaded, all guests need a query, and there may be thousands.
- */
+/** Before the first policy is loaded, all guests need a query, and there may be thousands. */
 const queriesPerPollMax = 32;
 
 export class RunDetails {
@@ -50,7 +44,6 @@ export class RunDetails {
     return query?.run === run ? query?.detail : undefined;
   }
 
-  /** Total memory of running guests that placement does not account for. */
   get unaccountedKib(): number {
     let sum = 0;
     for (const [guest, { detail }] of this.#queries) if (this.#isUnaccounted(guest)) sum += detail.memoryKib ?? 0;
@@ -78,7 +71,6 @@ export class RunDetails {
     return this.#deps.policy.promises.get(guest)?.placement?.up === "agent";
   }
 
-  /** Whether placement leaves this guest's memory out of its accounting. */
   #isUnaccounted(guest: GuestId): boolean {
     const { policy, ownership, hypervisors } = this.#deps;
     return !policy.guests.has(guest) && !ownership.owns(guest) && hypervisors.hasMemory(guest);
@@ -116,10 +108,7 @@ export class RunDetails {
   }
 }
 
-/**
- * Whether libvirt reports that the guest agent has opened its channel. Nothing is sent to the guest, so a hung guest
- * cannot block the check.
- */
+/** Only libvirt's view of the channel is read, so a hung guest cannot block the check. */
 function isAgentConnected(domain: XmlElement): boolean {
   return childrenNamed(childNamed(domain, "devices") ?? domain, "channel").some((channel) => {
     const target = childNamed(channel, "target")?.attributes;

@@ -15,10 +15,7 @@ export interface AuditEntry {
 
 export const auditFile = "fleet-audit.jsonl";
 
-/**
- * Appends an entry and syncs it. File system errors propagate, so that an action that cannot be audited is not
- * performed.
- */
+/** File system errors propagate, so that an action that cannot be audited is not performed. */
 export function appendAudit(stateDir: string, entry: AuditEntry): void {
   appendFileSync(join(stateDir, auditFile), `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
 }
@@ -28,11 +25,7 @@ export async function appendAuditAsync(stateDir: string, entry: AuditEntry): Pro
   await appendFile(join(stateDir, auditFile), `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
 }
 
-/**
- * Returns this host's audit entries, oldest first. A line truncated by a crash is skipped.
- *
- * @throws AgentError STATE_FILE_UNAVAILABLE
- */
+/** Oldest first. A line truncated by a crash is skipped. @throws AgentError STATE_FILE_UNAVAILABLE */
 export function readAudit(stateDir: string): readonly AuditEntry[] {
   const path = join(stateDir, auditFile);
   let text: string;

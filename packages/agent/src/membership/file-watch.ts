@@ -1,10 +1,6 @@
 import { statSync } from "node:fs";
 
-/**
- * Detects that a file was replaced, by its inode, size and modification time. Polling once a second is cheaper than a
- * kernel watch and works on every file system. This process's own writes are detected too, so callers compare the
- * content.
- */
+/** Polling is cheaper than a kernel watch and works on every file system. It also detects this process's own writes. */
 export class FileWatch {
   readonly #path: string;
   #seen = "";
@@ -13,7 +9,6 @@ export class FileWatch {
     this.#path = path;
   }
 
-  /** Whether the file has changed since the previous call. The first call returns true. */
   hasChanged(): boolean {
     const now = stampOf(this.#path);
     const changed = now !== this.#seen;

@@ -42,7 +42,7 @@ export function readFleetFile(stateDir: string): FleetFile {
   });
 }
 
-/** Writes `fleet.json`. Call this after writing all other files: its presence makes the host a member of the fleet. */
+/** Call this after writing all other files: the presence of `fleet.json` makes the host a member of the fleet. */
 export function writeFleetFile(stateDir: string, file: FleetFile): void {
   writeJson(fleetPaths(stateDir).fleet, file);
 }
@@ -57,17 +57,12 @@ export function writeMemberFile(stateDir: string, document: MemberDocument): voi
   writeJson(fleetPaths(stateDir).members, document);
 }
 
-/**
- * Takes the lock that serializes changes to this host's member list and tokens. @throws AgentError STATE_FILE_LOCKED
- */
+/** Serializes changes to this host's member list and tokens. @throws AgentError STATE_FILE_LOCKED */
 export function lockFleetFiles(stateDir: string): Promise<FileLock> {
   return acquireFileLock(join(stateDir, "fleet.lock"));
 }
 
-/**
- * Reads a JSON file and validates it against a schema. Returns undefined if the file does not exist.
- * @throws AgentError FLEET_INVALID
- */
+/** Returns undefined if the file does not exist. @throws AgentError FLEET_INVALID */
 export function readJson<T>(
   path: string,
   schema: ZodType<T>,

@@ -1,7 +1,3 @@
-/**
- * Codes of warnings about policy or settings that work on a standalone host but that a fleet ignores. They are shown by
- * `berth check` on a fleet host, in the agent's status and in its log.
- */
 import { matchesMax } from "@berth/claims";
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
 import { dependenciesOf } from "@berth/policy";
@@ -15,7 +11,6 @@ export const fleetFindingCodes: ReadonlySet<string> = new Set([
   "FLEET_CLASSES_MANY",
 ]);
 
-/** Returns a warning for each feature in use that a fleet does not support. */
 export function fleetFindings(
   promises: readonly EnvironmentPromise[],
   { notOwnedState }: Pick<BerthConfig, "notOwnedState">,
@@ -54,7 +49,6 @@ function nameFindings(promises: readonly EnvironmentPromise[]): readonly Diagnos
   });
 }
 
-/** Warns once, at the first host class beyond the number that a host can advertise to its peers. */
 function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
   const classes = new Map(promises.filter(({ kind }) => kind === "guest").map((p) => [p.hostClass, p.position]));
   const position = [...classes.values()][matchesMax];
@@ -66,8 +60,7 @@ function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagn
 }
 
 /**
- * Warns once, at the first affected promise, that `not_owned_state: suspended` is ignored. A suspended second copy
- * would be one manual resume away from split brain, and a host without a claim would have to start it.
+ * A suspended second copy would be one manual resume from split brain, and would have to be started without a claim.
  */
 function notOwnedFinding(
   promises: readonly EnvironmentPromise[],

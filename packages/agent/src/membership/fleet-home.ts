@@ -1,7 +1,3 @@
-/**
- * The files that record a host's fleet membership: its identity, the key that it trusts and the initial configuration.
- * They are created by `berth fleet init` or `berth fleet join`, and read at every start of the agent.
- */
 import { randomBytes } from "node:crypto";
 import {
   type Configuration,
@@ -52,8 +48,6 @@ export interface CreateFleetOptions extends HostAddresses {
 }
 
 /**
- * Creates a fleet of one host, which holds the fleet key and is the only voter.
- *
  * @throws AgentError FLEET_EXISTS, CONFIG_INVALID, STATE_FILE_CORRUPT, STORE_CORRUPT, STORE_LOCKED, STORE_UNAVAILABLE
  */
 export async function createFleet(stateDir: string, founding: CreateFleetOptions): Promise<FleetHome> {
@@ -75,7 +69,7 @@ export async function createFleet(stateDir: string, founding: CreateFleetOptions
   }
 }
 
-/** Loads and verifies this host's membership files. @throws AgentError FLEET_ABSENT, FLEET_INVALID */
+/** @throws AgentError FLEET_ABSENT, FLEET_INVALID */
 export function openFleetHome(stateDir: string): FleetHome {
   const { version: _, fleetKey, ...home } = readFleetFile(stateDir);
   const { fleet } = home;
@@ -88,11 +82,7 @@ export function openFleetHome(stateDir: string): FleetHome {
   return { stateDir, members, ...home };
 }
 
-/**
- * Verifies a newer member list against the pinned key and persists it before use. Follows a rotation of the fleet key.
- *
- * @throws AgentError FLEET_INVALID if the signature, key chain or number is invalid
- */
+/** Follows a key rotation. @throws AgentError FLEET_INVALID if the signature, key chain or number is invalid */
 export function saveMembers(stateDir: string, document: MemberDocument): MemberDocument {
   const file = readFleetFile(stateDir);
   const above = readMemberFile(stateDir)?.number ?? -1;
@@ -104,10 +94,7 @@ export function saveMembers(stateDir: string, document: MemberDocument): MemberD
 }
 
 /**
- * Persists this host's new addresses, effective from the agent's next start. The agent then reports them, and a host
- * with the fleet key signs a new member list.
- *
- * @throws AgentError FLEET_ABSENT, CONFIG_INVALID for an invalid address
+ * Takes effect at the agent's next start, which reports the addresses. @throws AgentError FLEET_ABSENT, CONFIG_INVALID
  */
 export function setHostAddresses(
   stateDir: string,
@@ -126,7 +113,7 @@ export interface PreparedHost {
   readonly join: JoinEndpoint;
 }
 
-/** Creates the host's key and store, and determines its addresses. @throws the same errors as `createFleet` */
+/** @throws the same errors as `createFleet` */
 export async function prepareHost(
   stateDir: string,
   init: HostAddresses & {
@@ -153,7 +140,6 @@ export function firstConfiguration(voters: readonly FleetMember[], profile: Prof
   return { number: 1, voters: voters.map(({ disk, hostId }) => ({ voter: disk, host: hostId })), profile };
 }
 
-/** Records this disk's voter ID in the store and, if given, the configuration from which the voter is active. */
 export async function recordVoter(
   stateDir: string,
   { activeFor }: { readonly activeFor?: Configuration },
@@ -169,7 +155,6 @@ export async function recordVoter(
   }
 }
 
-/** Writes the files that make a prepared host a member, `fleet.json` last. */
 export function writeMembership(
   stateDir: string,
   init: Omit<PreparedHost, "member"> & {
@@ -186,7 +171,7 @@ export function writeMembership(
   return openFleetHome(stateDir);
 }
 
-/** Throws if this host is already in a fleet. @throws AgentError FLEET_EXISTS */
+/** @throws AgentError FLEET_EXISTS */
 export function refuseSecondFleet(stateDir: string): void {
   if (!hasFleet(stateDir)) return;
   const { fleet, self } = readFleetFile(stateDir);

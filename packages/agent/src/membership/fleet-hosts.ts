@@ -3,8 +3,7 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import { canonify } from "@berth/policy";
 
 /**
- * Converts the member list to the protocol's hosts. Each host gets the classes that CFEngine derives from its qualified
- * and short name; a guest whose `environment_host` is such a class may run only on that host.
+ * Each host gets the classes that CFEngine derives from its names, so that `environment_host` can pin a guest to it.
  */
 export function fleetHosts({ members }: MemberDocument): readonly FleetHost[] {
   return members.map(({ hostId, hypervisor, role }) => {

@@ -10,7 +10,6 @@ import {
 } from "@berth/p2p/identity/key-file";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** The key that signs the member list. Its holder decides who belongs to the fleet. */
 export interface FleetKey {
   /** The 32-byte public key, in base64. */
   readonly publicKey: string;
@@ -24,13 +23,13 @@ const kind: KeyFileKind = {
   remedy: "restore it with `berth fleet key import FILE`; without it no host can join or be removed",
 };
 
-/** Loads the fleet key. Returns undefined if this host does not have it. @throws AgentError STATE_FILE_CORRUPT */
+/** Undefined if this host does not have the key. @throws AgentError STATE_FILE_CORRUPT */
 export function loadFleetKey(stateDir: string): FleetKey | undefined {
   const raw = readKeyFile(join(stateDir, fleetKeyFile), kind);
   return raw === undefined ? undefined : toFleetKey(raw);
 }
 
-/** Creates a fleet's first key. @throws AgentError FLEET_EXISTS if the key file exists */
+/** @throws AgentError FLEET_EXISTS if the key file exists */
 export function createFleetKey(stateDir: string): FleetKey {
   const path = join(stateDir, fleetKeyFile);
   if (readKeyFile(path, kind) !== undefined) {
@@ -43,17 +42,16 @@ export function createFleetKey(stateDir: string): FleetKey {
   return toFleetKey(raw);
 }
 
-/** Reads the key's raw 64 bytes, for export. @throws AgentError STATE_FILE_CORRUPT */
+/** @throws AgentError STATE_FILE_CORRUPT */
 export function readRawFleetKey(stateDir: string): Uint8Array | undefined {
   return readKeyFile(join(stateDir, fleetKeyFile), kind);
 }
 
-/** Installs a copy of the fleet key as this host's signing key, replacing any older one. */
 export function installFleetKey(stateDir: string, raw: Uint8Array): void {
   replaceKeyFile(join(stateDir, fleetKeyFile), kind, raw);
 }
 
-/** Reads a copy of `fleet.key` from any path. @throws AgentError STATE_FILE_CORRUPT */
+/** @throws AgentError STATE_FILE_CORRUPT */
 export function readCopiedKeyFile(path: string): Uint8Array | undefined {
   return readKeyFile(path, kind);
 }
@@ -87,7 +85,7 @@ export function signText(text: string, key: { readonly signer: KeyObject }): str
   return sign(null, Buffer.from(text), key.signer).toString("base64");
 }
 
-/** Verifies a signature. Returns false for a malformed key or signature. */
+/** Returns false for a malformed key or signature. */
 export function isSignedBy(text: string, signature: string, publicKey: string): boolean {
   const [key, bytes] = [Buffer.from(publicKey, "base64"), Buffer.from(signature, "base64")];
   if (key.length !== 32 || bytes.length !== 64) return false;
@@ -103,7 +101,6 @@ function installNext(stateDir: string, raw: Uint8Array): void {
   removeKeyFile(nextPath(stateDir));
 }
 
-/** Builds a fleet key from its raw 64 bytes. */
 export function toFleetKey(raw: Uint8Array): FleetKey {
   return { publicKey: Buffer.from(raw.subarray(32)).toString("base64"), signer: privateKeyOf(raw) };
 }

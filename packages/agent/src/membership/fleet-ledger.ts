@@ -9,7 +9,6 @@ import { readTokens, type TokenRecord, writeTokens } from "./token-store.ts";
 
 export type LedgerOutcome =
   | { readonly kind: "changed"; readonly document: MemberDocument }
-  /** The member list needed no change. */
   | { readonly kind: "same"; readonly document: MemberDocument }
   | { readonly kind: "refused"; readonly why: string };
 
@@ -48,12 +47,7 @@ export async function changeMembers(
   }
 }
 
-/**
- * Replaces the fleet key. Members accept the new key because the old key signs it. Tokens carry the old key's hash and
- * are revoked.
- *
- * @throws the same errors as `changeMembers`
- */
+/** The old key signs the new one. Tokens carry the old key's hash and are revoked. @throws as `changeMembers` does */
 export async function rotateFleetKey(stateDir: string, nowMs: number): Promise<MemberDocument> {
   const lock = await lockFleetFiles(stateDir);
   try {
@@ -73,10 +67,7 @@ export async function rotateFleetKey(stateDir: string, nowMs: number): Promise<M
   }
 }
 
-/**
- * Returns the fleet key, if this host has the one that signed the member list.
- * @throws AgentError NOT_AUTHORISED, FLEET_INVALID
- */
+/** @throws AgentError NOT_AUTHORISED, FLEET_INVALID unless this host has the key that signed the member list */
 export function fleetKeyOf(stateDir: string, members: MemberDocument): FleetKey {
   const key = loadFleetKey(stateDir);
   if (key === undefined) {

@@ -1,7 +1,4 @@
-/**
- * The active holds, against which operator commands are checked. Safety does not depend on these checks; they only
- * ensure that nothing moves during a hold.
- */
+/** Safety does not depend on these checks of operator commands; they only ensure that nothing moves during a hold. */
 
 import type { GuestId, HoldOrder, HoldSubject, HostId, HostSummary, OperatorCommand } from "@berth/claims";
 import { shellWord } from "@berth/model";
@@ -9,7 +6,6 @@ import { AgentError } from "@berth/runtime/agent-error";
 
 type HoldState = Pick<HostSummary, "holds">;
 
-/** Returns the host's hold or the fleet's, whichever lasts longer. */
 export function hostHold({ holds }: HoldState, host: HostId | undefined): HoldOrder | undefined {
   const found = holds?.orders.filter(({ subject }) => subject === "fleet" || subject === `host/${host}`);
   return found?.sort((a, b) => b.remainingMs - a.remainingMs)[0];
@@ -19,7 +15,6 @@ export function guestHold({ holds }: HoldState, guest: GuestId): HoldOrder | und
   return holds?.orders.find(({ subject }) => subject === `guest/${guest}`);
 }
 
-/** Returns the hold that blocks a command on this host, if any. */
 export function holdAgainst(command: OperatorCommand, host: HostId, state: HoldState): HoldOrder | undefined {
   switch (command.kind) {
     case "drain":
@@ -50,7 +45,7 @@ export function endCommand(subject: HoldSubject): string {
   return subject === "fleet" ? "berth hold --end" : `berth hold ${shellWord(subject)} --end`;
 }
 
-/** Formats a local time such as `04:00`. No date is needed, since a hold lasts at most a day. */
+/** No date is needed, since a hold lasts at most a day. */
 export function timeOfDay(time: number | string): string {
   return new Date(time).toTimeString().slice(0, 5);
 }

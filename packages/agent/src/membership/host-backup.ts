@@ -1,8 +1,5 @@
 /**
- * A host backup: one file with the host's keys, the signed member list, the fleet key if present, pushed policy, tokens
- * and the audit trail.
- *
- * The protocol's store is omitted on purpose. Restoring outdated votes and claims could cause split brain. A restored
+ * A backup omits the protocol's store, because restoring outdated votes and claims could cause split brain. A restored
  * host starts with an empty store and a new disk ID, as after the loss of its disk.
  */
 

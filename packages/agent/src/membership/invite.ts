@@ -8,9 +8,7 @@ import { createToken, type TokenRecord } from "./token-store.ts";
 import { formatToken } from "./token-text.ts";
 
 export interface Invitation {
-  /**
-   * The token's lifetime. @default one day: long enough to set up a host, short enough that a forgotten token expires
-   */
+  /** @default one day: long enough to set up a host, short enough that a forgotten token expires */
   readonly ttlMs?: number;
   /** The highest role that the token grants. @default voter */
   readonly role?: MemberRole;
@@ -19,7 +17,6 @@ export interface Invitation {
   readonly nowMs: number;
 }
 
-/** Default lifetime of a join token. */
 export const tokenTtlMs = 24 * 3_600_000;
 
 /**

@@ -2,10 +2,7 @@ import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import { defaultPorts, diagnosePort, openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { isAnswer, isLoopback, probePort } from "../core/host-facts/port-probe.ts";
 
-/**
- * Explains why a token's addresses are unreachable, with firewall advice. Returns undefined if they are reachable or
- * the cause is unknown.
- */
+/** Returns undefined if the token's addresses are reachable or the cause is unknown. */
 export async function diagnoseJoin(addresses: readonly string[]): Promise<string | undefined> {
   const endpoints = (await Promise.all(addresses.map(endpointsOf))).flat();
   const [first] = endpoints;

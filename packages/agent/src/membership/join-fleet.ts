@@ -33,7 +33,6 @@ import { admittedRole } from "./token-store.ts";
 import { type JoinToken, parseToken } from "./token-text.ts";
 
 export interface JoinAttempt {
-  /** The token as printed by `berth token create`. */
   readonly token: string;
   readonly release: string;
   /** How long to retry, since the inviter's agent may still be starting. @default 60 s */
@@ -56,8 +55,6 @@ const retryMs = 500;
 const attemptsPerDiagnosis = 5;
 
 /**
- * Sends the token's secret to the inviter, and persists the membership that it returns.
- *
  * @throws AgentError TOKEN_REFUSED, FLEET_EXISTS, FLEET_INVALID, CONFIG_INVALID, OPERATION_FAILED if the inviter is
  * unreachable, and the file errors of `createFleet`
  */
@@ -106,8 +103,7 @@ export async function rekeyHost(stateDir: string, init: JoinAttempt): Promise<Fl
     const key = prepareNextHostKey(stateDir);
     try {
       const { document } = await requestJoin(key, token, { ...before, peerId: key.peerId }, init);
-      // Install the key first. A crash in between leaves the old member list on disk, and any member then sends the new
-      // one.
+      // Install the key first. After a crash in between, any member sends the new member list.
       key.install();
       saveMembers(stateDir, document);
     } finally {
@@ -179,7 +175,6 @@ function valid<T>(message: Received<T>): T {
   throw refused(`the inviting host sent a message that this release does not understand: ${message.reason}`);
 }
 
-/** Returns the default name of a host: its host name up to the first dot. */
 export function shortHostname(): string {
   return hostname().split(".", 1)[0] ?? hostname();
 }

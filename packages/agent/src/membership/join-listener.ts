@@ -25,10 +25,7 @@ export interface JoinListenerOptions extends Pick<ServerOptions, "listen" | "rep
   readonly config: () => Configuration;
   /** The private-network key, which is handed to the new host and so cannot protect this listener. */
   readonly networkKey?: string;
-  /**
-   * Called after the new member list is persisted and before the response, because peers need the list before the new
-   * host dials them.
-   */
+  /** Called once the new list is persisted and before the response: peers need it before the new host dials them. */
   readonly onJoined: (document: MemberDocument) => void;
   /** Wall clock. */
   readonly nowMs?: () => number;

@@ -25,7 +25,6 @@ export function keyCopiesPath(stateDir: string): string {
   return join(stateDir, "fleet-key-copies.json");
 }
 
-/** Reads the known copies. An unreadable file counts as empty, which at worst causes a needless warning. */
 export function readKeyCopies(stateDir: string): readonly KeyCopy[] {
   try {
     return copiesSchema.parse(JSON.parse(readUtf8(keyCopiesPath(stateDir), "state"))).copies;
@@ -48,10 +47,7 @@ export interface KeySituation {
   readonly copies: readonly Pick<KeyCopy, "fleetKey">[];
 }
 
-/**
- * Returns a warning if this host has the only known copy of the fleet key. A fleet of one host gets no warning, because
- * losing its disk loses the whole fleet anyway.
- */
+/** A fleet of one host gets no warning, because losing its disk loses the whole fleet anyway. */
 export function fleetKeyWarning({ members, isHere, copies }: KeySituation): string | undefined {
   if (!isHere || members.members.length < 2) return undefined;
   if (copies.some(({ fleetKey }) => fleetKey === members.fleetKey)) return undefined;
@@ -61,10 +57,6 @@ export function fleetKeyWarning({ members, isHere, copies }: KeySituation): stri
   );
 }
 
-/**
- * Tracks the fleet key and its copies for the running agent, which checks every second. Files are read only after they
- * change.
- */
 export class KeyCopyWatch {
   readonly #stateDir: string;
   readonly #watch: FileWatch;
@@ -90,7 +82,6 @@ export class KeyCopyWatch {
     return this.#publicKey === fleetKey;
   }
 
-  /** @returns the result of {@link fleetKeyWarning} */
   warning(members: MemberDocument): string | undefined {
     if (this.#watch.hasChanged()) this.#copies = readKeyCopies(this.#stateDir);
     return fleetKeyWarning({ members, isHere: this.holdsKey(members), copies: this.#copies });

@@ -1,5 +1,3 @@
-/** Export and import of the fleet key as a portable file, protected by a passphrase or only by its file mode. */
-
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import { operands } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
@@ -34,7 +32,6 @@ type KeyExport = z.infer<typeof exportSchema>;
 export interface CopiedKey {
   readonly fleet: string;
   readonly self: string;
-  /** Fingerprint of the public key. */
   readonly fingerprint: string;
 }
 
@@ -47,10 +44,7 @@ export interface ExportInit {
 }
 
 /**
- * Exports the fleet key and records that a copy exists.
- *
- * @throws AgentError NOT_AUTHORISED without the key, OPERATION_FAILED if the file cannot be created, and the errors of
- * `openFleetHome`
+ * @throws AgentError NOT_AUTHORISED without the key, OPERATION_FAILED on a failed write, and as `openFleetHome` does
  */
 export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase }: ExportInit): Promise<CopiedKey> {
   const { fleet, self, members } = openFleetHome(stateDir);
@@ -134,7 +128,6 @@ async function readCopy(file: string, passphrase: () => Promise<Passphrase>): Pr
   });
 }
 
-/** Distinguishes a JSON export from a plain `fleet.key`, which begins with a header line. */
 function isJson(file: string): boolean {
   try {
     return decodeSecret(readBytes(file, "secret")).trimStart().startsWith("{");

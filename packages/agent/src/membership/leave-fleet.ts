@@ -12,16 +12,12 @@ import { fleetKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 
-/** The configuration and owned guests in this host's store, read while the agent is stopped. */
 export interface DiskView {
   readonly config: Configuration;
   readonly owned: readonly string[];
 }
 
-/**
- * Reads configuration and claims from the store. @throws AgentError STORE_LOCKED while the agent runs, STORE_CORRUPT,
- * FLEET_ABSENT, FLEET_INVALID
- */
+/** @throws AgentError STORE_LOCKED while the agent runs, STORE_CORRUPT, FLEET_ABSENT, FLEET_INVALID */
 export async function readDiskView(stateDir: string): Promise<DiskView> {
   const { founding } = openFleetHome(stateDir);
   const store = await openRecordStore(fleetPaths(stateDir).store, { waitMs: 0 });

@@ -3,10 +3,7 @@ import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 
-/**
- * Minimum interval between requests for a newer member list. Many peers announce it at once, and one response is
- * enough.
- */
+/** Many peers announce a newer member list at once, and one response is enough. */
 const requestIntervalMs = 1_000;
 /** Ticks between announcements of the list's number to a random peer, which make up for lost notices. */
 const ticksPerAnnouncement = 8;
@@ -16,10 +13,7 @@ export interface ListNumbersDependencies {
   readonly members: () => MemberDocument;
 }
 
-/**
- * Detects outdated member lists. Hosts announce the number of their list, and a host that receives a lower number than
- * its own responds with the whole list.
- */
+/** Hosts announce the number of their member list. A host that hears a lower number responds with its whole list. */
 export class ListNumbers {
   readonly #deps: ListNumbersDependencies;
   #requestedMs = Number.NEGATIVE_INFINITY;
@@ -29,12 +23,10 @@ export class ListNumbers {
     this.#deps = deps;
   }
 
-  /** The notice that announces this host's list number. */
   get own(): AgentNotice {
     return { kind: "members-number", number: this.#deps.members().number };
   }
 
-  /** Announces the number to one random peer every `ticksPerAnnouncement` calls. */
   tick(): void {
     this.#ticks += 1;
     if (this.#ticks % ticksPerAnnouncement !== 0) return;
@@ -44,7 +36,6 @@ export class ListNumbers {
     if (host !== undefined) network.sendNotice(host, this.own);
   }
 
-  /** Handles a peer's announcement of its list number. */
   receive(from: HostId, number: number): void {
     const { network, members } = this.#deps;
     const document = members();

@@ -1,19 +1,13 @@
-/**
- * Pure functions that change the member list or return a reason for refusing. The caller handles authorization and
- * signing.
- */
 import { type HostId, isVoterCountAllowed, type VoterId } from "@berth/claims";
 import type { FleetMember, MemberDocumentBody } from "@berth/p2p/member-document";
 import type { MemberRole } from "@berth/p2p/peer-network";
 import { membersMax } from "@berth/p2p/schemas/fleet-schema";
 
-/** The outcome of a requested change. `same` means that the list already matches the request. */
 export type MemberChange =
   | { readonly kind: "changed"; readonly body: MemberDocumentBody }
   | { readonly kind: "same" }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Adds a member. With `replaces`, it may replace an existing member of the same name. */
 export function withMember(
   body: MemberDocumentBody,
   member: FleetMember,
@@ -40,8 +34,7 @@ export function withoutMember(body: MemberDocumentBody, host: HostId): MemberCha
   if (!body.members.some(({ hostId }) => hostId === host)) return refused(unknown(host, body));
   if (body.members.length === 1) return refused(`${host} is the last member: a fleet needs at least one`);
   const members = body.members.filter(({ hostId }) => hostId !== host);
-  // If the explicit voter list names the host, fall back to the recommended set: the remaining voters would be an even
-  // number.
+  // If the explicit voter list names the host, use the recommended set: an even number of voters would remain.
   return next(voters?.includes(host) === true ? rest : body, { members });
 }
 
@@ -56,7 +49,7 @@ export function withRole(body: MemberDocumentBody, host: HostId, role: MemberRol
   return withEntry(body, { ...member, role });
 }
 
-/** Sets an explicit list of voters, or with undefined reverts to the recommended number. */
+/** With undefined, reverts to the recommended number of voters. */
 export function withVoters(body: MemberDocumentBody, hosts: readonly HostId[] | undefined): MemberChange {
   if (hosts === undefined) {
     const { voters, ...rest } = body;
@@ -83,7 +76,7 @@ export function withSelfReport(
   return refuseDuplicateDisk(body, host, report.disk) ?? withEntry(body, { ...member, ...report });
 }
 
-/** Refuses a disk ID that another member has. The two hosts would share one voter ID and could vote inconsistently. */
+/** Two hosts with one disk ID would share a voter ID and could vote inconsistently. */
 function refuseDuplicateDisk({ members }: MemberDocumentBody, host: HostId, disk: VoterId): MemberChange | undefined {
   const other = members.find((member) => member.disk === disk && member.hostId !== host);
   if (other === undefined) return undefined;

@@ -1,21 +1,11 @@
-/**
- * Derives values from the member list: the peers for the network, corrections to this host's entry, and log messages.
- */
 import type { HostId } from "@berth/claims";
 import { addressError, checkAddresses } from "@berth/p2p/discovery/addresses";
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 import type { Member } from "@berth/p2p/peer-network";
 
-/** The fields of its member entry that a host reports itself. */
 export type SelfReport = Pick<FleetMember, "disk" | "addresses">;
 
-/**
- * Converts members to peers for the network, applying this host's address overrides.
- *
- * @param peerAddresses `peer_addresses` from this host's configuration
- * @throws AgentError CONFIG_INVALID if any override is invalid, even for a non-member, so that the error shows at
- * startup
- */
+/** @throws AgentError CONFIG_INVALID if any override is invalid, even a non-member's, so that it shows at startup */
 export function peersOf(
   members: readonly FleetMember[],
   peerAddresses: Readonly<Record<HostId, readonly string[]>> = {},

@@ -15,7 +15,6 @@ export type MemberVerdict = { readonly ok: true } | { readonly ok: false; readon
 
 export interface KnownFleet {
   readonly fleet: string;
-  /** The fleet key that this host has pinned, in base64. */
   readonly pinnedKey: string;
   /** The list's number must be higher than this. @default any number is accepted */
   readonly above?: number;
@@ -29,7 +28,6 @@ export function signRotation(fleet: string, from: FleetKey, to: string): FleetKe
   return { from: from.publicKey, to, signature: signText(rotationText(fleet, from.publicKey, to), from) };
 }
 
-/** Checks the fleet name, list number, key chain and signature. */
 export function verifyMembers(document: MemberDocument, known: KnownFleet): MemberVerdict {
   if (document.fleet !== known.fleet) return refuse(`it belongs to fleet ${document.fleet}, not ${known.fleet}`);
   if (document.number <= (known.above ?? -1)) {
@@ -44,7 +42,6 @@ export function verifyMembers(document: MemberDocument, known: KnownFleet): Memb
   return { ok: true };
 }
 
-/** Whether the rotations lead from the pinned key to the list's key. Each step must be signed by the preceding key. */
 function leadsTo({ fleet, rotations, fleetKey }: MemberDocumentBody, pinnedKey: string): boolean {
   let key = pinnedKey;
   const begin = rotations.findIndex(({ from }) => from === key);

@@ -45,15 +45,12 @@ export interface MembershipManagerDependencies {
   /** `RecordStore.diskId`. If the member list has a different ID, the disk is new and this host reports it. */
   readonly disk: VoterId;
   readonly network: PeerNetwork & NoticeChannel;
-  /** Returns the current voter configuration. */
   readonly config: () => Configuration;
   readonly operate: (command: OperatorCommand) => void;
   /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
   readonly log: MembershipLog;
-  /** Overrides for the addresses in the member list. */
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
-  /** The private-network key in use, which is passed to joining hosts. */
   readonly networkKey?: string;
 }
 
@@ -105,14 +102,11 @@ export class MembershipManager {
     return this.#members;
   }
 
-  /**
-   * Whether this host has been removed from the member list. It then gets no lease, and no peer accepts its messages.
-   */
+  /** A removed host gets no lease, and no peer accepts its messages. */
   get isRemoved(): boolean {
     return this.#members.members.every(({ peerId }) => peerId !== this.#deps.key.peerId);
   }
 
-  /** Empty while the join listener is stopped. */
   get joinAddresses(): readonly string[] {
     return this.#joins.addresses;
   }
@@ -148,7 +142,6 @@ export class MembershipManager {
     await this.#saving;
   }
 
-  /** Subscribes to newer member lists. Returns the function that unsubscribes. */
   onMembers(listener: (document: MemberDocument) => void): () => void {
     const own = (document: MemberDocument) => listener(document);
     this.#listeners.add(own);
@@ -169,7 +162,6 @@ export class MembershipManager {
     this.#removals.tick(performance.now());
   }
 
-  /** Reloads the member list, which a local command may have replaced. */
   #readFile(): void {
     const { home, log } = this.#deps;
     try {
@@ -251,7 +243,6 @@ export class MembershipManager {
     });
   }
 
-  /** Signs a new member list if this host has the fleet key and a member reports a changed disk or address. */
   #onSelfReport(from: HostId, report: SelfReport): void {
     const { home, log } = this.#deps;
     if (!existsSync(join(home.stateDir, fleetKeyFile))) return;

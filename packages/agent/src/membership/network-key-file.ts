@@ -13,10 +13,7 @@ function readNetworkKeyText(stateDir: string): string | undefined {
   return decodeSecret(readBytes(path, "secret"));
 }
 
-/**
- * Creates the private-network key of a new fleet. Every joining host receives it.
- * @throws AgentError FLEET_EXISTS if the file exists
- */
+/** Every joining host receives this key. @throws AgentError FLEET_EXISTS if the file exists */
 export function createNetworkKeyFile(stateDir: string): void {
   const path = fleetPaths(stateDir).networkKey;
   if (existsSync(path)) {

@@ -8,9 +8,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
 import { readJson, writeJson } from "./fleet-files.ts";
 
-/**
- * Initial retry delay, doubled after each failed attempt. It is short because a removed host is often just starting.
- */
+/** Doubled after each failed attempt. It is short because a removed host is often just starting. */
 const firstPauseMs = 5_000;
 /** Longest retry delay. An attempt costs 20 ms of CPU time. */
 const maxPauseMs = 60_000;
@@ -37,10 +35,7 @@ export interface RemovalNotifierOptions {
   readonly nowMs?: () => number;
 }
 
-/**
- * Notifies hosts that were removed while unreachable, since they cannot distinguish removal from a partition. The host
- * that signed the removal remembers their addresses and retries sending them the member list.
- */
+/** Keeps sending the member list to hosts removed while unreachable, which cannot tell removal from a partition. */
 export class RemovalNotifier {
   readonly #options: RemovalNotifierOptions;
   readonly #pauses = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();

@@ -1,17 +1,13 @@
-/**
- * Passphrase encryption for secrets in portable files: AES-256-GCM with a key derived by scrypt. The file's metadata is
- * authenticated too, so that a file cannot be passed off as another fleet's.
- */
+/** The file's metadata is authenticated too, so that a file cannot be passed off as another fleet's. */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { AgentError } from "@berth/runtime/agent-error";
 import { z } from "zod";
 
 const base64 = z.string();
 
-/** The stored form of encrypted data. */
 export const sealedSchema = z.object({ salt: base64, nonce: base64, tag: base64, text: base64 });
 
-/** The result of {@link sealBytes}. Every field is base64. */
+/** Every field is base64. */
 export type SealedBytes = z.infer<typeof sealedSchema>;
 
 /** The scrypt parameters. Each passphrase guess costs 128 MiB and a few tenths of a second. */

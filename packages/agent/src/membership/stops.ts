@@ -1,18 +1,15 @@
-/** The stop orders that keep guests off after `berth stop`. */
 import type { GuestId, HostSummary } from "@berth/claims";
 import { guestWord } from "@berth/model";
 
 type StopState = Pick<HostSummary, "stops">;
 export type KnownStop = NonNullable<HostSummary["stops"]>[number];
 
-/** A stop order as the API reports it. */
 export interface Stopped {
   readonly by: string;
   /** End of the stop, by the responding host's clock; null if it lasts until `berth start`. */
   readonly until: string | null;
 }
 
-/** Returns the guest's latest stop order, including one that lifts a stop. */
 export function lastStopOrder({ stops }: StopState, guest: GuestId): KnownStop | undefined {
   return stops?.find((order) => order.guest === guest);
 }
@@ -32,7 +29,6 @@ export function stoppedOf(
   return { by, until: new Date(Math.round((wallClockMs + remainingMs) / 1_000) * 1_000).toISOString() };
 }
 
-/** Formats a stop as `stopped by ann until 2027-01-05 04:00`, in local time. */
 export function stoppedText({ by, until }: Stopped): string {
   if (until === null) return `stopped by ${by} until it is started`;
   const end = new Date(until);

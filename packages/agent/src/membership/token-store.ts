@@ -1,7 +1,4 @@
-/**
- * This host's join tokens, stored in `tokens.json` as hashes of their secrets. Commands and the agent change the file
- * under the fleet lock, so tokens can be created and revoked while the agent runs, and only one host can use each.
- */
+/** Tokens are stored as hashes and changed under the fleet lock, so only one host can use each. */
 import { randomBytes } from "node:crypto";
 import type { MemberRole } from "@berth/p2p/peer-network";
 import { plainName } from "@berth/p2p/schemas/fleet-schema";
@@ -16,11 +13,8 @@ export interface TokenRecord {
   readonly hash: string;
   readonly createdMs: number;
   readonly expiresMs: number;
-  /** The highest role that the token grants. */
   readonly role: MemberRole;
-  /**
-   * The only host that may use the token. It may replace its member entry, for example after losing its disk or key.
-   */
+  /** The only host that may use the token. It may replace its member entry, as after losing its disk or key. */
   readonly forHost?: string;
   readonly used?: { readonly host: string; readonly peerId: string; readonly atMs: number };
   readonly revokedMs?: number;
@@ -41,12 +35,11 @@ const schema: z.ZodType<readonly TokenRecord[]> = z.array(
   }),
 );
 
-/** How long an expired token is retained for `berth token list`: one week. */
 const retentionMs = 7 * 24 * 3_600_000;
 /** Limit on open tokens; only a runaway script reaches it. */
 const openMax = 256;
 
-/** Reads all stored tokens. @throws AgentError FLEET_INVALID */
+/** @throws AgentError FLEET_INVALID */
 export function readTokens(stateDir: string): readonly TokenRecord[] {
   return readJson(fleetPaths(stateDir).tokens, schema) ?? [];
 }
@@ -71,10 +64,7 @@ function isPastRetryWindow({ used }: TokenRecord, nowMs: number): boolean {
   return used !== undefined && nowMs - used.atMs > retryWindowMs;
 }
 
-/**
- * Creates a token and returns its secret, which is not stored.
- * @throws AgentError OPERATION_INVALID if too many tokens are open
- */
+/** The returned secret is not stored. @throws AgentError OPERATION_INVALID if too many tokens are open */
 export async function createToken(
   stateDir: string,
   init: {
@@ -102,12 +92,7 @@ export async function createToken(
   return { secret, record };
 }
 
-/**
- * Revokes the token with the given ID or, without an ID, all open tokens.
- *
- * @returns the IDs of the newly revoked tokens
- * @throws AgentError NOT_FOUND
- */
+/** Without `id`, revokes all open tokens. Returns the newly revoked IDs. @throws AgentError NOT_FOUND */
 export async function revokeTokens(
   stateDir: string,
   which: { readonly id?: string; readonly nowMs: number },
@@ -157,8 +142,7 @@ export function checkSecret(tokens: readonly TokenRecord[], secret: string, who:
 }
 
 /**
- * Extracts the granted role from a refusal by {@link checkSecret}. Neither the token nor the join protocol has a field
- * for it.
+ * Parses a refusal by {@link checkSecret}, because neither the token nor the join protocol has a field for the role.
  */
 export function admittedRole(refusal: string): "member" | "observer" | undefined {
   return /^the token admits a host as (member|observer), /.exec(refusal)?.[1] as "member" | "observer" | undefined;
@@ -183,10 +167,7 @@ export function revokeUsedBy(tokens: readonly TokenRecord[], peerId: string, now
   );
 }
 
-/**
- * Revokes all tokens of a restored host, which cannot know what was used or revoked after its backup. The caller holds
- * the fleet lock.
- */
+/** A restored host cannot know which tokens were used or revoked after its backup. The caller holds the fleet lock. */
 export function revokeAllTokens(stateDir: string, nowMs: number): void {
   const tokens = readTokens(stateDir).map((token) => ({ revokedMs: nowMs, ...token }));
   if (tokens.length > 0) writeTokens(stateDir, tokens, nowMs);

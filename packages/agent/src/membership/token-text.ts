@@ -16,7 +16,6 @@ export interface JoinToken {
   readonly fleet: string;
   /** Hexadecimal sha-256 of the fleet's public key. */
   readonly fleetKeyHash: string;
-  /** Peer ID of the host that issued the token. */
   readonly inviter: string;
   readonly addresses: readonly string[];
   /** 32 random bytes, base64url. */
@@ -48,7 +47,7 @@ export function formatToken(token: JoinToken): string {
   return `${prefix}${Buffer.concat([body, checksumOf(body)]).toString("base64url")}`;
 }
 
-/** Parses a token. @throws AgentError TOKEN_REFUSED if it is truncated or malformed */
+/** @throws AgentError TOKEN_REFUSED if the token is truncated or malformed */
 export function parseToken(text: string): JoinToken {
   const candidates = candidatesOf(text);
   if (candidates.length === 0) throw refused("this is not a join token");
@@ -62,10 +61,7 @@ export function parseToken(text: string): JoinToken {
   return { fleet, fleetKeyHash, inviter, addresses, secret, expiresMs };
 }
 
-/**
- * Returns candidate payloads from the text after the prefix. Mail and chat programs quote a token, wrap it or turn its
- * hyphens into dashes; the checksum identifies the correct candidate.
- */
+/** Mail and chat programs quote a token, wrap it or turn its hyphens into dashes. The checksum picks the candidate. */
 function candidatesOf(text: string): string[] {
   const plain = text
     .slice(0, 2 * charsMax)
@@ -79,14 +75,13 @@ function candidatesOf(text: string): string[] {
   );
 }
 
-/** Decodes a payload and returns its body if the checksum matches. */
 function verifiedBody(payload: string): Buffer | undefined {
   const bytes = Buffer.from(payload, "base64url");
   const body = bytes.subarray(0, -8);
   return bytes.length > 8 && checksumOf(body).equals(bytes.subarray(-8)) ? body : undefined;
 }
 
-/** Returns the hash that is stored instead of a secret. Plain SHA-256 suffices for 256 random bits. */
+/** Plain SHA-256 suffices for 256 random bits. */
 export function secretHash(secret: string): string {
   return createHash("sha256").update(secret).digest("hex");
 }

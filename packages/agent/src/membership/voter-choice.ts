@@ -11,7 +11,6 @@ import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 export interface VoterSituation {
   readonly members: Pick<MemberDocument, "members" | "voters">;
   readonly config: Configuration;
-  /** The currently reachable hosts, including this one. */
   readonly up: ReadonlySet<HostId>;
 }
 

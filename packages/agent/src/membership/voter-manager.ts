@@ -4,23 +4,18 @@ import { chooseVoters } from "./voter-choice.ts";
 
 /** How long a choice must stay the same before it is applied. Hosts that start together become reachable one by one. */
 const settleMs = 3_000;
-/**
- * Minimum interval between requests. A change copies registers to all new voters and may conflict with another change.
- */
+/** Requests are spaced out, because a change copies registers to all new voters and may conflict with another. */
 const pauseMs = 15_000;
 
 export interface VoterManagerDependencies {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;
-  /** Returns the currently reachable hosts, including this one. */
   readonly up: () => ReadonlySet<HostId>;
   readonly operate: (command: OperatorCommand) => void;
   readonly onChange: (text: string) => void;
 }
 
-/**
- * Requests a change of voters from the protocol when the member list calls for one. Runs on hosts with the fleet key.
- */
+/** Requests a change of voters when the member list calls for one. Runs on hosts with the fleet key. */
 export class VoterManager {
   readonly #deps: VoterManagerDependencies;
   #choice = "";
@@ -31,7 +26,7 @@ export class VoterManager {
     this.#deps = deps;
   }
 
-  /** Checks whether a change is due. `nowMs` is monotonic. */
+  /** `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { members, config, up, operate, onChange } = this.#deps;
     const voters = chooseVoters({ members: members(), config: config(), up: up() });

@@ -21,10 +21,7 @@ const endpoint = z.object({ port: z.int().min(1).max(65_535), address: text });
 const directEndpoint = endpoint.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
 /** Sent by a host that has opted in to the direct transport. `version` is its hypervisor's version. */
 const directOffer = z.object({ version: amount, cpus: z.int().min(1), obstacle: text.optional() });
-/**
- * The transport for a live migration's memory. Absent until it is chosen, for a manual migration, and from older
- * releases.
- */
+/** Absent until the transport is chosen, for a manual migration, and from older releases. */
 const transport = z.enum(["relay", "direct"]).optional();
 const speed = {
   bandwidth: z.int().min(0).max(1_000_000),
@@ -67,10 +64,7 @@ const plan = z.object({
   ...{ guest, from: host, to: host.nullable() },
   /** `boot`: the guest is restarted on the destination. `stay`: it could not run there, and does not move. */
   how: z.enum(["live", "boot", "stay"]),
-  /**
-   * Why the migration is not live, and how to make it so. For a live migration, why it is not direct although both
-   * hosts have opted in.
-   */
+  /** Why the migration is not live, or not direct although both hosts have opted in, and how to make it so. */
   ...{ reason: text.nullable(), remedy: text.nullable() },
   ...{ memory_bytes: amount, disk_bytes: amount },
   transport,
@@ -107,7 +101,6 @@ export const operatorCalls = {
   list: [nothing, z.object({ items: z.array(item) })],
 } as const;
 
-/** The request and response schema of each call. */
 export const moveCalls = {
   ...operatorCalls,
   // Calls from the source to the destination.
@@ -118,9 +111,7 @@ export const moveCalls = {
       obstacle: obstacle.optional(),
       copied: z.array(text),
       lacksDisk: z.boolean(),
-      /**
-       * Whether a file exists at the path of every disk. The guest would boot from those files, as after a failover.
-       */
+      /** Whether a file exists at every disk's path. The guest would boot from those, as after a failover. */
       hasImages: z.boolean().optional(),
       direct: directOffer.optional(),
     }),
@@ -170,19 +161,13 @@ export const moveCalls = {
 } as const;
 
 export type Call = keyof typeof moveCalls;
-/** The name of a call that the local API forwards. */
 export type OperatorCall = keyof typeof operatorCalls;
 export type CallRequest<Name extends Call> = z.infer<(typeof moveCalls)[Name][0]>;
 export type CallResponse<Name extends Call> = z.infer<(typeof moveCalls)[Name][1]>;
 
-/** A disk image (file or device) as seen by one host. */
 export type Image = z.infer<typeof image>;
-/** A disk with its backing chain, as seen by the source. */
 export type OfferedDisk = z.infer<typeof disk>;
-/** The address and port on which the destination accepts the migration link. */
 export type MigrationEndpoint = z.infer<typeof endpoint>;
 export type DirectOffer = z.infer<typeof directOffer>;
-/** How and to which host a guest would be moved. */
 export type MovePlan = z.infer<typeof plan>;
-/** The status and progress of a migration. */
 export type MoveItem = z.infer<typeof item>;

@@ -15,7 +15,6 @@ import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MigrationList } from "./migration-list.ts";
 import type { MigrationRpc } from "./migration-rpc.ts";
 
-/** The agent services that live migration depends on. */
 export interface MigrationDependencies
   extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
@@ -34,7 +33,6 @@ export interface MigrationContext extends MigrationDependencies {
   readonly board: MigrationList;
 }
 
-/** Whether the promise's hypervisor supports live migration. */
 export function isMovable(promise: GuestPromise | undefined, config: BerthConfig): boolean {
   return promise !== undefined && !isManagedType(promise.type) && driverOf(promise.type, config).migrate !== undefined;
 }
@@ -46,7 +44,6 @@ export async function openMover(
   return openGuestMover(await hypervisors.of(guest), guest, agent.runDir, config);
 }
 
-/** Runs `work` with a migration driver, and closes the driver afterwards. */
 export async function withMover<Result>(
   deps: MigrationDependencies,
   guest: GuestId,

@@ -4,10 +4,7 @@ import type { MoveItem } from "./calls.ts";
 /** Maximum number of listed migrations, chosen so that the list fits into one response. */
 const keptMax = 1_000;
 
-/**
- * The latest migration of each guest that has left or is to leave this host, as shown to operators. No safety decision
- * depends on it.
- */
+/** Each guest's latest outgoing migration, as shown to operators. No safety decision depends on it. */
 export class MigrationList {
   readonly #self: HostId;
   readonly #items = new Map<GuestId, MoveItem>();
@@ -24,7 +21,6 @@ export class MigrationList {
     return this.#items.get(guest);
   }
 
-  /** Returns the guest's migration if the hypervisors are working on it. */
   inProgress(guest: GuestId): MoveItem | undefined {
     const item = this.#items.get(guest);
     return ["preparing", "disks", "memory", "post-copy"].includes(item?.phase ?? "") ? item : undefined;

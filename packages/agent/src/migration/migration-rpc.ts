@@ -14,10 +14,7 @@ export type CallHandlers = {
   ) => CallResponse<Name> | Promise<CallResponse<Name>>;
 };
 
-/**
- * Timeouts per call. `prepare` starts a process, and the guest is paused during `finish`. Calls that are not listed are
- * served from memory.
- */
+/** `prepare` starts a process, and the guest is paused during `finish`. Unlisted calls are served from memory. */
 const timeoutsMs: Partial<Record<Call, number>> = {
   plan: 50_000,
   examine: 20_000,
@@ -37,9 +34,7 @@ const endsWithPeer: ReadonlySet<Call> = new Set(["examine", "prepare", "forgetCh
 
 type Channel = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "onPeerDown"> & { readonly self: HostId };
 
-/**
- * Migration calls between agents. No call is retried: if one is lost, the migration fails and the guest keeps running.
- */
+/** No call is retried: if one is lost, the migration fails and the guest keeps running. */
 export class MigrationRpc {
   readonly #channel: Channel;
   readonly #handlers: CallHandlers;

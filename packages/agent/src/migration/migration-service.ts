@@ -1,7 +1,4 @@
-/**
- * Live migration. The protocol decides when a guest migrates and when its copy may run; the code in this directory
- * transfers the guest.
- */
+/** The protocol decides when a guest migrates and when its copy may run; this directory only transfers the guest. */
 
 import { type Action, eitherPassed, type GuestId, type LogEvent } from "@berth/claims";
 import type { HostKey } from "@berth/p2p/identity/host-key";
@@ -55,7 +52,6 @@ export class MigrationService implements Service {
     this.departures = new Departures(this.#context);
   }
 
-  /** Registers the handlers that authorize and audit operator commands from other hosts. */
   handleCommands(handlers: Pick<CallHandlers, "start" | "cancel">): void {
     this.#commands.resolve(handlers);
   }
@@ -64,10 +60,7 @@ export class MigrationService implements Service {
     this.#portChecks.resolve(handler);
   }
 
-  /**
-   * Executes an action of the protocol; every action passes through here. `performDefault` executes those that no
-   * migration affects. Never rejects.
-   */
+  /** Every action passes through here; `performDefault` executes those that no migration affects. Never rejects. */
   async perform(action: Action, performDefault: () => Promise<ActionResult>): Promise<ActionResult> {
     const { guest } = action;
     if (action.kind === "cancel-move") {
@@ -123,10 +116,7 @@ export class MigrationService implements Service {
     this.#context.links.stop();
   }
 
-  /**
-   * Waits for the cleanup of the guest's last migration. @returns the reason, if any, why its disks on this host must
-   * not be used
-   */
+  /** Waits for the last migration's cleanup. @returns the reason, if any, why the disks here must not be used */
   async #clear(guest: GuestId): Promise<string | undefined> {
     if (this.hasLeft(guest)) await this.departures.of(guest)?.over;
     const open = this.#context.ledger.open.filter((entry) => entry.guest === guest);

@@ -10,10 +10,8 @@ export interface OperationRequest {
   readonly command: Command;
   /** The host that executes the command. @default this host; for a strict request about a guest, its owner */
   readonly host?: HostId | undefined;
-  /** The operator's name, for the audit trail. */
   readonly operator?: string | undefined;
   readonly strict?: boolean | undefined;
-  /** Only authorizes and validates the command. */
   readonly dry_run?: boolean | undefined;
 }
 
@@ -21,7 +19,6 @@ export interface OperationRequest {
 export interface Plan extends Effect {
   readonly fleet: string;
   readonly asSeenBy: HostId;
-  /** The host that executes the command. */
   readonly host: HostId;
 }
 
@@ -30,10 +27,7 @@ export interface RemoteOrigin {
   readonly remoteOrders: boolean;
 }
 
-/**
- * Authorizes and then validates a request. Pure, and shared by execution, dry runs and the CLI's own check for an older
- * agent. @throws AgentError
- */
+/** Pure, and shared by execution, dry runs and the CLI's own check for an older agent. @throws AgentError */
 export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot, origin?: RemoteOrigin): Plan {
   const { command, strict = false } = request;
   const { fleet, self, claims } = snapshot;
@@ -54,10 +48,7 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
   return { fleet, asSeenBy: self, host, ...effect };
 }
 
-/**
- * Refuses a call from an observer to another host. Peers drop such calls without replying, so the caller would wait for
- * its timeout.
- */
+/** Peers drop an observer's calls without replying, so the caller would wait for its timeout. */
 export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
   const { self } = snapshot;
   if (host === self || reachabilityByHost(snapshot).get(self)?.member?.role !== "observer") return;

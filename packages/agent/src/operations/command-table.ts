@@ -17,7 +17,6 @@ import { switchingOff } from "./commands/switching-off.ts";
 import { takeover } from "./commands/takeover.ts";
 import type { Operation } from "./operation.ts";
 
-/** All operator commands, keyed by the `kind` in their schemas. */
 export const commandTable = {
   "accept-data": acceptData,
   "cancel-move": cancelMove,

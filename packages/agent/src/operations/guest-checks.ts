@@ -9,10 +9,7 @@ import { type KnownGuest, knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
 
-/**
- * Returns a guest's owner. Whether this host is the owner follows from its own protocol state; for other hosts the
- * newest claim decides.
- */
+/** This host's own protocol state decides whether it is the owner; for other hosts the newest claim decides. */
 export function ownerOf({ view, claim }: KnownGuest, self: HostId): HostId | undefined {
   if (view?.owned === true) return self;
   const owner = claim?.claim.owner ?? undefined;
@@ -55,10 +52,7 @@ const eligibility = ["promise", "stop", "class", "hypervisor"];
 const placement = [...eligibility, "room", "lease"];
 const everyObstacle: StartObstacle["kind"][] = ["local-data", "unchecked", "unknown", undefined];
 
-/**
- * What a destination must satisfy for each kind of command. A live migration copies local data, and the owner's plan
- * reports readiness itself.
- */
+/** Demands on a destination. A live migration copies local data, and the owner's plan reports readiness itself. */
 const demands = {
   takeover: { checks: eligibility, tolerates: [] },
   boot: { checks: placement, tolerates: [] },
@@ -69,7 +63,6 @@ const demands = {
 
 type Demand = keyof typeof demands;
 
-/** Returns why `host` would not start a guest, as far as this host knows. */
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;

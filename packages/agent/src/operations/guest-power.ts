@@ -1,4 +1,3 @@
-/** The parts of `reboot`, `stop` and `start` that wait for the hypervisor or the voters. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId, HostSummary, LogEvent } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
@@ -18,10 +17,7 @@ const rebootResponseMs = 2_000;
 const confirmMs = 4_000;
 const confirmPollMs = 20;
 
-/**
- * Resolves when the hypervisor has accepted the reboot, or after 2 s if it is still waiting for the guest. A later
- * failure is logged. @throws AgentError
- */
+/** Resolves when the hypervisor has accepted the reboot, or after 2 s. A later failure is logged. @throws AgentError */
 export async function rebootGuest(
   { eventLog, hypervisors }: GuestPowerDependencies,
   { guest, force }: RebootCommand,
@@ -42,9 +38,7 @@ export async function rebootGuest(
   await Promise.race([request(), delay(rebootResponseMs, undefined, { ref: false })]);
 }
 
-/**
- * Resolves when a majority of the voters has persisted the stop order that this host just issued. @throws AgentError
- */
+/** Resolves when a majority of the voters has persisted this host's latest stop order. @throws AgentError */
 export async function awaitStopOrder({ ownership }: GuestPowerDependencies, guest: GuestId): Promise<void> {
   const latest = () => lastStopOrder(ownership.standing(), guest);
   const serial = latest()?.serial;

@@ -23,10 +23,7 @@ export function requireHost(host: HostId, snapshot: AgentSnapshot): Reachability
   return found;
 }
 
-/**
- * Whether a strict request targets a witness, where there is nothing to do. Throws for a remote command, which a
- * witness rejects.
- */
+/** False unless the request is strict. Throws for a remote command, which a witness rejects. */
 export function isForWitness({ snapshot, host, strict, remote }: Context): boolean {
   if (!strict && !remote) return false;
   const isWitness = requireHost(host, snapshot).member?.hypervisor === false;
@@ -73,7 +70,6 @@ export function unreachableHosts(snapshot: AgentSnapshot): HostId[] {
   return [...reachabilityByHost(snapshot).values()].filter(({ heard }) => !heard).map(({ host }) => host);
 }
 
-/** The options of `berth reset-quorum` that declare these hosts dead. */
 export function deadOptions(hosts: readonly HostId[]): string {
   return hosts.map((host) => `--dead ${host} --i-have-fenced ${host}`).join(" ");
 }
@@ -91,7 +87,7 @@ export function hasQuorum(snapshot: AgentSnapshot): boolean {
   return isRenewed || reachableVoters(snapshot).length >= claims.votersNeeded;
 }
 
-/** Requires a quorum. The voters do the fencing, so without a quorum the command would have no effect. */
+/** The voters do the fencing, so without a quorum the command would have no effect. */
 export function requireQuorum(snapshot: AgentSnapshot): void {
   if (hasQuorum(snapshot)) return;
   const { self, claims } = snapshot;

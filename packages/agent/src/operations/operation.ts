@@ -13,11 +13,9 @@ export const voters = z
 
 export interface Context {
   readonly snapshot: AgentSnapshot;
-  /** The host that would execute the command. */
   readonly host: HostId;
   /** Also refuses what is safe but pointless or disruptive. The CLI always sets this. */
   readonly strict: boolean;
-  /** Whether another host sent the command. */
   readonly remote: boolean;
 }
 
@@ -47,29 +45,22 @@ export interface Effect {
 /** The definition of an operator command. Each has a file in `commands/` and a row in `command-table.ts`. */
 export interface Operation<Schema extends z.ZodObject = z.ZodObject> {
   readonly schema: Schema;
-  /**
-   * `remote`: other hosts may send the command. `dry-run`: it is only a check on behalf of a CLI command. @default
-   * local only
-   */
+  /** `remote`: other hosts may send the command. `dry-run`: it is only a check for the CLI. @default local only */
   readonly access?: "remote" | "dry-run";
-  /** Describes the command for the audit trail. */
   describe(command: z.infer<Schema>): string;
   /** Added to the audit entry's reason. */
   detail?(command: z.infer<Schema>): string | undefined;
   /** Returns the host that executes a strict request which names none. @default this host */
   target?(command: z.infer<Schema>, snapshot: AgentSnapshot): HostId;
-  /** Validates the command and returns its effect. Must be pure. @throws AgentError */
+  /** Must be pure. @throws AgentError */
   validate(command: z.infer<Schema>, context: Context): Effect;
-  /**
-   * Set for a command that the migration service executes. `call` is the migration call that carries it between hosts.
-   */
+  /** Set if the migration service executes the command. `call` is the call that carries it between hosts. */
   readonly migration?: {
     readonly call: "start" | "cancel";
     execute(command: z.infer<Schema>, requests: Pick<MoveRequests, "start" | "cancel">): void;
   };
 }
 
-/** Infers the command's type from its schema. */
 export function operation<Schema extends z.ZodObject>(definition: Operation<Schema>): Operation<Schema> {
   return definition;
 }

@@ -1,6 +1,4 @@
-/**
- * The single path for operator commands, from the local API and from other hosts: authorize, validate, audit, execute.
- */
+/** The single path for local and remote operator commands: authorize, validate, audit, execute. */
 
 import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
@@ -77,10 +75,7 @@ export class Operations implements Service {
     this.remoteCommands.stop();
   }
 
-  /**
-   * Handles a request from the local API. Resolves once the command is accepted, which may be before it completes.
-   * @throws AgentError
-   */
+  /** Resolves once the command is accepted, which may be before it completes. @throws AgentError */
   async submit(request: OperationRequest): Promise<Plan> {
     const { self } = this.#deps.home;
     const plan = this.#check(request, self);
@@ -89,8 +84,7 @@ export class Operations implements Service {
       await this.#forward(request, plan);
       return plan;
     }
-    // Not awaited: a failing disk must not block recovery, and the state must not change between validation and
-    // fencing.
+    // Not awaited: a failing disk must not block recovery, nor may the state change between validation and fencing.
     this.#recordInBackground(auditEntry(request, self));
     this.#run(request, plan, self);
     if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
@@ -107,7 +101,6 @@ export class Operations implements Service {
     if (command.kind === "undrain") moves.departures.requests.cancelDrain();
   }
 
-  /** Audits a local request that is not in the command table. */
   audit(act: string, operator = anonymous): void {
     this.#recordInBackground({ operator, act, reason: `requested on ${this.#deps.home.self}` });
   }
@@ -120,9 +113,7 @@ export class Operations implements Service {
     return {};
   }
 
-  /**
-   * Handles a remote command that `RemoteCommands` has already audited. @returns the reason for a refusal, or undefined
-   */
+  /** `RemoteCommands` has already audited the command. @returns the reason for a refusal, or undefined */
   async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
     let plan: Plan;
     try {
@@ -135,7 +126,7 @@ export class Operations implements Service {
     return undefined;
   }
 
-  /** Authorizes and validates a request. Refused dry runs are audited too, because the CLI stops at its dry run. */
+  /** Refused dry runs are audited too, because the CLI stops at its dry run. */
   #check(request: OperationRequest, from: HostId): Plan {
     const { home, agent, eventLog } = this.#deps;
     try {

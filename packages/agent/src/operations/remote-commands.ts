@@ -1,10 +1,8 @@
 /**
- * Remote commands: an operator on one host asks another host to drain, accept guests again, release a guest, and so on.
- *
- * Only the owner of a claim can release it, so the command is sent to the owner's agent, which executes it as if it had
- * been entered there. The command travels over the authenticated stream between two members, and the response either
- * accepts it or gives a reason. A command is never retried or queued: if no response arrives in time it may have been
- * accepted, and the sender is told so. Both hosts audit the operator and the origin before anything happens.
+ * Only the owner of a claim can release it, so a command is sent to the owner's agent over the members' authenticated
+ * stream, and executed as if it had been entered there. A command is never retried or queued: if no response arrives in
+ * time it may have been accepted, and the sender is told so. Both hosts audit the operator and the origin before
+ * anything happens.
  */
 import type { HostId } from "@berth/claims";
 import type { AgentNotice, NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
@@ -19,14 +17,9 @@ export type RemoteOutcome =
   | { readonly kind: "taken" }
   | { readonly kind: "refused"; readonly reason: string }
   | { readonly kind: "unknown-host" }
-  /**
-   * The host `who` (this host or the target) is an observer or not a member, and can neither send nor receive commands.
-   */
+  /** `who` (this host or the target) is an observer or not a member, and can neither send nor receive commands. */
   | { readonly kind: "not-entitled"; readonly who: HostId }
-  /**
-   * Not sent: the host is unreachable. `heardAgeMs` is the time since the last contact, absent if there was none.
-   * `heardBy` lists the peers that still reach it.
-   */
+  /** Not sent. `heardAgeMs` is absent if there was never contact. `heardBy` lists peers that still reach the host. */
   | { readonly kind: "not-reached"; readonly heardAgeMs?: number; readonly heardBy: readonly HostId[] }
   /** Not sent: the host's release does not support remote commands. */
   | { readonly kind: "too-old" }
@@ -46,27 +39,18 @@ export interface RemoteCommandDependencies {
     from: HostId,
     operator: string,
   ) => Promise<string | undefined> | string | undefined;
-  /** Appends an entry to the audit trail, or rejects. */
   readonly record: (entry: Pick<AuditEntry, "operator" | "act" | "reason">) => Promise<void>;
-  /** Writes to the event log. `host` is the other host. */
+  /** `host` is the other host. */
   readonly log: (text: string, host: HostId, level: "info" | "warning") => void;
   /** Monotonic time in milliseconds. */
   readonly nowMs: () => number;
-  /** @default {@link responseTimeoutMs} */
   readonly responseTimeoutMs?: number;
 }
 
-/**
- * An agent responds from memory, so one that takes longer is frozen or partitioned. Must be shorter than the 5 s
- * timeout of the local API.
- */
+/** An agent that takes longer is frozen or partitioned. Must be shorter than the 5 s timeout of the local API. */
 export const responseTimeoutMs = 3_000;
-/** Limit on pending remote commands; only a script reaches it. */
 const maxPending = 64;
-/**
- * Rate limit per sending host: the burst size and the sustained rate. It admits a script that releases guests one by
- * one, but keeps a flood out of the audit trail.
- */
+/** Per sending host. Admits a script that releases guests one by one, but keeps a flood out of the audit trail. */
 const burst = 20;
 const perSecond = 2;
 
@@ -80,7 +64,7 @@ export class RemoteCommands {
     this.#requests = new Requests(deps.channel);
   }
 
-  /** Sends a command to another host and resolves with the outcome. Never rejects. */
+  /** Never rejects. */
   async send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
     const outcome = this.#obstacle(host) ?? (await this.#send(host, command, operator));
     const { text, level } = describeOutcome(outcome);
@@ -88,7 +72,7 @@ export class RemoteCommands {
     return outcome;
   }
 
-  /** Handles a command or response from another host, whose role has already been checked. */
+  /** The sender's role has already been checked. */
   take(from: HostId, notice: AgentNotice): void {
     if (notice.kind === "order") void this.#handleCommand(from, notice);
     if (notice.kind === "order-answer") this.#requests.receive(from, notice);

@@ -6,7 +6,6 @@ import type { RemoteOutcome } from "./remote-commands.ts";
 
 const lackedByOldReleases = ["reboot", "cordon", "uncordon"];
 
-/** Builds the error for a remote command that the other host did not accept. */
 export function remoteFailure(
   host: HostId,
   outcome: Exclude<RemoteOutcome, { readonly kind: "taken" }>,

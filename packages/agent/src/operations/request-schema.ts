@@ -1,4 +1,3 @@
-/** The bodies of `POST /v1/operate` and `POST /v1/orders`, derived from the command table. */
 import * as z from "zod";
 import type { OperationRequest } from "./check-request.ts";
 import { commandTable } from "./command-table.ts";

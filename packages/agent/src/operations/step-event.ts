@@ -1,6 +1,5 @@
 import type { LogEvent, OperatorCommand } from "@berth/claims";
 
-/** Builds the event log entry for a command that reaches the protocol. */
 export function stepEvent(command: OperatorCommand): LogEvent {
   const base = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {

@@ -4,7 +4,7 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { type DiskHost, diskHost, findInactiveVolumes } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 
-/** Describes this host's storage for a one-off policy check. libvirt is contacted only if a disk is a pool volume. */
+/** libvirt is contacted only if a disk is a pool volume. */
 export async function diskHostFor(promises: readonly EnvironmentPromise[], config: BerthConfig): Promise<DiskHost> {
   const disks = promises.flatMap((promise) => (promise.kind === "guest" ? promisedDefinition(promise).disks : []));
   const pools = poolVolumes(config);

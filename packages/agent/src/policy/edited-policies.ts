@@ -18,7 +18,6 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { loadPolicy } from "./policy-load.ts";
 import type { PolicyLoad } from "./policy-load-types.ts";
 
-/** Number of directory levels searched upward for a policy's `promises.cf`. */
 const levelsMax = 4;
 
 /** Policy files that are open in an editor. The editor's text overrides the file on disk, whether saved or not. */
@@ -36,16 +35,12 @@ export class EditedPolicies {
     this.#texts.set(file, text);
   }
 
-  /** Drops the editor's text, so that the file on disk applies again. */
   close(file: string): void {
     this.#texts.delete(file);
     this.#known.delete(file);
   }
 
-  /**
-   * Runs `berth check` on the file, or on the whole policy if a `promises.cf` in an enclosing directory includes the
-   * file.
-   */
+  /** Checks the whole policy if a `promises.cf` in an enclosing directory includes the file. */
   async check(file: string): Promise<PolicyLoad> {
     const start = entryFileOf(file);
     const whole = start === undefined ? undefined : await this.#load(start);
@@ -81,7 +76,7 @@ export class EditedPolicies {
     return loadPolicy({ files: [file], config: this.#config, mayBePart: true, openTexts: this.#texts });
   }
 
-  /** Returns the names that the sources define. Parse results are cached, so only edited files are parsed again. */
+  /** Parse results are cached, so only edited files are parsed again. */
   #namesIn(sources: ReadonlyMap<string, string>): readonly DefinedName[] {
     const files = [...sources]
       .filter(([file]) => !file.endsWith(".json"))

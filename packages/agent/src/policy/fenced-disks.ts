@@ -7,10 +7,7 @@ export function fencedDisk(disk: GuestDisk, host: DiskHost): FencedDisk {
   return { ...classifyDisk(disk, host), isBlock: disk.type === "block" };
 }
 
-/**
- * Returns the guest's exclusive disks from the policy and from its state record, which includes manually attached
- * disks.
- */
+/** The guest's exclusive disks from the policy and from its state record, which includes manually attached disks. */
 export function fencedDisks(
   promise: GuestPromise | undefined,
   recordedXml: string | undefined,

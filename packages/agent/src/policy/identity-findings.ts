@@ -1,7 +1,6 @@
 /**
- * Codes of the errors for a UUID or disk that is promised to two guests. libvirt rejects a duplicate UUID, two writers
- * corrupt a disk, and a fleet starts only one of the guests. These checks report the conflict early, with both
- * positions.
+ * Reports early a UUID or disk that is promised to two guests. libvirt rejects a duplicate UUID, two writers corrupt a
+ * disk, and a fleet starts only one of the guests.
  */
 import {
   childNamed,
@@ -27,18 +26,11 @@ interface Use {
   readonly promise: GuestPromise;
   readonly what: string;
   readonly key: string;
-  /** Whether the resource is host-local, so that guests conflict only if they may run on the same host. */
   readonly isLocal: boolean;
-  /** Finds the element that declares the resource, in a definition parsed with positions. */
   readonly find: (domain: XmlElement) => { readonly offset: number } | undefined;
 }
 
-/**
- * Returns errors for resources that two guests cannot share. Guests promised `delete` are ignored, as are the disks of
- * guests promised `down`.
- *
- * @param sources policy text by file, for positions inside the XML
- */
+/** Ignores guests promised `delete` and the disks of guests promised `down`. @param sources policy text by file */
 export function identityFindings(
   promises: readonly EnvironmentPromise[],
   host: DiskHost,
@@ -63,7 +55,7 @@ function duplicates(uses: readonly Use[], code: string, sources: ReadonlyMap<str
   });
 }
 
-/** Returns the positions of both uses. If the promises share one body, their own positions are returned instead. */
+/** If the promises share one body, their own positions are returned instead. */
 function positionsOf(
   one: Use,
   other: Use,
@@ -78,7 +70,7 @@ function mayConflict(one: Use, other: Use): boolean {
   return !one.isLocal || (one.promise.hostHolds && other.promise.hostHolds);
 }
 
-/** Finds the position of a use. The XML is parsed with positions only here, after a conflict has been found. */
+/** The XML is parsed with positions only here, after a conflict has been found. */
 function positionOf({ promise, find }: Use, sources: ReadonlyMap<string, string>): SourcePosition {
   const { spec } = promise.resources;
   const placed = spec === undefined ? undefined : parseXmlWithOffsets(spec.xml);
@@ -100,10 +92,7 @@ function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {
   });
 }
 
-/**
- * A disk whose identity is unknown on this host, such as a file that does not exist yet, is compared by its declared
- * source.
- */
+/** A disk without an identity here, such as a file that does not exist yet, is compared by its declared source. */
 function diskUse(disk: GuestDisk, host: DiskHost): Pick<Use, "what" | "key" | "isLocal"> {
   const { identity, backend } = classifyDisk(disk, host);
   const written = [disk.type, disk.protocol, disk.servers[0], disk.place].join(" ");

@@ -13,7 +13,6 @@ export const unknownStamp = "unknown";
 
 export class PathStamps {
   readonly #recorded = new Map<string, string>();
-  /** The last probed stamp of each path on a mount that can hang. */
   readonly #probed = new Map<string, string>();
   #probing: Promise<void> | undefined;
   #probedAtMs = performance.now();
@@ -29,10 +28,7 @@ export class PathStamps {
     return before === stamp;
   }
 
-  /**
-   * Returns the current stamps in the order of {@link recorded}. Paths on mounts that can hang yield their last known
-   * stamp and are probed in the background.
-   */
+  /** In the order of {@link recorded}. Paths that can hang yield their last stamp and are probed in the background. */
   current(): readonly string[] {
     const risky = this.#riskyPaths();
     if (performance.now() - this.#probedAtMs >= probePeriodMs) void this.#probe(risky);
@@ -57,9 +53,7 @@ export class PathStamps {
     clearTimeout(timer);
   }
 
-  /**
-   * Returns the recorded paths on mounts that can hang. Not cached, because a file system may be mounted at any time.
-   */
+  /** Not cached, because a file system that can hang may be mounted at any time. */
   #riskyPaths(): ReadonlySet<string> {
     const host = diskHost();
     if (!host.mounts.some(canHang)) return new Set();
@@ -109,9 +103,7 @@ export function stampOfStatus(status: PathStatus): string {
   return `${status.inode} ${status.bytes} ${status.modifiedNs} ${status.changedNs} ${status.mode}`;
 }
 
-/**
- * Wraps a world so that `before` runs ahead of each access to a path. An exception from `before` aborts the evaluation.
- */
+/** Runs `before` ahead of each access to a path. An exception from `before` aborts the evaluation. */
 export function beforeEachPath(world: PolicyWorld, before: (path: string) => void): PolicyWorld {
   const hooked =
     <Rest extends unknown[], Result>(access: (path: string, ...rest: Rest) => Result) =>

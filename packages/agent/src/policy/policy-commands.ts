@@ -6,10 +6,7 @@ import { decodeText } from "@berth/runtime/process/decoded-text";
 const commandTimeoutMs = 10_000;
 const commandBytesMax = 1024 * 1024;
 
-/**
- * Creates a runner that executes each of a policy's commands once and caches the result, as CFEngine does. Every
- * evaluation pass requests the same commands, and loading may evaluate twice.
- */
+/** Each command runs only once, as in CFEngine, although every evaluation pass requests it again. */
 export function createCommandRunner(): NonNullable<PolicyWorld["runCommand"]> {
   const known = new Map<string, Run>();
   return (command, shell, stream = "both") => {
@@ -56,7 +53,6 @@ function textOf(bytes: Buffer | null): string {
   return decoded.ok ? decoded.text : (bytes?.toString("latin1") ?? "");
 }
 
-/** Splits a command line at whitespace, honoring single and double quotes. */
 function splitWords(command: string): string[] {
   return [...command.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)].map((match) => match[1] ?? match[2] ?? match[3] ?? "");
 }

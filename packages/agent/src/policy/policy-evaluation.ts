@@ -13,7 +13,6 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 /** Callbacks during policy evaluation. An exception from a callback aborts the evaluation. */
 export interface EvaluationHooks {
   readonly onProgress?: () => void;
-  /** Called before a command or any other slow operation. */
   readonly onCommand?: () => void;
 }
 
@@ -112,10 +111,7 @@ function unreadable(file: string, reason: string): PolicyLoad {
   });
 }
 
-/**
- * Merges policies that were evaluated independently. Identical promises are kept once, and contradictory promises
- * produce a diagnostic.
- */
+/** Identical promises are kept once, and contradictory promises produce a diagnostic. */
 function mergeLoads(loads: readonly PolicyLoad[]): PolicyLoad {
   const [only] = loads;
   if (only !== undefined && loads.length === 1) return only;

@@ -62,9 +62,6 @@ export const digest: WorldFunction<"digest"> = (name, of) => {
   return tryOrUndefined(() => createHash(name).update(readBytes(of.file, "hashed")).digest("hex"));
 };
 
-/**
- * Returns undefined if the file operation fails for any reason, such as a NUL in the name or an unreadable directory.
- */
 function tryOrUndefined<T>(operation: () => T): T | undefined {
   try {
     return operation();

@@ -1,11 +1,8 @@
-/**
- * Network queries from policy. Evaluation is synchronous and cannot wait for a socket, so it waits for a child process.
- */
+/** Evaluation is synchronous and cannot wait for a socket, so network queries run in a child process. */
 import { spawnSync } from "node:child_process";
 import type { PolicyWorld, ServerQuestion } from "@berth/policy";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
-/** Script of the child process. It queries all hosts concurrently and prints one line per response. */
 const queryScript = `
 const { hosts, port, query, bytes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
 hosts.forEach((host, index) => {
@@ -21,10 +18,7 @@ hosts.forEach((host, index) => {
 /** Limit on a response. As in CFEngine, only the first chunk received is used. */
 const responseBytesMax = 4096;
 
-/**
- * Creates a function that runs each of a policy's queries once and caches the result.
- * @param timeoutMs total for all hosts of one query
- */
+/** Each query runs only once. @param timeoutMs total for all hosts of one query */
 export function createServerQuery(timeoutMs = 10_000): NonNullable<PolicyWorld["askServers"]> {
   const known = new Map<string, readonly (string | undefined)[]>();
   return (question) => {
@@ -48,7 +42,6 @@ function runQuery({ hosts, port, query, bytes }: ServerQuestion, timeout: number
   return hosts.map((_, index) => responses.get(index));
 }
 
-/** Resolves a port number or a service name. */
 function portOf(port: string): number {
   if (/^\d+$/.test(port)) return Number(port);
   const rows = (readTextOrUndefined("/etc/services") ?? "")

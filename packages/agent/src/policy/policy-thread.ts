@@ -1,4 +1,3 @@
-/** Worker thread that evaluates one policy and exits. See worker-evaluation.ts. */
 import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { diskHost, riskyMountOf } from "@berth/storage";
@@ -17,10 +16,7 @@ const trustMs = 1_000;
 const host = diskHost();
 const trustedUntilMs = new Map<string, number>();
 
-/**
- * Blocks until the main thread has probed the path's mount. A thread that waits here can be terminated; one that is
- * blocked on a mount cannot.
- */
+/** Waits for the main thread to probe the mount. A thread can be terminated here, but not while blocked on a mount. */
 function awaitProbe(path: string): void {
   const mount = riskyMountOf(path, host);
   if (mount === undefined || performance.now() < (trustedUntilMs.get(mount) ?? 0)) return;

@@ -8,10 +8,8 @@ import { withPlainLineEnds } from "@berth/runtime/process/decoded-text";
 type YamlLibrary = typeof import("yaml");
 let library: YamlLibrary | undefined;
 
-/** Aborts an evaluation that needs the YAML library; caught in {@link withYaml}. */
 class YamlNeeded extends Error {}
 
-/** Runs `evaluate`, and runs it again after loading the YAML library if it was needed. */
 export async function withYaml<T>(evaluate: () => T): Promise<T> {
   try {
     return evaluate();
@@ -22,7 +20,6 @@ export async function withYaml<T>(evaluate: () => T): Promise<T> {
   }
 }
 
-/** Limit on the nodes of a document after alias expansion. */
 const nodesMax = 1_000_000;
 
 /** Parses YAML 1.1, in which `yes` is true, as CFEngine does. Numbers keep their source text. */
@@ -50,12 +47,9 @@ function fault(error: string, index: number): JsonParse {
   return { ok: false, error, index };
 }
 
-/** Converts the library's syntax tree to policy values. */
 class TreeConverter {
   readonly #library: YamlLibrary;
-  /**
-   * The value and node count of each anchor so far. An alias reuses the value but counts fully toward the node limit.
-   */
+  /** An alias reuses its anchor's value but counts fully toward the node limit. */
   readonly #anchors = new Map<string, { readonly value: JsonValue; readonly nodes: number }>();
   #nodes = 0;
 
@@ -86,7 +80,6 @@ class TreeConverter {
     return isScalar(node) ? scalarOf(node.value, node.source) : null;
   }
 
-  /** Converts a map. A merge key (`<<: *base`) adds the members of `base` that the map does not define itself. */
   #mapOf(pairs: readonly { readonly key: unknown; readonly value: unknown }[], depth: number): JsonValue {
     const own = new Map<string, JsonValue>();
     const merged: [string, JsonValue][] = [];

@@ -1,7 +1,4 @@
-/**
- * Facts from the definition in a guest's promise. They are cached per promise, because a fleet has thousands and each
- * is queried several times.
- */
+/** Cached per promise, because a fleet has thousands of definitions and each is queried several times. */
 import {
   childNamed,
   domainSize,
@@ -17,7 +14,6 @@ import type { GuestPromise } from "@berth/model";
 
 /** The fields are empty where the policy does not specify them. */
 export interface PromisedDefinition {
-  /** Whether the policy has a definition that can be parsed. */
   readonly isStated: boolean;
   readonly uuid: string | undefined;
   readonly memoryKib: number | undefined;
@@ -26,11 +22,6 @@ export interface PromisedDefinition {
 
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
 
-/**
- * Parses the promise's definition, or returns the cached result.
- *
- * @param parse the parsed XML, if the caller already has it
- */
 export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): PromisedDefinition {
   const found = known.get(promise) ?? read(promise, parse);
   known.set(promise, found);

@@ -24,20 +24,15 @@ export interface HookRequest {
   readonly stateDir: string;
 }
 
-/**
- * Timeout for the agent's verdict, during which libvirt and the operator wait. Even a busy agent responds within 1 s.
- */
+/** libvirt and the operator wait this long at most. Even a busy agent responds within 1 s. */
 const verdictDeadlineMs = 3_000;
-/**
- * Timeout for a guest that is neither owned nor promised. Such a guest is probably not managed by Berth, and starts
- * within a second even if the agent hangs.
- */
+/** A guest that is neither owned nor promised is probably not Berth's, so it starts within 1 s if the agent hangs. */
 const unnamedDeadlineMs = 600;
 
 /** Operations after which the guest would run on this host (libvirt.org/hooks.html). All others are allowed. */
 const startOperations: ReadonlySet<string> = new Set(["prepare", "start", "restore", "migrate"]);
 
-/** Returns the verdict. Never rejects, because the hook must decide even after an internal failure. */
+/** Never rejects, because the hook must decide even after an internal failure. */
 export async function requestHookVerdict({
   guest,
   operation,

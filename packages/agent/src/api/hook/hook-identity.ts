@@ -1,7 +1,4 @@
-/**
- * Checks the name, UUID and disks of a guest that this host's policy does not name: it may be another guest under a
- * new name, or one that only other hosts know.
- */
+/** A guest that this host's policy does not name may be a renamed guest, or one that only other hosts know. */
 
 import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims";
 import { childNamed, guestDisks, normalUuid, parseXml, textOf } from "@berth/domain-xml";
@@ -14,19 +11,16 @@ export interface StartIdentity {
   readonly disks: readonly string[];
 }
 
-/** The input of the identity check. All of it comes from the agent's memory. */
 export interface IdentityCheck extends StartIdentity {
   readonly guest: GuestId;
   readonly self: HostId;
-  /** Guests that policy names, wherever they may run. */
   readonly promised: readonly PromisedGuest[];
   /** Returns the owner of a guest that policy names, or undefined if the guest has no owner. */
   readonly ownerOf: (guest: GuestId) => HostId | undefined;
-  /** The gossip entries of all hosts, which include their guest adverts. */
   readonly gossip: readonly GossipEntry[];
 }
 
-/** Extracts the UUID and disks from the domain XML. Both are empty if the XML cannot be parsed. */
+/** Both fields are empty if the XML cannot be parsed. */
 export function startIdentity(xml: string, host: DiskHost): StartIdentity {
   const parse = parseXml(xml);
   if (!parse.ok) return { uuid: undefined, disks: [] };
@@ -54,10 +48,7 @@ function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: Ident
   return undefined;
 }
 
-/**
- * Checks against advertised claims. Only each guest's newest claim counts, because a partitioned host may advertise an
- * older one.
- */
+/** Only each guest's newest claim counts, because a partitioned host may advertise an older one. */
 function conflictByGossip({ guest, self, uuid, gossip }: IdentityCheck): string | undefined {
   const newest = new Map<GuestId, Extract<GossipEntry["body"], { readonly kind: "guest" }>>();
   for (const { body } of gossip) {

@@ -18,17 +18,13 @@ interface HookContext extends Pick<HostContext, "home" | "policy" | "ownership">
   readonly replicas: Pick<ReplicaController, "guard">;
   readonly ownStarts: Pick<OwnStarts, "has">;
   readonly moves: Pick<MigrationService, "arrivals" | "hasUnresolvedDisks">;
-  /** The guests that policy promised in the previous agent run. */
   readonly promisedBefore: ReadonlySet<GuestId>;
 }
 
 /** Time allowed for acquiring disks. The hook waits 3 s for the whole response. */
 const acquireMs = 2_000;
 
-/**
- * Decides a request of libvirt's hook. libvirt calls the hook twice for an incoming migration. At `migrate` the guest's
- * owner is consulted, and its consent also covers the following `prepare`.
- */
+/** For an incoming migration libvirt calls `migrate`, then `prepare`. The owner's consent to the first covers both. */
 export async function judgeHook(
   context: HookContext,
   guest: GuestId,
@@ -94,10 +90,7 @@ async function judgeData(
   }
 }
 
-/**
- * Checks a start by the guest's name, then by its UUID and disks: a domain with a different name may still be a guest
- * that another host owns.
- */
+/** Also checks the UUID and disks: a domain with a different name may still be a guest that another host owns. */
 function judgeStart(context: HookContext, guest: GuestId, xml: string): HookVerdict {
   const { home, policy, ownership, ownStarts, moves, promisedBefore } = context;
   const isOwnStart = ownStarts.has(guest);

@@ -13,14 +13,13 @@ import type { HookVerdict } from "../running-agent.ts";
 export interface HookInput {
   readonly guest: GuestId;
   readonly self: HostId;
-  /** Absent if the policy in force does not promise the guest. */
   readonly promise: GuestPromise | undefined;
   /** Whether the policy in force promises the guest on other hosts only. */
   readonly isGuarded: boolean;
   readonly view: GuestView | undefined;
   /** Whether this agent itself is starting the guest, which it does in the paused state. */
   readonly isOwnStart: boolean;
-  /** Whether the lease is valid, or the guest is in gossip mode and needs no lease. */
+  /** Also true for a guest in gossip mode, which needs no lease. */
   readonly leased: boolean;
   /** False until this agent run has loaded a valid policy. Until then, the promises of earlier runs apply. */
   readonly policyKnown: boolean;

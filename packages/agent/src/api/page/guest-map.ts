@@ -1,7 +1,4 @@
-/**
- * The guest map of the status page: one row per host, listing its guests. A guest on two hosts, on none, or on an
- * unreachable host stands out. Hosts are always in the same order, so that the layout stays familiar on a wall display.
- */
+/** Hosts are always in the same order, so that the layout stays familiar on a wall display. */
 
 import { isStarting } from "../../status/findings/guest-findings.ts";
 import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
@@ -13,10 +10,8 @@ import type { PageFacts } from "./page-facts.ts";
  * named.
  */
 const sizes = { large: 60, small: 400 };
-/** With up to this many guests, the page embeds the explanation of every guest. */
 export const explainedMax = 20;
 
-/** Returns the CSS class and label of a guest's copy. A running copy has no label, because that is the normal state. */
 function appearance(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.duplicate) return ["twice", "split brain"];
   if (copy.condition !== undefined && copy.state !== "unknown")
@@ -30,10 +25,8 @@ function appearance(copy: GuestItem): readonly [kind: string, word: string] {
 }
 
 const { compare } = new Intl.Collator("en", { numeric: true });
-/** Natural order: `h2` sorts before `h10`. */
 const byName = (a: { readonly name: string }, b: { readonly name: string }): number => compare(a.name, b.name);
 
-/** Renders the map, its legend and the guest search field. */
 export function guestMap(facts: PageFacts): Markup {
   const { status, copies, names } = facts;
   const size = names.size > sizes.small ? "l" : names.size > sizes.large ? "m" : "s";
@@ -79,7 +72,7 @@ function renderLegend(copies: readonly GuestItem[]): Markup {
   })}</ul>`;
 }
 
-/** Renders a host's state. Leases are renewed every second, so a countdown is shown only for an unreachable host. */
+/** Leases are renewed every second, so a countdown is shown only for an unreachable host. */
 function hostState(host: HostItem, { status }: PageFacts, count: number): Markup {
   if (host.state !== "up") return unreachableState(host, status);
   const notes = [

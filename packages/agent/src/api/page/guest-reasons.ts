@@ -1,6 +1,4 @@
-/**
- * Explanations of guest placement. Each appears beside the map while the URL names its guest, which needs no script.
- */
+/** An explanation appears beside the map while the URL names its guest, which needs no script. */
 
 import { shellWord } from "@berth/model";
 import { explainedMax } from "./guest-map.ts";
@@ -8,11 +6,9 @@ import { html, type Markup } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 import { commandBox } from "./verdict.ts";
 
-/** Maximum number of guests named in findings whose explanations are embedded in advance. */
 const affectedMax = 6;
 const signs = { yes: "✓", no: "✕", unknown: "?" } as const;
 
-/** Renders the explanation of the requested guest and, in a small fleet, of all others. */
 export function guestReasons(facts: PageFacts): Markup {
   const { requestedGuest, names, findings } = facts;
   const affected = findings.flatMap(({ guests }) => guests).slice(0, affectedMax);

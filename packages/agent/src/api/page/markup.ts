@@ -1,11 +1,7 @@
-/**
- * HTML templating that escapes every interpolated value except other markup. Names and messages come from policy,
- * guests and other hosts, and a browser must only ever treat them as text.
- */
+/** Escapes every interpolated value except markup, because names and messages come from policy, guests and peers. */
 
 import { redact } from "@berth/model";
 
-/** An HTML fragment produced by {@link html}. */
 export class Markup {
   readonly text: string;
 
@@ -14,10 +10,7 @@ export class Markup {
   }
 }
 
-/**
- * A value that can be interpolated: text (escaped), markup, or a list of them. `false` and `undefined` render as
- * nothing.
- */
+/** `false` and `undefined` render as nothing. */
 export type Part = string | number | false | undefined | Markup | readonly Part[];
 
 const escapes: Readonly<Record<string, string>> = {
@@ -28,7 +21,6 @@ const escapes: Readonly<Record<string, string>> = {
   "'": "&#39;",
 };
 
-/** Redacts secrets and escapes text for use in element content or a quoted attribute. */
 export function escaped(raw: string): string {
   const text = redact(raw);
   return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (character) => escapes[character] ?? "") : text;
@@ -41,18 +33,15 @@ function textOf(part: Part): string {
   return escaped(String(part));
 }
 
-/** Template tag that builds an HTML fragment. */
 export function html(strings: TemplateStringsArray, ...parts: readonly Part[]): Markup {
   return new Markup(strings.reduce((all, string, index) => `${all}${textOf(parts[index - 1])}${string}`));
 }
 
-/** Renders a sentence, with backtick-quoted commands as `<code>`. */
 export function prose(sentence: string): Markup {
   const pieces = sentence.split("`");
   return html`${pieces.map((piece, index) => (index % 2 === 1 ? html`<code>${piece}</code>` : piece))}`;
 }
 
-/** Renders an icon from {@link sprite}. */
 export function icon(name: string): Markup {
   return html`<svg class="icon" width="24" height="24" fill="none" stroke="currentColor" aria-hidden="true"><use href="#i-${name}"/></svg>`;
 }
@@ -66,7 +55,6 @@ export const sprite = html`<svg class="sprite" width="0" height="0" aria-hidden=
 <symbol id="i-note" viewBox="0 0 24 24"><circle cx="12" cy="12" r="11"/><path d="M12 11v6M12 6.6v.4"/></symbol>
 </svg>`;
 
-/** Formats a duration in a single unit, such as `2 min`. */
 export function formatDuration(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   if (whole < 60) return `${whole} s`;
@@ -74,7 +62,6 @@ export function formatDuration(seconds: number): string {
   return whole < 172_800 ? `${Math.floor(whole / 3600)} h` : `${Math.floor(whole / 86_400)} days`;
 }
 
-/** Formats a count with its noun, such as `1,960 guests`. */
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -12,7 +12,6 @@ export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly ms: number;
 }
 
-/** One step in the timeline of an outage. */
 export interface TimelineStep {
   readonly text: string;
   readonly level: EventItem["level"];
@@ -26,7 +25,6 @@ export interface Outage {
   readonly steps: readonly TimelineStep[];
   /** The headline: the first step above the `info` level, or else the first step. */
   readonly main: string;
-  /** Number of guests that changed hosts. */
   readonly moved: number;
 }
 
@@ -43,9 +41,7 @@ interface Group {
 type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]>>;
 
 const quietMs = 60_000;
-/** Events with the same code within this interval are merged into one step. */
 const mergeWindowMs = 5_000;
-/** If more hosts than this take the same action, their steps are merged into one. */
 const separateHostsMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
@@ -80,7 +76,6 @@ const perHostCodes: ReadonlySet<string> = new Set([
 /** The event codes that appear in timelines. Hosts share these events with their peers. */
 export const timelineCodes: ReadonlySet<string> = new Set(Object.keys(stepTexts));
 
-/** Returns at most `limit` outages, newest first. */
 export function outages(entries: readonly TimelineEntry[], limit = Number.POSITIVE_INFINITY): readonly Outage[] {
   const selected = entries.filter(({ code }) => timelineCodes.has(code)).sort((a, b) => a.ms - b.ms);
   const timelines: TimelineEntry[][] = [];

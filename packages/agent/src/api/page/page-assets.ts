@@ -1,6 +1,4 @@
-/**
- * The page's style sheet and script, served unchanged. The bundler inlines their contents here (packages/cli/build).
- */
+/** The bundler inlines the contents of the style sheet and the script here (packages/cli/build). */
 import { readFileSync } from "node:fs";
 
 const read = (name: string): string => readFileSync(new URL(name, import.meta.url), "utf8");

@@ -1,10 +1,8 @@
-/** The input of the status page, and derived values that several of its sections share. */
 import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { JudgedStatus } from "../../status/views/status-item.ts";
 import type { TimelineEntry } from "./outages.ts";
 
-/** Data from one snapshot of one agent. */
 export interface PageInput {
   readonly status: JudgedStatus;
   readonly guests: readonly GuestItem[];
@@ -12,13 +10,10 @@ export interface PageInput {
   readonly pending: readonly DeferredChange[];
   /** Events from this host's event log and from those that peers shared. */
   readonly entries: readonly TimelineEntry[];
-  /** Explains why a guest does or does not run on its host. */
   readonly explain: (guest: string) => ExplanationItem | undefined;
-  /** The guest named in the request's query. */
   readonly requestedGuest?: string;
 }
 
-/** The page input with the values derived from it. */
 export interface PageFacts extends PageInput {
   /** Copies of protected guests and of guests in split brain. */
   readonly copies: readonly GuestItem[];

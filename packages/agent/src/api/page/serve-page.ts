@@ -1,4 +1,3 @@
-/** Serves the status page. Each request is rendered from one snapshot. */
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
@@ -13,9 +12,7 @@ import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
 
-/**
- * Allows only the page's own script and style sheet, and forbids forms that post elsewhere and framing by other pages.
- */
+/** Allows only the page's own script and style sheet, no forms that post elsewhere, and no framing. */
 const contentPolicy =
   "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 /** How far back events are shown, so that an outage during the night is still visible in the morning. */
@@ -39,7 +36,6 @@ function digest(text: string): string {
 /** File names of the style sheet and the script. They contain a content hash. */
 export const assetNames = [style, script];
 
-/** Sends the named asset, or the page if `name` is not an asset. */
 export function sendPage(name: string, query: URLSearchParams, response: ServerResponse, agent: RunningAgent): void {
   const asset = assets.get(name);
   const { type, text } = asset ?? { type: "text/html", text: statusPage(pageInput(agent, query), { style, script }) };
@@ -74,7 +70,6 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
   };
 }
 
-/** Explains a guest for the host that has it, or for this host if no host does. */
 function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
   const copies = guestItemsByName(snapshot).get(guest) ?? [];
   const host = (copies.find(({ state }) => state === "running") ?? copies[0])?.host ?? undefined;

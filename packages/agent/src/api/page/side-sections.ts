@@ -1,5 +1,3 @@
-/** The sections beside the map: recent incidents, connectivity, replication and pending changes. */
-
 import { listed } from "../../status/findings/finding.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
@@ -12,7 +10,6 @@ const limits = { stories: 3, beats: 12, changes: 20, grid: 12, resources: 20 };
 
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
-/** Renders the most recent outages, each as a timeline. */
 export function recentIncidents({ entries, status }: PageFacts): Markup {
   const nowMs = Date.parse(status.at);
   const reported = outages(entries, limits.stories);
@@ -34,7 +31,6 @@ function renderOutage(
   return html`<details id="story-${startMs}"${isOpen && html` open`}><summary><b>${main}${moved > 0 && `; ${counted(moved, "guest")} moved`}</b> <small>${formatDuration((nowMs - startMs) / 1000)} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary><ol>${steps}</ol></details>`;
 }
 
-/** Renders connectivity as each host reports it. For a large fleet, only the broken pairs are listed. */
 export function connectivity({ peers }: PageFacts): Markup {
   const misses = new Map<string, string[]>();
   for (const { name, hears } of peers) {
@@ -77,10 +73,7 @@ function cell(row: PeerItem, column: PeerItem): Markup {
   return html`<td class="${kind === "lately" ? "dunno" : kind}"><span aria-hidden="true">${sign}</span><i>${label}</i>`;
 }
 
-/**
- * Whether the row's host reaches the column's host. A report that predates the latter's loss of contact proves only
- * past reachability.
- */
+/** A report that predates the loss of contact with the column's host proves only past reachability. */
 function reachability(
   { hears, told_age_seconds: reportAge = null }: PeerItem,
   column: PeerItem,
@@ -93,7 +86,6 @@ function reachability(
   return isOlder ? "lately" : "yes";
 }
 
-/** Renders the replicated resources, with those out of sync first. */
 export function replication({ status: { replication: items = [] } }: PageFacts): Markup {
   if (items.length === 0) return html`<section id="replication" data-part hidden></section>`;
   const rest = items.length - limits.resources;
@@ -109,7 +101,6 @@ export function replication({ status: { replication: items = [] } }: PageFacts):
   return html`<section id="replication" data-part><h2>Replication</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Resource<th scope="col">State<tbody>${rows}</table>${rest > 0 && html`<p>and ${rest} more</p>`}</section>`;
 }
 
-/** Renders the changes that running guests pick up only at their next start. */
 export function pendingChanges({ pending }: PageFacts): Markup {
   if (pending.length === 0) return html`<section id="pending" data-part hidden></section>`;
   const rest = pending.length - limits.changes;

@@ -9,7 +9,6 @@ import { type PageInput, pageFacts } from "./page-facts.ts";
 import { connectivity, pendingChanges, recentIncidents, replication } from "./side-sections.ts";
 import { furtherFindings, pageTitle, verdict } from "./verdict.ts";
 
-/** Reload interval for browsers without scripts. */
 const refreshSeconds = 5;
 
 /** URLs of the style sheet and the script. They change with the content. */

@@ -13,19 +13,17 @@ const levelLabels: Readonly<Record<FindingItem["level"] | "well", string>> = {
 const levelSigns: Readonly<Record<FindingItem["level"] | "well", string>> = {
   ...{ now: "✕", itself: "◐", today: "▲", note: "✓", well: "✓" },
 };
-/** Number of further findings that are visible without expanding the list. */
 const shownMax = 4;
 /** Lines shown per finding. `berth status` shows all of them. */
 const linesMax = 3;
 
-/** Returns the tab title, with the most important part first because browsers truncate it. */
+/** The most important part comes first, because browsers truncate tab titles. */
 export function pageTitle({ first, status: { fleet } }: PageFacts): string {
   return first === undefined
     ? `${levelSigns.well} ${levelLabels.well}, ${fleet}`
     : `${levelSigns[first.level]} ${first.headline}, ${fleet}`;
 }
 
-/** Renders the banner at the top of the page. */
 export function verdict(facts: PageFacts): Markup {
   const { first, names, running } = facts;
   const level = first?.level ?? "well";
@@ -49,14 +47,12 @@ function votersText({ status: { hosts, lease } }: PageFacts): string {
   return `${counted(up, "host")} up.${lease.held ? ` ${voters}` : ""}`;
 }
 
-/** Renders a finding's detail lines and remedy. The headline is not repeated. */
 function reasons({ lines, guests, what_to_do: remedy }: FindingItem): Markup {
   const shown = lines.slice(0, linesMax);
   const rest = Math.max(lines.length, guests.length) - shown.length;
   return html`${shown.map((line) => html`<p>${line}</p>`)}${rest > 0 && html`<p>and ${rest} more</p>`}<p>${prose(remedy)}</p>`;
 }
 
-/** Renders the findings other than the one in the banner, one row each. */
 export function furtherFindings({ findings, first }: PageFacts): Markup {
   const rest = findings.filter((finding) => finding !== first);
   const row = (finding: FindingItem) =>
@@ -68,7 +64,6 @@ export function furtherFindings({ findings, first }: PageFacts): Markup {
   }</section>`;
 }
 
-/** Renders a command with a copy button and the host on which to run it. */
 export function commandBox({ command, on }: Pick<FindingItem, "command" | "on">): Markup | undefined {
   if (command === undefined) return undefined;
   return html`<p class="do">${on !== undefined && html`<span>on ${on}</span> `}<code>${command}</code><button type="button" class="copy" data-copy="${command}">Copy</button></p>`;

@@ -23,20 +23,16 @@ export interface AgentEvent extends LogEvent {
 const fileBytes = 1_048_576;
 /** Limit on lines queued while the disk is stalled. Further lines are dropped and counted. */
 const queuedMax = 2_000;
-/** Number of bytes read from the end of the file at startup to find the newest entry. */
 const tailBytes = 65_536;
 
 /** An event as stored on disk. It adds the boot time, which unlike the wall clock cannot be set. */
 export interface StoredEvent extends AgentEvent {
-  /** The kernel's boot id. */
   readonly boot: string;
-  /** Boot time at which the event was written. */
   readonly bootMs: number;
 }
 
 export interface StoredEvents {
   readonly events: readonly StoredEvent[];
-  /** Number of lines with a wrong checksum. */
   readonly damaged: number;
 }
 
@@ -71,7 +67,7 @@ export class EventFile {
     this.#fileBytes = options.fileBytes ?? fileBytes;
   }
 
-  /** Inspects the end of the log. A torn line is lost, and the next entry starts on a new line. */
+  /** A torn line is lost, and the next entry starts on a new line. */
   end(): EventFileEnd {
     const text = readTail(this.#path);
     const isTorn = text !== "" && !text.endsWith("\n");
@@ -80,7 +76,6 @@ export class EventFile {
     return { lastId: newest?.id ?? 0, lastLife: newest?.life ?? 0, isTorn };
   }
 
-  /** Reads the stored events from disk, oldest first, up to twice the nominal size of each file. */
   read(): StoredEvents {
     // A file that could not be rotated, or that others wrote to, may be of any size, so read only its end.
     const files = [rotatedPath(this.#path), this.#path].map((path) => parse(readTail(path, 2 * this.#fileBytes)));
@@ -90,14 +85,12 @@ export class EventFile {
     };
   }
 
-  /** Queues an entry without waiting for the write. */
   append(event: StoredEvent): void {
     if (this.#queue.length >= queuedMax) this.#dropped += 1;
     else this.#queue.push(`${checksummedLine(JSON.stringify(event))}\n`);
     this.#writing ??= this.#write();
   }
 
-  /** Resolves when all queued entries have been written or dropped. */
   async flush(): Promise<void> {
     await this.#writing;
   }
@@ -141,7 +134,6 @@ function rotatedPath(path: string): string {
   return `${path}.1`;
 }
 
-/** Parses the valid lines and counts the others as damaged. */
 function parse(text: string): StoredEvents {
   const events: StoredEvent[] = [];
   let damaged = 0;
@@ -153,9 +145,7 @@ function parse(text: string): StoredEvents {
   return { events, damaged };
 }
 
-/**
- * Parses one entry. The checksum proves that an agent wrote it, so only fields that an older format lacks are checked.
- */
+/** The checksum proves that an agent wrote the entry, so only fields that an older format lacks are checked. */
 function eventOf(text: string | undefined): StoredEvent | undefined {
   if (text === undefined) return undefined;
   const value = JSON.parse(text) as Partial<StoredEvent>;
@@ -164,7 +154,6 @@ function eventOf(text: string | undefined): StoredEvent | undefined {
   return isValid ? (value as StoredEvent) : undefined;
 }
 
-/** Reads up to `bytesMax` bytes from the end of a file, without a partial first line. */
 function readTail(path: string, bytesMax: number = tailBytes): string {
   let file: number;
   try {

@@ -7,10 +7,7 @@ import type { Logger } from "./logger.ts";
 
 /** Number of events kept in memory. @default 10,000: several days of a typical fleet, about 3 MB */
 const eventsMax = 10_000;
-/**
- * Each agent run starts its IDs at the next multiple of this step, because a reader may have seen the IDs of events
- * lost in a crash.
- */
+/** Each agent run starts at the next multiple, because a reader may have seen the IDs of events lost in a crash. */
 const idStep = 1_000;
 
 export interface EventLogInit {
@@ -40,7 +37,6 @@ export class EventLog {
   #earlier: readonly Entry[] | undefined;
   #lastId: number;
 
-  /** Reads only the end of the log file, to find the last ID and run number. */
   constructor(init: EventLogInit) {
     this.#init = init;
     const { log, path } = init;

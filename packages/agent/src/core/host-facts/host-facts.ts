@@ -9,11 +9,9 @@ import { parseOsRelease } from "./os-release.ts";
 export interface HypervisorFacts {
   /** Version reported by the first libvirt connection that responded, such as `9.0.0`. */
   readonly libvirtVersion?: string;
-  /** Guest types whose hypervisor connection can be opened. */
   readonly hypervisors: readonly GuestType[];
 }
 
-/** Collects facts about this host from the kernel, `/etc/hosts`, `/etc/os-release` and the clock. */
 export function readHostFacts(workDir: string, hypervisors: HypervisorFacts, now = new Date()): HostFacts {
   const hostName = hostname();
   const hosts = parseHostsFile(readTextOrUndefined("/etc/hosts") ?? "");
@@ -42,7 +40,6 @@ export function readHostFacts(workDir: string, hypervisors: HypervisorFacts, now
   };
 }
 
-/** Returns the user that this process runs as, or undefined if the user has no passwd entry. */
 function ownUser(): UserFacts | undefined {
   try {
     const { username: name, uid, gid, homedir: homeDirectory, shell } = userInfo();

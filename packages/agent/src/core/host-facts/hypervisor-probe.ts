@@ -4,10 +4,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { HypervisorFacts } from "./host-facts.ts";
 
-/**
- * Checks which guest types have a hypervisor connection that can be opened. Remote URIs are skipped: classes describe
- * this host, and a remote probe could block until a network timeout.
- */
+/** Remote URIs are skipped: classes describe this host, and a remote probe could block until a network timeout. */
 export async function probeHypervisors(config: BerthConfig): Promise<HypervisorFacts> {
   if (config.embedded) return { hypervisors: guestTypes.filter((type) => !isCloudType(type)) };
   const answers = await Promise.all(guestTypes.map((type) => probe(type, uriOf(type, config))));

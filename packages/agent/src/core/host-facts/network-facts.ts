@@ -14,7 +14,7 @@ const interfaceDirectory = "/sys/class/net";
 /** IFF_UP of netdevice(7). */
 const flagUp = 1;
 
-/** Lists all interfaces. Node reports only those with an address, so the others are read from sysfs. */
+/** Node reports only interfaces with an address, so the others are read from sysfs. */
 export function interfaceFacts(): InterfaceFacts[] {
   const addressed = networkInterfaces();
   const names = new Set([...Object.keys(addressed), ...listInterfaces()]);
@@ -45,11 +45,7 @@ function isUp(name: string): boolean {
   return (flags & flagUp) !== 0;
 }
 
-/**
- * The address of the default gateway from the kernel's routing table.
- *
- * @param table - text of `/proc/net/route`: addresses are little-endian hexadecimal (proc_net(5))
- */
+/** @param table text of `/proc/net/route`: addresses are little-endian hexadecimal (proc_net(5)) */
 export function defaultGateway(table: string): string | undefined {
   for (const line of table.split("\n").slice(1)) {
     const [, destination, gateway] = line.split(/\s+/);

@@ -1,4 +1,3 @@
-/** The distribution as described by os-release(5). */
 export interface Distribution {
   readonly id: string;
   readonly versionId?: string;
@@ -6,7 +5,6 @@ export interface Distribution {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** Parses os-release(5): `KEY=value` lines, with values that are bare or in single or double quotes. */
 export function parseOsRelease(text: string): Distribution | undefined {
   const values = new Map<string, string>();
   for (const line of text.split("\n")) {

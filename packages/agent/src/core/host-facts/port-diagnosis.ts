@@ -1,4 +1,3 @@
-/** Interprets the outcome of a port probe, and advises how to open a port. */
 import { defaultPort } from "@berth/p2p/discovery/addresses";
 import { defaultMoveSettings } from "@berth/runtime/config/move-settings";
 import type { PortOutcome } from "./port-probe.ts";
@@ -10,9 +9,7 @@ export interface FleetPort {
 
 export interface PortEvidence {
   readonly outcome: PortOutcome;
-  /** Whether the host has responded in some other way. */
   readonly isHostUp: boolean;
-  /** Whether the host's agent is known to listen on the port. */
   readonly isListening: boolean;
 }
 
@@ -47,7 +44,6 @@ export function openingAdvice(host: string, port: FleetPort): string {
   return `to open ${portName(port)} in the firewall of ${host}, run there \`${firewalld}\` or \`${ufw}\``;
 }
 
-/** Explains a failed probe. Returns undefined if the outcome shows no fault. */
 export function diagnosePort(host: string, port: FleetPort, evidence: PortEvidence): PortDiagnosis | undefined {
   const { outcome, isHostUp, isListening } = evidence;
   const subject = `port ${portName(port)} (${port.purpose}) of ${host}`;

@@ -1,4 +1,3 @@
-/** Finds out why a TCP port of another host cannot be reached, as far as the kernel knows. */
 import { connect } from "node:net";
 import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
@@ -23,13 +22,12 @@ export type PortOutcome = (typeof portOutcomes)[number];
 /** Long enough for one retry: the kernel retransmits a SYN after one second. */
 const timeoutMs = 2_000;
 
-/** Probes all endpoints of a host and returns the best outcome. Sends no data and never rejects. */
+/** Sends no data and never rejects. */
 export async function probePort(endpoints: readonly Endpoint[]): Promise<PortOutcome> {
   const outcomes = await Promise.all(endpoints.map(probeEndpoint));
   return portOutcomes.find((outcome) => outcomes.includes(outcome)) ?? "unknown";
 }
 
-/** Whether the host's kernel answered. */
 export function isAnswer(outcome: PortOutcome): boolean {
   return outcome === "open" || outcome === "refused";
 }
@@ -63,8 +61,7 @@ function attempt(host: string, port: number): Promise<string | undefined> {
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const socket = connect({ host, port }, () => resolve(undefined));
   socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(code));
-  // Wait one more turn of the event loop: after a stall, the socket may be connected without its event having been
-  // handled.
+  // Wait one more turn of the event loop: after a stall, the socket's connect event may still be pending.
   const timer = setTimeout(() => setImmediate(resolve, "ETIMEDOUT"), timeoutMs);
   return promise.finally(() => {
     clearTimeout(timer);

@@ -6,16 +6,13 @@ import { applyWorkerLimits } from "@berth/runtime/process/memory-saver";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
 interface LeaseWorkerEvents {
-  /** Reports are ready for `takeReports`. */
   report: [];
-  /** This host's own lease was extended. */
   extended: [];
   channel: [ChannelEvent];
   /** The thread has ended. Ordinary renewals continue. */
   failed: [unknown];
 }
 
-/** The main thread's handle on the lease thread. */
 export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
   readonly #worker: Worker;
   readonly #port;
@@ -61,10 +58,7 @@ export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
     this.#worker.postMessage(settings);
   }
 
-  /**
-   * Terminates the thread. Must finish before the store is closed: the next agent's quarantine covers only grants that
-   * were made before that agent started.
-   */
+  /** Must finish before the store is closed: the next agent's quarantine covers only grants made before it started. */
   async stop(): Promise<void> {
     await this.#worker.terminate();
     this.#port.close();

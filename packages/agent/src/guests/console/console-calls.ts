@@ -5,12 +5,8 @@
 import * as z from "zod";
 
 export const consoleLimits = {
-  /** Concurrent sessions per owner. */
   sessions: 16,
-  /**
-   * Output in transit from one owner, shared by its sessions. This bounds the data queued ahead of a vote on the
-   * connection.
-   */
+  /** Output in transit for all sessions of an owner. It bounds the data queued ahead of a vote on the connection. */
   windowBytes: 48 * 1024,
   writeBytes: 3 * 1024,
   /** Send rate per host. After encoding it is a third of the rate above which a peer drops messages. */
@@ -24,10 +20,7 @@ export const consoleLimits = {
 const session = z.string().regex(/^[0-9a-f]{32}$/);
 const name = z.string().min(1).max(256);
 const base64 = (bytes: number) => z.base64().max(4 * Math.ceil(bytes / 3));
-/**
- * Why a session ended. `closed`: the guest stopped or left the host. `taken`: another client attached with `force`.
- * `expired`: the owner has no such session.
- */
+/** `closed`: the guest stopped or left. `taken`: another client used `force`. `expired`: the session is unknown. */
 const end = z.strictObject({ reason: z.enum(["closed", "taken", "expired"]), by: z.string().max(1_000).optional() });
 
 export const consoleCalls = {

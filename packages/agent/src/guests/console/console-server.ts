@@ -1,4 +1,3 @@
-/** The console server runs on the guest's owner. It authorizes attachments and holds the sessions. */
 import type { Duplex } from "node:stream";
 import type { GuestId, HostId } from "@berth/claims";
 import { consoleInUse, type ConsoleRequest as DeviceRequest, notRunning } from "@berth/drivers/guest-console";
@@ -97,7 +96,6 @@ export class ConsoleServer {
     for (const [session, { from }] of this.#entries) this.close(from, { session });
   }
 
-  /** Checks that the session may be opened. @returns the existing session that it replaces, if any */
   #admit({ guest, device, force }: Entry): Entry | undefined {
     const { self, owns, isActive } = this.#deps;
     if (!owns(guest)) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);

@@ -2,9 +2,7 @@ import { EventEmitter, once } from "node:events";
 import type { Duplex } from "node:stream";
 import { type ConsoleEnd, type ConsoleReply, consoleLimits } from "./console-calls.ts";
 
-/**
- * One console session on the guest's owner. It buffers about one window of output and then blocks the guest's writes.
- */
+/** Buffers about one window of output and then blocks the guest's writes. */
 export class ConsoleSession {
   readonly #stream: Duplex;
   readonly #changes = new EventEmitter().setMaxListeners(0);
@@ -28,9 +26,7 @@ export class ConsoleSession {
     return this.#end === undefined;
   }
 
-  /**
-   * Returns up to `bytesMax` bytes of output. The end of the session is reported only after all output has been read.
-   */
+  /** The end of the session is reported only after all output has been read. */
   async read(bytesMax: number): Promise<ConsoleReply<"read">> {
     if (this.#bufferedBytes === 0 && this.isOpen) await this.#waitFor("readable");
     const all = Buffer.concat(this.#chunks);

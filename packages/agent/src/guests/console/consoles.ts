@@ -1,7 +1,4 @@
-/**
- * Carries console calls between hosts as notices. Notices have lower priority than votes, and heartbeats use a separate
- * stream.
- */
+/** Console calls travel as notices, which have lower priority than votes. Heartbeats use a separate stream. */
 import type { GuestId, HostId } from "@berth/claims";
 import { openGuestConsole } from "@berth/drivers/driver-table";
 import { Requests } from "@berth/p2p/requests";
@@ -77,10 +74,7 @@ export class Consoles implements Service {
     return { host, session };
   }
 
-  /**
-   * Sends a call to the guest's owner, and rethrows the owner's errors.
-   * @throws AgentError AGENT_UNREACHABLE, after which a `write` may or may not have arrived
-   */
+  /** @throws the owner's errors; AgentError AGENT_UNREACHABLE, after which a `write` may or may not have arrived */
   async call<Call extends ConsoleCall>(
     host: HostId,
     call: Call,
@@ -127,7 +121,7 @@ export class Consoles implements Service {
     this.#deps.network.sendNotice(from, { kind: "console-answer", id, ...result });
   }
 
-  /** Serves a call. Local clients are rate-limited too, because they load the same event loop. */
+  /** Local clients are rate-limited too, because they load the same event loop. */
   #serve(from: HostId, call: ConsoleCall, body: unknown): Promise<object> {
     return this.#counted("served", async () => {
       if (call !== "read") await this.#pacer.wait(call === "open" ? openBytes : 0);

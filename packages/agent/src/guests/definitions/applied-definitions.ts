@@ -26,10 +26,7 @@ export class AppliedDefinitions {
     this.#directory = join(options.stateDir, "applied");
   }
 
-  /**
-   * Returns the record if it matches both strings exactly and no change is pending for the next start. In that case
-   * nothing else needs to be read.
-   */
+  /** Returns the record if both strings match exactly and no change is pending. Nothing else then needs to be read. */
   unchanged(uuid: string, stated: string, inactive: string): AppliedDefinition | undefined {
     this.readAhead(uuid, stated);
     const known = this.#cache.get(uuid);
@@ -78,13 +75,11 @@ export class AppliedDefinitions {
     }
   }
 
-  /** Deletes the record of a guest or network that no longer exists. */
   forget(uuid: string): void {
     this.#cache.delete(uuid);
     rmSync(this.#fileOf(uuid), { force: true });
   }
 
-  /** Evicts all cached records except those with the given UUIDs. */
   retain(uuids: ReadonlySet<string>): void {
     for (const uuid of this.#cache.keys()) if (!uuids.has(uuid)) this.#cache.delete(uuid);
   }

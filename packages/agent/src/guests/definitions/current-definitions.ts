@@ -1,8 +1,4 @@
-/**
- * Reads persistent (inactive) definitions. The driver may serve them from a cache that misses external changes for a
- * while. A definition that is about to be changed is therefore read again, so that external changes are not
- * overwritten.
- */
+/** The driver's cache can miss external changes, so a definition is read again before it is overwritten. */
 
 import type { Hypervisor, XmlResults } from "@berth/drivers/hypervisor";
 import type { EnvironmentPromise, Observation } from "@berth/model";
@@ -16,7 +12,6 @@ export interface DefinitionSources {
   readonly observation: Observation;
 }
 
-/** The definitions that were read, and the names of those that need a change. */
 export interface CurrentDefinitions extends XmlResults {
   readonly changing: ReadonlySet<string>;
 }
@@ -47,7 +42,6 @@ export async function readDefinitions(
 /** Files read per turn of the event loop; few enough that the hypervisor never runs out of requests. */
 const filesPerTurn = 4;
 
-/** Reads the applied records while the hypervisor is preparing its responses. */
 async function readAhead(
   applied: AppliedDefinitions,
   promises: readonly EnvironmentPromise[],

@@ -1,8 +1,4 @@
-/**
- * Collects the planner's extra input about definitions: what was last applied, and how the hypervisor normalizes
- * definitions that are new in the policy. Only new definitions are sent to the hypervisor, so a convergence run without
- * changes sends none.
- */
+/** Only definitions that are new in the policy are sent to the hypervisor, to learn how it normalizes them. */
 import { parseXml, withGeneratedValues, withGuestIdentity, withStopOnError, writeXml } from "@berth/domain-xml";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { EnvironmentPromise, Observation } from "@berth/model";
@@ -20,17 +16,13 @@ export interface KnowledgeRequest {
   readonly applied: AppliedDefinitions;
   readonly promises: readonly EnvironmentPromise[];
   readonly observation: Observation;
-  /** Persistent definitions of the guests and networks being compared, by name. */
   readonly inactive: Readonly<Record<EnvironmentPromise["kind"], ReadonlyMap<string, string>>>;
   readonly identitySeed: string;
-  /**
-   * Whether the hypervisor may be asked to normalize a definition. False in a dry run, because normalizing briefly
-   * changes its state.
-   */
+  /** False in a dry run, because normalizing a definition briefly changes the hypervisor's state. */
   readonly mayNormalize: boolean;
 }
 
-/** The collected knowledge. `unchanged` lists the guests whose definitions need no further comparison. */
+/** `unchanged` lists the guests whose definitions need no further comparison. */
 export interface FoundKnowledge {
   readonly domains: DefinitionRecords;
   readonly networks: DefinitionRecords;

@@ -14,7 +14,6 @@ import { refusalOf } from "./examine.ts";
 /** In post-copy, a resume has no response of its own. After this delay the protocol may observe the guest's state. */
 const resumeMs = 100;
 
-/** One incoming migration. Only the protocol decides whether the received copy ever runs. */
 export class Arrival {
   readonly id: string;
   readonly guest: GuestId;
@@ -84,10 +83,7 @@ export class Arrival {
     await settledWithin(resumeMs, postCopy.landing);
   }
 
-  /**
-   * Ends the arrival if it is no longer wanted or the source has finished. Called about once a second, because the
-   * source's last call may be lost or its agent may have restarted.
-   */
+  /** Called about once a second, because the source's last call may be lost or its agent may have restarted. */
   async poll(): Promise<void> {
     const { ownership, links, exchange } = this.#context;
     const view = ownership.guest(this.guest);

@@ -6,12 +6,9 @@ import type { CallRequest, CallResponse } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
 import { Arrival } from "./arrival.ts";
 
-/** Finished arrivals are dropped, oldest first, beyond this many. */
 const keptMax = 1_000;
 
-/**
- * The incoming migrations. Each guest's latest arrival is kept after it ends, because its source may still query it.
- */
+/** Each guest's latest arrival is kept after it ends, because its source may still query it. */
 export class Arrivals {
   readonly #context: MigrationContext;
   readonly #last = new Map<GuestId, Arrival>();
@@ -22,7 +19,6 @@ export class Arrivals {
     this.#context = context;
   }
 
-  /** Returns the guest's arrival if it is still in progress. */
   of(guest: GuestId): Arrival | undefined {
     const arrival = this.#last.get(guest);
     return arrival?.isOver === false ? arrival : undefined;
@@ -63,10 +59,7 @@ export class Arrivals {
     return this.#find(from, id)?.end(true) ?? this.#context.links.close(id);
   }
 
-  /**
-   * Admits a manual migration, which libvirt's hook reports and no agent has initiated. Throws the reason for a
-   * refusal.
-   */
+  /** Admits a migration that libvirt's hook reports and no agent has initiated. Throws the reason for a refusal. */
   async admitManual(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {

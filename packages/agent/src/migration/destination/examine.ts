@@ -1,5 +1,3 @@
-/** The destination's part of the preflight check. It changes nothing. */
-
 import type { HostId } from "@berth/claims";
 import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
@@ -10,10 +8,7 @@ import { diskTransfer } from "../disks/disk-transfer.ts";
 import { directOffer } from "../link/transport.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
 
-/**
- * Checks whether this host can receive the guest. Without `xml`, only the disks are checked and the hypervisor is not
- * queried.
- */
+/** The destination's read-only part of the preflight check. Without `xml`, only the disks are checked. */
 export async function examine(
   context: MigrationContext,
   from: HostId,
@@ -21,8 +16,7 @@ export async function examine(
 ): Promise<CallResponse<"examine">> {
   const refusal = xml === undefined ? undefined : refusalOf(context, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
-  // The source uses the readiness result to decide whether the guest may boot here. The result reaches it before this
-  // response.
+  // The readiness result reaches the source before this response, and decides whether the guest may boot here.
   if (xml !== undefined) await context.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
@@ -57,7 +51,6 @@ async function incomingOffer(context: MigrationContext, guest: string): Promise<
   return offer && address === "" ? { ...offer, obstacle: "has no moves.address" } : offer;
 }
 
-/** Returns the reason, if any, why this host cannot accept the guest now. */
 export function refusalOf(
   { ownership, ledger, self }: MigrationContext,
   guest: string,

@@ -1,4 +1,3 @@
-/** Inspects a guest's disk images in this host's file system. */
 import { access, constants, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Obstacle, RunningDisk } from "@berth/drivers/migration-driver";
@@ -6,10 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { classifyProbed, diskHost, type PathStatus, type PresentPath, statPaths } from "@berth/storage";
 import type { Image, OfferedDisk } from "../calls.ts";
 
-/**
- * Describes the image at `path`, or returns undefined if there is none. @throws AgentError OPERATION_FAILED if that
- * cannot be determined, as on a hung mount
- */
+/** Undefined if there is no image. @throws AgentError OPERATION_FAILED if that is unknown, as on a hung mount */
 export async function imageAt(path: string): Promise<Image | undefined> {
   const entry = await probe(path, false);
   const status = entry && hasType(entry, constants.S_IFLNK) ? await probe(path, true) : entry;
@@ -58,13 +54,13 @@ export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk
   );
 }
 
-/** Space needed for a copy of the disk. A raw image needs its full capacity, because QEMU writes out its zeros. */
+/** A raw image needs its full capacity, because QEMU writes out its zeros. */
 export function copyBytes({ format, capacityBytes, top, below }: OfferedDisk): number {
   const used = [top, ...below].reduce((sum, { usedBytes }) => sum + usedBytes, 0);
   return format === "raw" ? capacityBytes : Math.min(capacityBytes, used);
 }
 
-/** Checks that the disks' directories are writable: both agents must be able to rename a copied disk. */
+/** Both agents must be able to rename a copied disk. */
 export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   for (const directory of disks.map(({ path }) => dirname(path))) {
     const code = await access(directory, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
@@ -78,7 +74,6 @@ export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<
   return undefined;
 }
 
-/** Checks for enough free space. The needs of disks on the same file system are added up. */
 export async function spaceObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   const needed = new Map<number, number>();
   for (const disk of disks) {

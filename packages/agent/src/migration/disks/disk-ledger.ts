@@ -26,10 +26,7 @@ const entrySchema = z.object({
 /** The ledger entry for the copied disks of one migration, on one of the two hosts. Stored as JSON. */
 export type DiskEntry = z.infer<typeof entrySchema>;
 
-/**
- * Retention of `left` entries. A destination that returns later is told that the guest stayed, and keeps its copy under
- * another name.
- */
+/** A destination that returns after this long is told that the guest stayed, and keeps its copy under another name. */
 const keptMs = 90 * 86_400_000;
 
 /** Returns the name to which a stale or unfinished disk is renamed, so that no definition refers to it. */
@@ -37,10 +34,7 @@ export function asidePath({ side, at, id }: DiskEntry, path: string): string {
   return `${path}.${side === "arriving" ? "unfinished" : "stale"}-${at.slice(0, 10)}-${id.slice(0, 6)}`;
 }
 
-/**
- * Whether the commit point was passed, so that the destination's copy is the guest's disk. @throws AgentError
- * OPERATION_FAILED if the storage cannot be inspected
- */
+/** Whether the commit point was passed. @throws AgentError OPERATION_FAILED if the storage cannot be inspected */
 export async function isDecided(entry: DiskEntry): Promise<boolean> {
   return entry.side === "left" || (await existing(entry.paths.map((path) => asidePath(entry, path)))).size > 0;
 }
@@ -66,7 +60,6 @@ export async function removeCopies(paths: readonly string[]): Promise<void> {
   }
 }
 
-/** Syncs the parent directory, so that a creation, rename or removal is durable. */
 export async function syncDirectoryOf(path: string): Promise<void> {
   const directory = await open(dirname(path));
   await directory.sync().finally(() => directory.close());

@@ -1,5 +1,3 @@
-/** Resolves open ledger entries, after a migration or after a crash. */
-
 import { AgentError } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
 import { type MigrationContext, withMover } from "../context.ts";

@@ -1,11 +1,7 @@
-/**
- * Decides how a disk reaches the destination. An existing file there is never overwritten, because it may be the
- * guest's disk under an identity that is not recognized.
- */
+/** A file at the destination is never overwritten: it may be the guest's disk under an unrecognized identity. */
 import type { Obstacle } from "@berth/drivers/migration-driver";
 import type { Image, OfferedDisk } from "../calls.ts";
 
-/** @param here returns the destination's image at a path */
 export function diskTransfer(
   disk: OfferedDisk,
   here: (path: string) => Image | undefined,
@@ -20,10 +16,7 @@ export function diskTransfer(
   return { why: `${path} is not the guest's disk`, remedy };
 }
 
-/**
- * Compares identities, or else inode and size: an NFS server sees as a local file what its clients identify by its
- * export.
- */
+/** Falls back to inode and size: an NFS server sees as a local file what its clients identify by its export. */
 function isSameImage(one: Image, other: Image): boolean {
   if (one.name !== undefined && one.name === other.name) return true;
   return one.local !== other.local && one.isFile && one.inode === other.inode && one.bytes === other.bytes;

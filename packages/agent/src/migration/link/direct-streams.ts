@@ -1,7 +1,4 @@
-/**
- * The direct transport: one hypervisor streams memory to the other over plain TCP. No agent is in that path, so a hung
- * stream is ended by having the kernel destroy its connections.
- */
+/** Hypervisors stream memory directly over plain TCP. No agent is in the path, so the kernel must cut a hung stream. */
 import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, isIPv6, type Server } from "node:net";
@@ -73,7 +70,6 @@ export class DirectStreams {
     await once(socket, "connect").finally(() => socket.destroy());
   }
 
-  /** At the source: records an outgoing stream before the hypervisor connects. */
   track(id: string, target: MigrationEndpoint): void {
     const endpoint = endpointOf(target);
     // The destination has reused the port, so closing the earlier migration must not cut this one.

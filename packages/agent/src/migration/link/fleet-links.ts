@@ -26,7 +26,6 @@ export interface FleetLinksInit {
 /** How long a link test keeps the port open, and how long its result is reused for the other guests of a drain. */
 const trialMs = 10_000;
 
-/** Migration links addressed by host name. Keys and addresses come from the member list. */
 export class FleetLinks {
   readonly direct: DirectStreams;
   readonly #init: FleetLinksInit;
@@ -80,10 +79,7 @@ export class FleetLinks {
     return cachedTrial(this.#directTrials, to, () => this.#tryDirect(to, exchange));
   }
 
-  /**
-   * Ends a migration's streams. May be called repeatedly, because the hypervisor may open a direct stream afterwards.
-   * Never rejects.
-   */
+  /** May be called repeatedly, because the hypervisor may open a direct stream afterwards. Never rejects. */
   async cut(id: string): Promise<void> {
     await Promise.all([this.#link.close(id), this.direct.cut(id)]);
   }
@@ -114,8 +110,7 @@ export class FleetLinks {
     const endpoint = await exchange.ask(to, "knock", { id });
     const failure = await this.dial(id, to, endpoint, {}).then(() => undefined, reasonOf);
     await this.close(id);
-    // This call throws if the whole host is unreachable, so that an outage is not taken for a firewall and does not
-    // restart the guest.
+    // This throws if the whole host is down, so that an outage is not taken for a firewall, which restarts the guest.
     await exchange.ask(to, "drop", { id });
     if (failure === undefined) return undefined;
     return {

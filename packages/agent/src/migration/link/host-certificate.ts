@@ -1,19 +1,14 @@
-/**
- * TLS presents a key only inside a certificate, and Node cannot create one. This builds the minimal certificate that
- * RFC 5280 allows; only its key is ever checked.
- */
+/** TLS needs a certificate, which Node cannot create. This is the minimum of RFC 5280; only its key is checked. */
 import { createPublicKey, type KeyObject, sign } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 
 const tags = { integer: 0x02, bits: 0x03, id: 0x06, text: 0x0c, time: 0x18, sequence: 0x30, set: 0x31 };
 
-/** Encodes one DER value of less than 256 bytes. */
 function der(tag: keyof typeof tags, ...parts: readonly Buffer[]): Buffer {
   const body = Buffer.concat(parts);
   return Buffer.concat([Buffer.from([tags[tag], ...(body.length < 0x80 ? [] : [0x81]), body.length]), body]);
 }
 
-/** Returns an Ed25519 key and its self-signed certificate, as PEM. */
 export function hostCertificate(key: KeyObject): { readonly key: string; readonly cert: string } {
   const ed25519 = der("sequence", der("id", Buffer.from("2b6570", "hex")));
   const commonName = der("sequence", der("id", Buffer.from("550403", "hex")), der("text", Buffer.from("berth")));

@@ -12,16 +12,13 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { holdsKey, hostCertificate } from "./host-certificate.ts";
 import { pump } from "./pump.ts";
 
-/** One end of a migration's tunnel. */
 export interface Tunnel {
   readonly id: string;
-  /** The public key of the other host. */
   readonly key: KeyObject;
   /** Unix socket paths by name. Empty for a link test. */
   readonly sockets: Readonly<Record<string, string>>;
 }
 
-/** The addresses and port on which a host listens or is reached. */
 export interface LinkAddress {
   readonly addresses: readonly string[];
   readonly port: number;
@@ -45,10 +42,7 @@ export class LinkEnds {
     this.#tls = { ...hostCertificate(key), ...trust, minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" };
   }
 
-  /**
-   * At the destination: accepts connections for a migration. @returns the listening port; any free port if the
-   * requested one is in use, as with several agents on one machine
-   */
+  /** At the destination. Returns the port: any free one if the requested one is in use, as by another local agent. */
   async admit(tunnel: Tunnel, { addresses, port }: LinkAddress): Promise<number> {
     this.#admitted.set(tunnel.id, tunnel);
     this.#closers.set(tunnel.id, []);
@@ -60,10 +54,7 @@ export class LinkEnds {
     return this.#port ?? port;
   }
 
-  /**
-   * At the source: verifies the link and listens on the local sockets. @throws AgentError OPERATION_FAILED if the host
-   * is unreachable at all its addresses
-   */
+  /** At the source. @throws AgentError OPERATION_FAILED if the host is unreachable at all its addresses */
   async dial(tunnel: Tunnel, { addresses, port }: LinkAddress): Promise<void> {
     this.#closers.set(tunnel.id, []);
     const host = await Promise.any(addresses.map((each) => this.#probe(tunnel, each, port))).catch(
@@ -87,7 +78,6 @@ export class LinkEnds {
     }
   }
 
-  /** Closes all connections and listeners of a migration. */
   close(id: string): void {
     for (const close of this.#closers.get(id) ?? []) close();
     this.#closers.delete(id);
@@ -123,8 +113,7 @@ export class LinkEnds {
   }
 
   /**
-   * Tests one address. In TLS 1.3 the client's handshake completes before the server has checked its key, so the server
-   * confirms with one byte.
+   * In TLS 1.3 the client's handshake ends before the server has checked its key, so the server confirms with a byte.
    */
   async #probe(tunnel: Tunnel, host: string, port: number): Promise<string> {
     const far = await this.#connect(tunnel, probe, host, port);
@@ -169,10 +158,7 @@ function join(near: Socket, far: Socket): void {
   pump(far, near);
 }
 
-/**
- * Takes ownership of QEMU's socket, which belongs to QEMU's user. The agent's systemd unit may change file owners but
- * not bypass permissions.
- */
+/** The socket belongs to QEMU's user. The agent's systemd unit may change file owners but not bypass permissions. */
 export function takeSocket(path: string): boolean {
   try {
     if (!lstatSync(path).isSocket()) return false;

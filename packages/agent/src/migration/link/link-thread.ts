@@ -1,16 +1,13 @@
-/** The worker thread that relays the memory and disks of migrating guests. */
 import type { KeyObject } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { type LinkAddress, LinkEnds, type Tunnel } from "./link-ends.ts";
 
-/** A call of a {@link LinkEnds} method, as a message to the thread. */
 export type LinkCommand =
   | { readonly kind: "admit" | "dial"; readonly passage: Tunnel; readonly place: LinkAddress }
   | { readonly kind: "close"; readonly id: string };
 
-/** The thread's reply to the command with the same `number`. */
 export interface LinkReply {
   readonly number: number;
   readonly port?: number;

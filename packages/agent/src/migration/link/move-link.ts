@@ -40,7 +40,6 @@ export class MoveLink {
     await closed.catch(() => {});
   }
 
-  /** Terminates the thread, which closes every link. */
   stop(failure = "the link was closed"): void {
     void this.#thread?.terminate();
     this.#thread = undefined;

@@ -1,7 +1,4 @@
-/**
- * A replacement for `pipe` that reuses its buffers. Node allocates a buffer for each read, and for gigabytes, garbage
- * collection costs several times as much CPU as encryption.
- */
+/** Replaces `pipe`, which allocates a buffer per read: collecting those costs several times as much as encryption. */
 import type { Socket } from "node:net";
 
 /** The size of a read, and how much may wait behind the write in progress before reading pauses. */

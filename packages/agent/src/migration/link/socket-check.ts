@@ -5,10 +5,7 @@ import { doctorDomains } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { takeSocket } from "./link-ends.ts";
 
-/**
- * Connects to the socket of doctor's test domain as a migration would, and waits for QEMU's greeting. @returns the
- * reason for a failure, or undefined
- */
+/** Connects to doctor's test domain as a migration would. @returns the reason for a failure, or undefined */
 export async function checkMigrationSocket(): Promise<string | undefined> {
   const { disks: path } = migrationSocketPaths(doctorDomains.socket);
   if (!takeSocket(path)) return `the agent cannot find or take over ${path}`;

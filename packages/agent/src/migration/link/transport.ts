@@ -1,5 +1,3 @@
-/** Whether a guest's memory goes through the agents' encrypted relay, or directly between the hypervisors. */
-
 import { availableParallelism } from "node:os";
 import type { HostId } from "@berth/claims";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";

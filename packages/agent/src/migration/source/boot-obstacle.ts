@@ -2,16 +2,12 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { Obstacle } from "@berth/drivers/migration-driver";
 import type { MigrationContext } from "../context.ts";
 
-/** Returns why the guest would not boot on `to`, according to that host's readiness check. */
 export function reportedObstacle({ readiness }: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
   const obstacle = readiness.obstacleOn(to, guest);
   return obstacle && { why: `on ${to}: ${obstacle.why}`, remedy: `provide that on ${to}` };
 }
 
-/**
- * Like {@link reportedObstacle}, but also covers a host without readiness reports. An older release checks nothing and
- * would boot the guest without its data.
- */
+/** Also covers an older release without readiness reports, which would boot the guest without its data. */
 export function bootObstacle(context: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
   const { readiness, startCheck, self } = context;
   if (readiness.hasReported(to)) return reportedObstacle(context, guest, to);

@@ -1,7 +1,4 @@
-/**
- * libvirt migrates the bitmaps of backup checkpoints but not their metadata, without which the next incremental backup
- * fails.
- */
+/** libvirt migrates checkpoint bitmaps but not their metadata, without which the next incremental backup fails. */
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Departure } from "./departure.ts";

@@ -8,7 +8,6 @@ import { type MigrationContext, withMover } from "../context.ts";
 import { asidePath, type DiskEntry, isDecided, setAside } from "../disks/disk-ledger.ts";
 import { settleDisks } from "../disks/disk-settling.ts";
 
-/** Interval at which a migration's progress is polled. */
 export const watchMs = 250;
 
 /** Migrates the guest and calls {@link Departure.handOver} along the way, or throws. */
@@ -48,7 +47,6 @@ export class Departure {
     return this.#end.promise;
   }
 
-  /** Whether the guest was handed over, so that the local copy will never run again. */
   get hasLeft(): boolean {
     return this.#hasLeft;
   }

@@ -16,11 +16,9 @@ const followMs = 2_500;
 
 interface ManualMigration extends CallRequest<"follow"> {
   readonly to: HostId;
-  /** Responds to the destination, with a reason if the migration must not proceed. */
   readonly respond: (refusal?: string) => void;
 }
 
-/** The outgoing migrations. */
 export class Departures {
   readonly requests: MoveRequests;
   readonly #context: MigrationContext;
@@ -36,7 +34,6 @@ export class Departures {
     return this.#inProgress.get(guest);
   }
 
-  /** Executes the protocol's `move` action. */
   async move({ guest, to, pausedByHand, liveOnly }: Extract<Action, { kind: "move" }>): Promise<ActionResult> {
     const manual = this.#manual.get(guest)?.to === to ? this.#manual.get(guest) : undefined;
     const request = this.requests.of(guest);
@@ -58,8 +55,7 @@ export class Departures {
   }
 
   /**
-   * Handles the destination's notice that its libvirtd is about to receive the guest in a manual migration. Resolves
-   * once the protocol treats the guest as migrating.
+   * Handles the destination's notice of a manual migration. Resolves once the protocol treats the guest as migrating.
    */
   async follow(to: HostId, request: CallRequest<"follow">): Promise<void> {
     const { guest } = request;
@@ -79,10 +75,7 @@ export class Departures {
     throw new AgentError("OPERATION_INVALID", refusal);
   }
 
-  /**
-   * Reports a migration's outcome to the destination. `left` is known only if disks were copied; otherwise the protocol
-   * conveys the result.
-   */
+  /** `left` is known only if disks were copied; otherwise the protocol conveys the result. */
   async outcome(id: string): Promise<CallResponse<"outcome">> {
     const entry = this.#context.ledger.get(id);
     if ([...this.#inProgress.values(), ...this.#manual.values()].some((each) => each.id === id))

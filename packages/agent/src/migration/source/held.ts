@@ -2,7 +2,6 @@ import type { GuestId } from "@berth/claims";
 import { heldText, holdAgainst } from "../../membership/holds.ts";
 import type { MigrationContext } from "../context.ts";
 
-/** Describes the hold, if any, under which the protocol does not let the guest migrate. */
 export function whyHeld({ ownership, self }: MigrationContext, guest: GuestId): string | undefined {
   const hold = holdAgainst({ kind: "move", guest, boots: false }, self, ownership.standing());
   return hold && heldText(hold);

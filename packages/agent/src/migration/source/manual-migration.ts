@@ -1,7 +1,4 @@
-/**
- * Follows a migration that an operator began with `virsh` or virt-manager: libvirt transfers the guest, and Berth
- * transfers the claim.
- */
+/** In a migration begun with `virsh` or virt-manager, libvirt transfers the guest and Berth transfers the claim. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
@@ -12,12 +9,9 @@ import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
 import { ProgressTracker } from "./progress-tracker.ts";
 
-/**
- * The poll interval is short because the guest may stay paused until the source notices that the migration has ended.
- */
+/** Short because the guest may stay paused until the source notices that the migration has ended. */
 const pollMs = 40;
 
-/** @param ready called once the migration may proceed */
 export async function followManualMigration(
   departure: Departure,
   mover: MigrationDriver,

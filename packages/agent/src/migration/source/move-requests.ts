@@ -6,7 +6,6 @@ import type { CallRequest } from "../calls.ts";
 import type { MigrationContext } from "../context.ts";
 import { whyHeld } from "./held.ts";
 
-/** The operator's options for one guest's migration. */
 export interface MoveRequest {
   readonly tuning: Partial<MoveTuning>;
   readonly boots?: boolean;
@@ -20,7 +19,6 @@ export interface MoveRequest {
 /** A restarted agent needs this long to learn which hosts could start its guests. */
 const listenMs = 5_000;
 
-/** Accepted migration requests. Each is passed to the protocol and kept until its guest has left. */
 export class MoveRequests {
   readonly #context: MigrationContext;
   readonly #requests = new Map<GuestId, MoveRequest>();

@@ -1,5 +1,3 @@
-/** Plans how and where a guest would move, for showing to the operator before anything is done. */
-
 import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -10,13 +8,9 @@ import { bootObstacle } from "./boot-obstacle.ts";
 import { whyHeld } from "./held.ts";
 import { preflight } from "./preflight.ts";
 
-/** Maximum number of hosts examined in search of one that allows a live migration. */
 const triedMax = 4;
 
-/**
- * Plans a guest's move. Without `to`, picks the best host that allows a live migration, or else the best on which the
- * guest can restart.
- */
+/** Without `to`, picks the best host that allows a live migration, or else the best on which the guest can restart. */
 export async function planMove(
   context: MigrationContext,
   { guest, to, among = [] }: CallRequest<"plan">,

@@ -1,7 +1,4 @@
-/**
- * The preflight check, which determines whether a guest can migrate live, and if not, why. It changes nothing, and
- * serves both plans and actual migrations.
- */
+/** Determines whether a guest can migrate live. It changes nothing, and serves both plans and actual migrations. */
 
 import type { GuestId, HostId } from "@berth/claims";
 import type { MigrationDriver, Obstacle, RunningGuest } from "@berth/drivers/migration-driver";
@@ -12,7 +9,6 @@ import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
 import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
-/** The preflight result for a live migration. */
 export interface LiveMethod {
   readonly how: "live";
   readonly running: RunningGuest;

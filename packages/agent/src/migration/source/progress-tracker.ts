@@ -1,24 +1,18 @@
-/** Derives a migration's speed from its progress readings, and decides when to abandon it. */
 import type { MigrationProgress } from "@berth/drivers/migration-driver";
 import type { MoveItem } from "../calls.ts";
 
 /** A link that transfers nothing for this long is closed, even if TCP still considers it open. */
 export const stalledMs = 60_000;
-/**
- * Limit on the memory sent, in multiples of the guest's memory. Auto-converge reaches its 99% throttle after about
- * twenty rounds.
- */
+/** In multiples of the guest's memory. Auto-converge reaches its 99% throttle after about twenty rounds. */
 const roundsMax = 30;
-/** The window over which speed is averaged. */
 const windowMs = 5_000;
 
-/** Tracks the progress readings of one migration. */
 export class ProgressTracker {
   #readings: { readonly atMs: number; readonly sent: number }[] = [];
   #movedMs = 0;
   #memorySinceMs: number | undefined;
 
-  /** Adds a reading. `hopeless` in the result is the reason, if any, to abandon the migration. */
+  /** `hopeless` in the result is the reason, if any, to abandon the migration. */
   read(
     { memory, disks, throttlePercent }: MigrationProgress,
     atMs: number,

@@ -1,5 +1,3 @@
-/** The steps of a live migration on the source host. */
-
 import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver, OutgoingMigration } from "@berth/drivers/migration-driver";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -11,16 +9,12 @@ import { type Departure, MustBoot, watchMs } from "./departure.ts";
 import { type LiveMethod, preflight } from "./preflight.ts";
 import { ProgressTracker, stalledMs } from "./progress-tracker.ts";
 
-/**
- * Delay before the local process is ended, so that the handover has the machine's resources while the guest is paused.
- */
+/** Ending the local process is delayed, so that the handover has the machine's resources while the guest is paused. */
 const handOverMs = 100;
 
 interface SendOptions {
   readonly tuning: MoveTuning;
-  /**
-   * Whether the operator allows a restart. If undefined, a guest that cannot migrate live is restarted where possible.
-   */
+  /** Whether the operator allows a restart. If undefined, a guest that cannot migrate live restarts where possible. */
   readonly boots: boolean | undefined;
   readonly pausedByHand: boolean;
 }
@@ -134,10 +128,7 @@ async function supervise(departure: Departure, transfer: Transfer, until: AbortS
   }
 }
 
-/**
- * Polls progress and switches to post-copy when due. Failed readings are ignored, because `send` reports any error that
- * matters.
- */
+/** Switches to post-copy when due. Failed readings are ignored, because `send` reports any error that matters. */
 async function followProgress(
   departure: Departure,
   { mover, sending, postCopyAfter }: Transfer,
@@ -157,10 +148,7 @@ async function followProgress(
   }
 }
 
-/**
- * Waits in post-copy, while the local process serves memory, until the destination has all of it. @returns the
- * destination's final cookie
- */
+/** The local process serves memory until the destination has all of it. @returns the destination's final cookie */
 async function awaitPostCopy(
   departure: Departure,
   mover: MigrationDriver,

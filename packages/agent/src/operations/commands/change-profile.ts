@@ -31,10 +31,7 @@ export const changeProfile = operation({
   },
 });
 
-/**
- * Requires every voter to be reachable, because a voter that misses the change stops voting until it receives the new
- * configuration.
- */
+/** All voters must be reachable: one that misses the change stops voting until it receives the new configuration. */
 function requireVoters(snapshot: AgentSnapshot): void {
   const hosts = snapshot.claims.config.voters.map(({ host }) => host);
   const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.heard !== true);
@@ -46,8 +43,7 @@ function requireVoters(snapshot: AgentSnapshot): void {
 }
 
 /**
- * Requires every reachable member to support profile changes. Releases up to 0.2.0+500fbbe adopt a new profile, but
- * could pause their guests, and their voters do not protect the old leases.
+ * Releases up to 0.2.0+500fbbe adopt a new profile, but could pause guests, and their voters do not protect old leases.
  */
 function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
   const isOld = ({ self, heard, peer }: Reachability) =>

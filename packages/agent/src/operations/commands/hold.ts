@@ -9,10 +9,7 @@ import { type Reachability, reachabilityByHost } from "../../status/views/reacha
 import { hasQuorum, refusal } from "../host-checks.ts";
 import { name, operation, text } from "../operation.ts";
 
-/**
- * Sets or ends a hold. A hold that could not be guaranteed is refused before the voters are asked. Ending a hold is
- * never refused.
- */
+/** A hold that could not be guaranteed is refused before the voters are asked. Ending a hold is never refused. */
 export const hold = operation({
   schema: z.strictObject({
     kind: z.literal("hold"),
@@ -60,7 +57,6 @@ function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: Agent
     throw refusal(`${holdsMax} holds are in force, which is the limit`, "end one: `berth hold` lists them");
 }
 
-/** Returns the host that must take part in the hold: the held host, or the held guest's owner. */
 function requiredHost(
   { subject }: HoldRequest,
   members: readonly Reachability[],

@@ -8,7 +8,7 @@ import { requireGuest, requireOwnedHere, requireOwner } from "../guest-checks.ts
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
-/** Reboots a guest. The guest keeps its process and its claim, so the protocol is not involved. */
+/** The guest keeps its process and its claim, so the protocol is not involved. */
 export const reboot = operation({
   schema: z.strictObject({ kind: z.literal("reboot"), guest: name, force: z.boolean().optional() }),
   access: "remote",

@@ -41,10 +41,7 @@ export const resetQuorum = operation({
   },
 });
 
-/**
- * Picks the single voter of the new set. The voters store the claims, so it must be a surviving voter; any host
- * qualifies only if all voters are lost.
- */
+/** The voters store the claims, so this must be a surviving voter. Any host qualifies only if all voters are lost. */
 function bootstrapVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
   const disk = members.members.find(({ hostId }) => hostId === self)?.disk;
   const own = config.voters.find(({ host }) => host === self);

@@ -77,10 +77,7 @@ function requireVoters(action: "stop" | "start", snapshot: AgentSnapshot): void 
     );
 }
 
-/**
- * Refuses if a member's release does not support stops. A member that was never reached is ignored: it cannot start the
- * guest, because the voters refuse its claim.
- */
+/** A member that was never reached is ignored: it cannot start the guest, because the voters refuse its claim. */
 function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
   const isOlder = ({ self, member, peer }: Reachability) =>
     !self &&
