@@ -6,8 +6,8 @@ const module = new URL("../../src/core/terminal.ts", import.meta.url).pathname;
 
 /** Counts down, asks if a key was pressed, and prints the outcome. Each reply is typed once its cue has appeared. */
 async function onTerminal(seconds: number, replies: Record<string, string> | "closed input") {
-  const program = `const { person } = require("${module}").processTerminal();
-    person.countDown(${seconds}).then((stopped) => (stopped ? person.ask("Go on? ") : "ran out")).then((x) => console.log("outcome: " + x))`;
+  const program = `const { prompter } = require("${module}").processTerminal();
+    prompter.countDown(${seconds}).then((stopped) => (stopped ? prompter.ask("Go on? ") : "ran out")).then((x) => console.log("outcome: " + x))`;
   const env = { SHELL: "/bin/sh" };
   const child = spawn("script", ["-qec", `exec ${process.execPath} -e '${program}'`, "/dev/null"], { env });
   const pending = replies === "closed input" ? [] : Object.entries(replies);

@@ -326,7 +326,7 @@ test("readtcp and selectservers stay unresolved if network access is not allowed
 });
 
 test("every implemented function is called in these tests", () => {
-  const directory = fileURLToPath(new URL("..", import.meta.url));
+  const directory = fileURLToPath(new URL(".", import.meta.url));
   const tests = readdirSync(directory).filter((name) => /^function.*\.test\.ts$/.test(name));
   const calls = tests.map((name) => readFileSync(`${directory}/${name}`, "utf8")).join("\n");
   const untested = [...functionTable].filter(
