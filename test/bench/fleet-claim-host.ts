@@ -29,13 +29,20 @@ const bootId = readBootId();
 const store = await openRecordStore(join(stateDir, "store"));
 const [clock, key] = await Promise.all([openHostClock(), loadHostKey(stateDir)]);
 const network = createPeerNetwork({
-  ...{ fleet: home.fleet, self: home.self, key, listen: home.listen, mdns: false },
+  fleet: home.fleet,
+  self: home.self,
+  key,
+  listen: home.listen,
+  mdns: false,
   members: peersOf(home.members.members, {}),
   fenceMs: home.founding.profile.fenceMs,
   log: ({ code, text }) => console.log(code, text),
 });
 const machine = createHost({
-  ...{ host: home.self, fleet: home.fleet, hypervisor: true, seed: randomBytes(4).readUInt32LE() },
+  host: home.self,
+  fleet: home.fleet,
+  hypervisor: true,
+  seed: randomBytes(4).readUInt32LE(),
 });
 const prepared = new Map<string, number>();
 const promisedMs = new Map<string, number>();
@@ -89,8 +96,16 @@ function uuidOf(guest: string): string {
 
 function promised(name: string): PromisedGuest {
   return {
-    ...{ guest: name, uuid: uuidOf(name), mode: "quorum", onIsolated: { kind: "pause" }, wanted: "running" },
-    ...{ keep: "longest_running", placementKey: "any", classMatch: true, eligible: true, memoryKib: 1024 },
+    guest: name,
+    uuid: uuidOf(name),
+    mode: "quorum",
+    onIsolated: { kind: "pause" },
+    wanted: "running",
+    keep: "longest_running",
+    placementKey: "any",
+    classMatch: true,
+    eligible: true,
+    memoryKib: 1024,
   };
 }
 

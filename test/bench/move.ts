@@ -86,7 +86,9 @@ async function measureAlternately({ mib, rate, likeForLike: alike }: Setting, ro
   const transport = alike === "direct" ? "direct" : "relay";
   const options = ["--auto-converge", ...(alike === "tls" ? ["--tls"] : [])];
   await using fleet = await startMovingFleet({
-    ...{ guests: [{ name: "ours", edit }], later: ["bare"], hook: false },
+    guests: [{ name: "ours", edit }],
+    later: ["bare"],
+    hook: false,
     qemuSettings: certificates?.qemuSettings ?? [],
     prepare: (hosts) => {
       for (const host of alike === "direct" ? hosts : [])

@@ -141,7 +141,8 @@ export class SoakFleet {
     const own = join(this.#directory, "own.cf");
     writeFileSync(own, policy);
     const members = this.hosts.map(({ name, stateDir }) => ({
-      ...{ host: name, stateDir },
+      host: name,
+      stateDir,
       listen: [`/ip4/${ownLoopback()}/tcp/7946`],
     }));
     // Use a long lease, because the soak test itself keeps the machine busy.

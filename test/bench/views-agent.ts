@@ -14,7 +14,8 @@ const names = Array.from({ length: 2_000 }, (_, index) => `web${index + 1}`);
 const hostOf = (index: number) => hosts[index % hosts.length] ?? "";
 const silent = Object.fromEntries(hosts.slice(condition === "half silent" ? 25 : 50).map((host) => [host, 300]));
 const snapshot = buildSnapshot({
-  ...{ hosts, silent },
+  hosts,
+  silent,
   guests: Object.fromEntries(names.map((name, index) => [name, condition === "none runs" ? null : hostOf(index)])),
   gossip: condition === "all twice" ? names.map((name, index) => guestAdvertEntry(hostOf(index + 1), name)) : [],
 });
@@ -32,8 +33,15 @@ await eventLog.close();
 const peerEvents = Array.from({ length: 100 }, (_, id) => ({ ...eventAt(id), id, atMs: Date.now() - 100 + id }));
 const journals = new Map(hosts.slice(1).map((host) => [host, peerEvents]));
 const what = {
-  ...{ release: snapshot.release, policyDigest: snapshot.policy.digest, configNumber: 1, profile: "lan", degraded: [] },
-  ...{ cpus: 32, memoryKib: 2 ** 28, hypervisors: [], wallClockMs: Date.now() },
+  release: snapshot.release,
+  policyDigest: snapshot.policy.digest,
+  configNumber: 1,
+  profile: "lan",
+  degraded: [],
+  cpus: 32,
+  memoryKib: 2 ** 28,
+  hypervisors: [],
+  wallClockMs: Date.now(),
   hears: hosts.map((host) => ({ host, up: silent[host] === undefined, heardAgeMs: 100 })),
 };
 const facts = new Map(hosts.map((host) => [host, { what, ageMs: 100 }]));

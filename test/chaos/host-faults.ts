@@ -14,7 +14,10 @@ export function hostFaults(durations: Durations): readonly Fault[] {
 function powerFaults({ long }: Durations): readonly Fault[] {
   return [
     {
-      ...{ name: "power cut", weight: 4, touches: "power", lasts: [500, 2 * long] },
+      name: "power cut",
+      weight: 4,
+      touches: "power",
+      lasts: [500, 2 * long],
       begin: async ({ host, note }) => {
         await host.powerCut();
         note(`${host.name} has no power`);
@@ -22,7 +25,10 @@ function powerFaults({ long }: Durations): readonly Fault[] {
       end: ({ host }) => boot(host),
     },
     {
-      ...{ name: "disk of the voter lost", weight: 1, touches: "power", lasts: [500, long] },
+      name: "disk of the voter lost",
+      weight: 1,
+      touches: "power",
+      lasts: [500, long],
       begin: async ({ host }) => {
         await host.powerCut();
         host.wipeVoter();
@@ -35,32 +41,50 @@ function powerFaults({ long }: Durations): readonly Fault[] {
 function agentFaults({ any }: Durations): readonly Fault[] {
   return [
     {
-      ...{ name: "agent killed, started again", weight: 3, touches: "agent", lasts: [0, 300] },
+      name: "agent killed, started again",
+      weight: 3,
+      touches: "agent",
+      lasts: [0, 300],
       begin: ({ host }) => host.daemon("agent").kill(),
       end: ({ host }) => host.start("agent"),
     },
     {
-      ...{ name: "agent killed, away", weight: 2, touches: "agent", lasts: any },
+      name: "agent killed, away",
+      weight: 2,
+      touches: "agent",
+      lasts: any,
       begin: ({ host }) => host.daemon("agent").kill(),
       end: ({ host }) => host.start("agent"),
     },
     {
-      ...{ name: "agent restarted", weight: 2, touches: "agent", lasts: [0, 0] },
+      name: "agent restarted",
+      weight: 2,
+      touches: "agent",
+      lasts: [0, 0],
       begin: ({ host, restartAgent }) => restartAgent(host),
       end: noCleanup,
     },
     {
-      ...{ name: "agent stopped", weight: 3, touches: "agent", lasts: any },
+      name: "agent stopped",
+      weight: 3,
+      touches: "agent",
+      lasts: any,
       begin: async ({ host }) => host.daemon("agent").signal("SIGSTOP"),
       end: async ({ host }) => host.daemon("agent").signal("SIGCONT"),
     },
     {
-      ...{ name: "agent stopped for a minute", weight: 1, touches: "agent", lasts: [60_000, 60_000] },
+      name: "agent stopped for a minute",
+      weight: 1,
+      touches: "agent",
+      lasts: [60_000, 60_000],
       begin: async ({ host }) => host.daemon("agent").signal("SIGSTOP"),
       end: async ({ host }) => host.daemon("agent").signal("SIGCONT"),
     },
     {
-      ...{ name: "all agents restarted in turn", weight: 1, touches: "agent", lasts: [0, 0] },
+      name: "all agents restarted in turn",
+      weight: 1,
+      touches: "agent",
+      lasts: [0, 0],
       begin: async ({ fleet: f, restartAgent }) => {
         const names = f.hosts.map(({ name }) => name);
         for (const host of f.hosts) {
@@ -80,12 +104,18 @@ function agentFaults({ any }: Durations): readonly Fault[] {
 function deadManFaults({ any }: Durations): readonly Fault[] {
   return [
     {
-      ...{ name: "dead-man stopped", weight: 2, touches: "dead-man", lasts: any },
+      name: "dead-man stopped",
+      weight: 2,
+      touches: "dead-man",
+      lasts: any,
       begin: async ({ host }) => host.daemon("dead-man").signal("SIGSTOP"),
       end: async ({ host }) => host.daemon("dead-man").signal("SIGCONT"),
     },
     {
-      ...{ name: "dead-man killed, started again", weight: 1, touches: "dead-man", lasts: [100, 1_000] },
+      name: "dead-man killed, started again",
+      weight: 1,
+      touches: "dead-man",
+      lasts: [100, 1_000],
       begin: ({ host }) => host.daemon("dead-man").kill(),
       end: ({ host }) => host.start("dead-man"),
     },
@@ -95,12 +125,18 @@ function deadManFaults({ any }: Durations): readonly Fault[] {
 function libvirtFaults({ any, short }: Durations): readonly Fault[] {
   return [
     {
-      ...{ name: "libvirtd stopped", weight: 2, touches: "libvirtd", lasts: any },
+      name: "libvirtd stopped",
+      weight: 2,
+      touches: "libvirtd",
+      lasts: any,
       begin: ({ host }) => host.libvirtd.stopDaemon("SIGTERM"),
       end: ({ host }) => host.libvirtd.startDaemon(),
     },
     {
-      ...{ name: "libvirtd frozen", weight: 1, touches: "libvirtd", lasts: short },
+      name: "libvirtd frozen",
+      weight: 1,
+      touches: "libvirtd",
+      lasts: short,
       begin: ({ host }) => host.libvirtd.stopDaemon("SIGSTOP"),
       end: ({ host }) => host.libvirtd.stopDaemon("SIGCONT"),
     },

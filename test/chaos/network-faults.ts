@@ -6,24 +6,36 @@ import { type Durations, type Fault, noCleanup } from "./fault.ts";
 export function networkFaults({ long, any }: Durations): readonly Fault[] {
   return [
     {
-      ...{ name: "cut off", weight: 4, touches: "network", lasts: any },
+      name: "cut off",
+      weight: 4,
+      touches: "network",
+      lasts: any,
       begin: async ({ fleet: f, host }) => void (await f.partition([host.name], othersThan(f, host))),
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "heard by no host", weight: 2, touches: "network", lasts: any },
+      name: "heard by no host",
+      weight: 2,
+      touches: "network",
+      lasts: any,
       begin: async ({ fleet: f, host }) =>
         void (await f.cut(othersThan(f, host).map((to) => ({ from: host.name, to })))),
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "deaf", weight: 2, touches: "network", lasts: any },
+      name: "deaf",
+      weight: 2,
+      touches: "network",
+      lasts: any,
       begin: async ({ fleet: f, host }) =>
         void (await f.cut(othersThan(f, host).map((from) => ({ from, to: host.name })))),
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "frames lost", weight: 2, touches: "network", lasts: any },
+      name: "frames lost",
+      weight: 2,
+      touches: "network",
+      lasts: any,
       begin: async ({ fleet: f, host, choice }) => {
         const share = choice.between(0.05, 0.5);
         await f.cut(between([host.name], othersThan(f, host)).map((cut) => ({ ...cut, share })));
@@ -31,13 +43,19 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "total outage", weight: 1, touches: "network", lasts: any },
+      name: "total outage",
+      weight: 1,
+      touches: "network",
+      lasts: any,
       begin: async ({ fleet: f }) =>
         void (await f.cut(f.hosts.flatMap((h) => othersThan(f, h).map((to) => ({ from: h.name, to }))))),
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "link flaps", weight: 2, touches: "network", lasts: [0, 0] },
+      name: "link flaps",
+      weight: 2,
+      touches: "network",
+      lasts: [0, 0],
       begin: async ({ fleet: f, host, choice }) => {
         const rounds = Math.floor(choice.between(2, 8));
         for (let round = 0; round < rounds; round += 1) {

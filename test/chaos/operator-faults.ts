@@ -12,17 +12,26 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
   return [
     {
       // Only a partitioned host has suspended copies of guests that run elsewhere.
-      ...{ name: "resume by hand, cut off", weight: 1, touches: "network", lasts: any },
+      name: "resume by hand, cut off",
+      weight: 1,
+      touches: "network",
+      lasts: any,
       begin: resumeOnWrongHost,
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      ...{ name: "start by hand", weight: 1, touches: "hand", lasts: [0, 0] },
+      name: "start by hand",
+      weight: 1,
+      touches: "hand",
+      lasts: [0, 0],
       begin: startOnWrongHost,
       end: noCleanup,
     },
     {
-      ...{ name: "class removed", weight: 2, touches: "policy", lasts: any },
+      name: "class removed",
+      weight: 2,
+      touches: "policy",
+      lasts: any,
       begin: async ({ fleet: f, host }) => {
         host.setClass("web", false);
         f.reload();
@@ -33,7 +42,10 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
       },
     },
     {
-      ...{ name: "policy wants a guest down", weight: 1, touches: "policy", lasts: any },
+      name: "policy wants a guest down",
+      weight: 1,
+      touches: "policy",
+      lasts: any,
       begin: async ({ fleet: f, choice }) => {
         const guest = choice.of(f.promises);
         f.setPolicy(f.promises.map((promise) => (promise === guest ? { ...promise, state: "down" } : promise)));
@@ -43,7 +55,10 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
       },
     },
     {
-      ...{ name: "clock set", weight: clock ? 1 : 0, touches: "clock", lasts: [500, long] },
+      name: "clock set",
+      weight: clock ? 1 : 0,
+      touches: "clock",
+      lasts: [500, long],
       begin: async ({ choice }) => stepClock((choice.next() < 0.5 ? -1 : 1) * 3_600),
       end: async ({ note }) => {
         stepClock(-clockOffsetSeconds);

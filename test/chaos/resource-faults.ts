@@ -49,7 +49,10 @@ export function resourceFaults({ long }: Durations): readonly Fault[] {
   const weightWith = (path: string) => (missingForResourceFaults().includes(path) ? 0 : 3);
   return [
     {
-      ...{ name: "slow state disk", weight: 4, touches: "state disk", lasts },
+      name: "slow state disk",
+      weight: 4,
+      touches: "state disk",
+      lasts,
       begin: async ({ host, choice, note }) => {
         const delayMs = choice.of([40, 500, 2_000, 2 * long]);
         setDiskDelay(host, delayMs);

@@ -36,7 +36,9 @@ it("imports guests and networks of any name as valid policy", async () => {
   const existing = names.filter(canBePromised).flatMap((name) => [
     { name, type: "kvm_net", state: "create" as const, xml: `<network><name>${name}</name></network>` },
     {
-      ...{ name, type: "kvm", state: "down" as const },
+      name,
+      type: "kvm",
+      state: "down" as const,
       xml: `<domain type='kvm'><name>${name}</name><memory>65536</memory><os><type>hvm</type></os></domain>`,
     },
   ]);

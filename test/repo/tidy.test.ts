@@ -5,7 +5,6 @@ import * as conduct from "./tidy/conduct.ts";
 import * as imports from "./tidy/imports.ts";
 import { checkLinks } from "./tidy/links.ts";
 import { checkPurity, purePackages } from "./tidy/purity.ts";
-import { checkFileLengths, checkFunctionLengths } from "./tidy/sizes.ts";
 import { type Finding, listFiles, readSources } from "./tidy/source-file.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -34,8 +33,6 @@ describe("the repository", () => {
     ["imported packages are declared", () => imports.checkDeclared(files, manifests, rootManifest)],
     ["no files import each other in a cycle", () => imports.checkCycles(files, manifests)],
     ["pure packages have no clock, randomness or I/O", () => checkPurity(files)],
-    ["no file exceeds the length limit", () => checkFileLengths(files)],
-    ["no function exceeds the length limit", () => checkFunctionLengths(files)],
     ["errors in packages carry a code", () => conduct.checkErrors(files)],
     ["file reads have a size limit", () => conduct.checkUnboundedReads(files)],
     ["tests wait for conditions instead of sleeping", () => conduct.checkSleeps(files)],

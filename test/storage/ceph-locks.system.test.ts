@@ -41,8 +41,13 @@ async function failOver(disk: DiskSource, change: Partial<Acquisition> = {}): Pr
   const { backend, location } = classifyDisk(disk, diskHost());
   const warnings: string[] = [];
   await backend.acquire?.(location, {
-    ...{ ...host, guest: "db", purpose: "start", formerOwners: ["h1"], formerAddresses: [address] },
-    ...{ requireClaim: () => {}, warn: (text) => warnings.push(text) },
+    ...host,
+    guest: "db",
+    purpose: "start",
+    formerOwners: ["h1"],
+    formerAddresses: [address],
+    requireClaim: () => {},
+    warn: (text) => warnings.push(text),
     ...change,
   });
   return warnings;

@@ -61,7 +61,12 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   );
   const resourcesOf: ClaimantDependencies["resourcesOf"] = (guest, intent) => guests.resourcesOf(guest, intent);
   const claimant = new Claimant({
-    ...{ rules, outbox, membership, holder, random, startupBarrier },
+    rules,
+    outbox,
+    membership,
+    holder,
+    random,
+    startupBarrier,
     self: host,
     resourcesOf,
     fencesDisks: (guest) => guests.fencesDisks(guest),
@@ -92,8 +97,22 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const grace = new RestartGrace({ ...shared, longLease }, earlierFeed);
   return {
     collection: new Collection({ ...guests.context, voter, random }, now),
-    ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
-    ...{ membership, holder, holds, longLease, grace, claimant, gossip, startupBarrier, guests, voter, change, here },
+    bootId,
+    nonce,
+    earlierFeed,
+    rebootPending: identity.bootId !== bootId,
+    membership,
+    holder,
+    holds,
+    longLease,
+    grace,
+    claimant,
+    gossip,
+    startupBarrier,
+    guests,
+    voter,
+    change,
+    here,
   };
 }
 

@@ -25,7 +25,10 @@ function renewAsOthers(fleet: SmallFleet, count: number): void {
 /** Returns two hosts and a witness. Only the other host's voter has fenced the owner, which has since reconnected. */
 function halfFenced(): { fleet: SmallFleet; owner: HostId; other: HostId } {
   const { fleet, owner } = settled({
-    ...{ hosts: ["h1", "h2"], witnesses: ["w"], voters: ["h1", "h2", "w"], guests: [promised("g")] },
+    hosts: ["h1", "h2"],
+    witnesses: ["w"],
+    voters: ["h1", "h2", "w"],
+    guests: [promised("g")],
   });
   const other = owner === "h1" ? "h2" : "h1";
   fleet.machine(owner).isPartitioned = true;
@@ -68,7 +71,9 @@ test("a host that one voter has fenced keeps its incarnation and its guest's mem
 
 test("hosts that left the fleet long ago do not delay the failover from a host that dies now", () => {
   const fleet = new SmallFleet({
-    ...{ hosts: ["h1", "h2", "h3", "z1", "z2"], voters: ["h1", "h2", "h3"], off: ["z1", "z2"] },
+    hosts: ["h1", "h2", "h3", "z1", "z2"],
+    voters: ["h1", "h2", "h3"],
+    off: ["z1", "z2"],
     guests: [promised("g", { eligible: false })],
   });
   renewAsOthers(fleet, 200);
@@ -85,7 +90,9 @@ test("hosts that left the fleet long ago do not delay the failover from a host t
 
 test("a guest fails over after its owner is silent for 30 s, even if the voters' lists of late hosts are full", () => {
   const { fleet, owner } = settled({
-    ...{ hosts: ["h1", "h2", "h3", "h4"], voters: ["h1", "h2", "h3"], guests: [promised("g")] },
+    hosts: ["h1", "h2", "h3", "h4"],
+    voters: ["h1", "h2", "h3"],
+    guests: [promised("g")],
   });
   fleet.powerOff(owner);
   fleet.advance(1_000);
@@ -109,7 +116,9 @@ test("a live owner whose gossip is lost is checked at the voters occasionally, a
 
 test("a confirm-dead whose messages were lost is resent until a majority has it, and counts immediately even during quarantine", () => {
   const { fleet, owner } = settled({
-    ...{ hosts: ["h1", "h2", "h3", "h4"], guests: [promised("g")], profile: profiles.wan },
+    hosts: ["h1", "h2", "h3", "h4"],
+    guests: [promised("g")],
+    profile: profiles.wan,
   });
   const operatorHost = ["h1", "h2", "h3", "h4"].find((h) => h !== owner) ?? "";
   fleet.powerOff(owner);

@@ -20,7 +20,9 @@ export function writeSbom(checkout: string, modules: readonly string[], director
   const libraries = [...directories].map((one) => library(read(join(one, "package.json")) as Manifest));
   const { node } = process.versions;
   const bom = {
-    ...{ bomFormat: "CycloneDX", specVersion: "1.5", version: 1 },
+    bomFormat: "CycloneDX",
+    specVersion: "1.5",
+    version: 1,
     metadata: {
       component: { type: "application", name: own.name, version: own.version, licenses: [{ expression: own.license }] },
     },

@@ -99,7 +99,11 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const lan = this.#lanDiscovery();
     const listen = await usableAddresses(this.#init.listen);
     const node = await createPeerNode({
-      ...{ init: { ...this.#init, listen }, names: this.#names, guards, tally: this.#tally, members },
+      init: { ...this.#init, listen },
+      names: this.#names,
+      guards,
+      tally: this.#tally,
+      members,
       isClone: (peerId, address) => this.#engine?.isClone(peerId, address) === true,
       ...(lan !== undefined && { lan }),
     });

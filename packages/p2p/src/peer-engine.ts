@@ -89,7 +89,11 @@ export class PeerEngine {
     });
     this.#suspicions = new Suspicions({ ...deps, links: this.links, record: (host) => this.#records.get(host) });
     this.#detector = new FailureDetector({
-      ...{ clock, timing: deps.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
+      clock,
+      timing: deps.timing,
+      links: this.links,
+      suspicions: this.#suspicions,
+      onDown: events.onDown,
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),
       hasUntriedAddress: (member) => this.#paths(member).lacksStandby,
@@ -115,7 +119,14 @@ export class PeerEngine {
     const isDialed = (member: Member) => members().isDialedBySelf(member, found(member).length > 0);
     const addressesOf = (member: Member) => [...member.addresses, ...found(member)];
     this.#dialer = new Dialer({
-      ...{ node, links: this.links, tally, clock, timing: deps.timing, isDialed, addressesOf, diagnose },
+      node,
+      links: this.links,
+      tally,
+      clock,
+      timing: deps.timing,
+      isDialed,
+      addressesOf,
+      diagnose,
       connections: (member) => this.#connections(member),
       standby: (member) => this.#paths(member).standby(),
     });

@@ -8,7 +8,10 @@ const soon = { timeout: 30_000, interval: 10 };
 const number = (value: number): AgentNotice => ({ kind: "members-number", number: value });
 const drain: AgentNotice = { kind: "order", id: "0".repeat(32), command: { kind: "drain" }, operator: "ann" };
 const definition = (length: number): AgentNotice => ({
-  ...{ kind: "definition", guest: "web1", uuid: "u", epoch: 1 },
+  kind: "definition",
+  guest: "web1",
+  uuid: "u",
+  epoch: 1,
   xml: "ä".repeat(length),
 });
 

@@ -33,8 +33,16 @@ async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs?: n
 export const serverStore: StoreMembers = { store: serverName, probe: probeServers };
 
 const defaultPorts: Readonly<Record<string, number>> = {
-  ...{ nbd: 10809, iscsi: 3260, gluster: 24007, nfs: 2049, sheepdog: 7000 },
-  ...{ ssh: 22, http: 80, https: 443, ftp: 21, ftps: 990 },
+  nbd: 10809,
+  iscsi: 3260,
+  gluster: 24007,
+  nfs: 2049,
+  sheepdog: 7000,
+  ssh: 22,
+  http: 80,
+  https: 443,
+  ftp: 21,
+  ftps: 990,
 };
 
 /** Skips Unix sockets. A port follows the last colon, unless that colon is part of an IPv6 address. */

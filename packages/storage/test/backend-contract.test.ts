@@ -188,7 +188,11 @@ describe.each(activeBackends)("$name storage operations", (backend) => {
       return { stdout: Buffer.from('{"report":[]}'), stderr: "" };
     });
     const acquisition: Acquisition = {
-      ...{ self: "h2", guest: "db", purpose: "start", formerOwners: ["h1"], formerAddresses: [lostAddress] },
+      self: "h2",
+      guest: "db",
+      purpose: "start",
+      formerOwners: ["h1"],
+      formerAddresses: [lostAddress],
       async run(words) {
         const command = words.join(" ");
         expect(command).not.toMatch(new RegExp(`${secret}|${secret.toString("base64")}`));

@@ -18,7 +18,10 @@ export interface DrivenStorage {
 export const lostAddress = "192.0.2.1";
 
 export const drbdResource = {
-  ...{ name: "r0", node: "h2", peers: ["h1"], volumes: new Map([[0, 0]]) },
+  name: "r0",
+  node: "h2",
+  peers: ["h1"],
+  volumes: new Map([[0, 0]]),
   options: new Map([
     ["fencing", "resource-and-stonith"],
     ["fence-peer", "/usr/lib/berth/current/deploy/drbd-fence-peer"],
@@ -66,7 +69,10 @@ export const drivenStorage: Readonly<Record<string, DrivenStorage>> = {
   rbd: {
     location: (server) => ({
       network: {
-        ...{ type: "network", protocol: "rbd", place: "vms/a", servers: [server] },
+        type: "network",
+        protocol: "rbd",
+        place: "vms/a",
+        servers: [server],
         auth: { user: "libvirt", type: "ceph", usage: "vms" },
       },
     }),

@@ -30,7 +30,9 @@ const failure = (exitCode: number, text: string) => ({ exitCode, stdout: "", std
 
 beforeAll(async () => {
   fleet = await DaemonFleet.start({
-    ...{ hosts: 4, witnesses: ["h4"], observers: ["h4"] },
+    hosts: 4,
+    witnesses: ["h4"],
+    observers: ["h4"],
     guests: [
       builtGuest("web1", { host: "h1" }),
       builtGuest("roamer", { host: "h1|h2" }),

@@ -27,7 +27,9 @@ interface Target {
 function targetsOf({ path, text }: TextFile): Target[] {
   if (!path.endsWith(".md"))
     return [...text.matchAll(/(?<!["'`])\bdocs\/[\w/-]+\.md\b/g)].map((match) => ({
-      ...{ path: match[0], anchor: undefined, offset: match.index },
+      path: match[0],
+      anchor: undefined,
+      offset: match.index,
     }));
   return [...text.matchAll(/\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]+))?\)/g)].map((match) => ({
     path: match[1] ? normalize(join(dirname(path), match[1])) : path,

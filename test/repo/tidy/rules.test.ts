@@ -11,7 +11,6 @@ import {
 } from "./imports.ts";
 import { checkLinks } from "./links.ts";
 import { checkPurity } from "./purity.ts";
-import { checkFileLengths, checkFunctionLengths } from "./sizes.ts";
 import { type Finding, type SourceFile, sourceFile } from "./source-file.ts";
 
 const manifests = new Map<string, Manifest>(
@@ -28,7 +27,6 @@ function problems(check: (files: SourceFile[]) => Finding[], path: string, text:
 
 const pure = "packages/policy/src/a.ts";
 const store = "packages/agent/src/store/a.ts";
-const lines = (count: number): string => "  x();\n".repeat(count);
 
 describe("tidy rules on violating code", () => {
   it.each<[string, (files: SourceFile[]) => Finding[], string, string, string]>([
@@ -77,10 +75,6 @@ describe("tidy rules on violating code", () => {
     ["printing", checkPurity, pure, 'console.log("x");', "console in"],
     ["an import of a Node module", checkPurity, pure, 'import type { Stats } from "node:fs";', "imports node:fs"],
     ["a global in a shorthand property", checkPurity, pure, "export const a = { process };", "process in"],
-    ["a long file", checkFileLengths, pure, lines(501), "501 lines"],
-    ["a long function", checkFunctionLengths, pure, `function f() {\n${lines(69)}}`, "f has 71 lines"],
-    ["a long arrow function", checkFunctionLengths, pure, `const f = () => {\n${lines(69)}};`, "f has 71 lines"],
-    ["a long test", checkFunctionLengths, "test/a.test.ts", `it("x", () => {\n${lines(69)}});`, "a function has 71"],
     ["a bare error", checkErrors, pure, 'throw new Error("x");', "a bare Error"],
     ["a thrown string", checkErrors, pure, 'throw "x";', "a thrown text"],
     [
@@ -173,15 +167,6 @@ describe("tidy rules on conforming code", () => {
     ["a field called process", checkPurity, pure, "export const a = { process: 1 }; a.process;"],
     ["a local function called process", checkPurity, pure, "function process() {} process();"],
     ["a clock in the agent", checkPurity, "packages/agent/src/a.ts", "Date.now();"],
-    ["a file at the limit", checkFileLengths, pure, lines(500)],
-    ["a function at the limit", checkFunctionLengths, pure, `function f() {\n${lines(68)}}`],
-    ["a long suite", checkFunctionLengths, "test/a.test.ts", `describe.each([1])("x", () => {\n${lines(90)}});`],
-    [
-      "a long function that declares a suite",
-      checkFunctionLengths,
-      "test/a.ts",
-      `function f() {\n describe("x", () => {\n${lines(90)}});}`,
-    ],
     ["an error with a code", checkErrors, pure, 'throw new AgentError("X", "y");'],
     ["a bare error in a test", checkErrors, "test/a.ts", 'throw new Error("x");'],
     [

@@ -90,7 +90,9 @@ export class Browser {
   /** Evaluates an expression in the page, even if page scripts are disabled. */
   async value<T>(expression: string): Promise<T> {
     const { result, exceptionDetails } = await this.#send("Runtime.evaluate", {
-      ...{ expression, returnByValue: true, awaitPromise: true },
+      expression,
+      returnByValue: true,
+      awaitPromise: true,
     });
     if (exceptionDetails !== undefined) throw new TypeError(`${expression}: ${JSON.stringify(exceptionDetails)}`);
     return (result as { value: T }).value;

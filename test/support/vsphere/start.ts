@@ -37,7 +37,10 @@ export async function startVsphere(kind: "host" | "vcenter" = "host"): Promise<S
   const loginFile = join(folder, "login.yaml");
   writeFileSync(loginFile, "user: berth\npassword: 'right'\n", { mode: 0o600 });
   return {
-    ...{ address, fingerprint, certificateFile, loginFile },
+    address,
+    fingerprint,
+    certificateFile,
+    loginFile,
     uri: `esx://${address}/?fingerprint=${fingerprint}&login=${loginFile}`,
     stop: async () => {
       const ended = once(server, "exit");

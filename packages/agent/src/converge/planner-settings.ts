@@ -6,7 +6,10 @@ export function plannerSettings(config: BerthConfig): PlannerSettings {
   const [, datastore] = /[?&]datastore=([^&]+)/.exec(uris.esx ?? "") ?? [];
   return {
     ...defaultPlannerSettings,
-    ...{ shutdownTimeoutMs, notOwnedState, identitySeed, volumeFolder: config.volumeDir },
+    shutdownTimeoutMs,
+    notOwnedState,
+    identitySeed,
+    volumeFolder: config.volumeDir,
     ...(datastore === undefined ? {} : { datastore: decodeURIComponent(datastore) }),
   };
 }

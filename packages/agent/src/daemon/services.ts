@@ -129,7 +129,12 @@ function withState(resources: Resources) {
 function withFleet(base: ReturnType<typeof withState>) {
   const { home, key, store, network, log, agent, networkKey, protocol, ownership, events } = base;
   const membership = new MembershipManager({
-    ...{ home, key, disk: store.diskId, network, log, peerAddresses: agent.peerAddresses },
+    home,
+    key,
+    disk: store.diskId,
+    network,
+    log,
+    peerAddresses: agent.peerAddresses,
     ...(networkKey !== undefined && { networkKey: `${Buffer.from(networkKey).toString()}\n` }),
     config: () => protocol.config,
     isHeld: () => ownership.standing().holds?.orders[0] !== undefined,

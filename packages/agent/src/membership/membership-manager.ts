@@ -76,7 +76,11 @@ export class MembershipManager {
     this.#members = home.members;
     this.#watch = new FileWatch(fleetPaths(stateDir).members);
     this.#joins = new JoinService({
-      ...{ stateDir, fleet, key, listen: home.join.listen, config },
+      stateDir,
+      fleet,
+      key,
+      listen: home.join.listen,
+      config,
       ...(networkKey !== undefined && { networkKey }),
       fleetKey: () => this.#members.fleetKey,
       onJoined: (document) => this.#apply(document),
@@ -85,7 +89,10 @@ export class MembershipManager {
       onState: (isOpen) => log.info("JOIN_DOOR", isOpen ? "join listener started" : "join listener stopped"),
     });
     this.#removals = new RemovalNotifier({
-      ...{ path: fleetPaths(stateDir).removalNotices, key, log, members: () => this.#members },
+      path: fleetPaths(stateDir).removalNotices,
+      key,
+      log,
+      members: () => this.#members,
       ...(networkKey !== undefined && { networkKey: Buffer.from(networkKey.trimEnd()) }),
     });
     this.#numbers = new ListNumbers({ network, members: () => this.#members });

@@ -78,7 +78,10 @@ export async function createToken(
   const secret = randomBytes(32).toString("base64url");
   const times = { createdMs: nowMs, expiresMs: nowMs + ttlMs };
   const record: TokenRecord = {
-    ...{ id: tokenId(secret), hash: secretHash(secret), ...times, role },
+    id: tokenId(secret),
+    hash: secretHash(secret),
+    ...times,
+    role,
     ...(forHost !== undefined && { forHost }),
   };
   await changeTokens(stateDir, nowMs, (tokens) => {

@@ -54,27 +54,43 @@ const image = z.object({
 });
 
 const disk = z.object({
-  ...{ target: text, path, format: text, encrypted: z.boolean(), capacityBytes: amount },
+  target: text,
+  path,
+  format: text,
+  encrypted: z.boolean(),
+  capacityBytes: amount,
   access: z.enum(["read", "write", "shared"]),
   top: image,
   below: z.array(image),
 });
 
 const plan = z.object({
-  ...{ guest, from: host, to: host.nullable() },
+  guest,
+  from: host,
+  to: host.nullable(),
   /** `boot`: the guest is restarted on the destination. `stay`: it could not run there, and does not move. */
   how: z.enum(["live", "boot", "stay"]),
   /** Why the migration is not live, or not direct although both hosts have opted in, and how to make it so. */
-  ...{ reason: text.nullable(), remedy: text.nullable() },
-  ...{ memory_bytes: amount, disk_bytes: amount },
+  reason: text.nullable(),
+  remedy: text.nullable(),
+  memory_bytes: amount,
+  disk_bytes: amount,
   transport,
 });
 
 const item = z.object({
-  ...{ guest, from: host, to: host.nullable(), reason: text.nullable() },
+  guest,
+  from: host,
+  to: host.nullable(),
+  reason: text.nullable(),
   phase: z.enum(["waiting", "preparing", "disks", "memory", "post-copy", "arrived", "boot", "failed"]),
-  ...{ memory_bytes: amount, memory_left_bytes: amount, disk_bytes: amount, disk_left_bytes: amount },
-  ...{ bytes_per_second: amount, left_seconds: amount.nullable(), throttle_percent: amount },
+  memory_bytes: amount,
+  memory_left_bytes: amount,
+  disk_bytes: amount,
+  disk_left_bytes: amount,
+  bytes_per_second: amount,
+  left_seconds: amount.nullable(),
+  throttle_percent: amount,
   stale_disks: z.array(path),
   transport,
 });

@@ -33,9 +33,19 @@ export class MigrationList {
       if (["arrived", "boot", "failed"].includes(item.phase)) this.#items.delete(name);
     }
     this.#items.set(guest, {
-      ...{ guest, from: this.#self, to: to ?? null, phase, reason: null },
-      ...{ memory_bytes: 0, memory_left_bytes: 0, disk_bytes: 0, disk_left_bytes: 0 },
-      ...{ bytes_per_second: 0, left_seconds: null, throttle_percent: 0, stale_disks: [] },
+      guest,
+      from: this.#self,
+      to: to ?? null,
+      phase,
+      reason: null,
+      memory_bytes: 0,
+      memory_left_bytes: 0,
+      disk_bytes: 0,
+      disk_left_bytes: 0,
+      bytes_per_second: 0,
+      left_seconds: null,
+      throttle_percent: 0,
+      stale_disks: [],
     });
   }
 

@@ -233,7 +233,9 @@ export class DiskAccess {
     const formerOwners = purpose === "start" ? (ownership.guest(guest)?.formerOwners ?? []) : [];
     const members = network.members().map(({ member }) => member);
     const acquisition: Acquisition = {
-      ...{ ...storageHost, guest, purpose },
+      ...storageHost,
+      guest,
+      purpose,
       formerOwners,
       formerAddresses: formerAddresses(formerOwners, members, records.get(guest), ownIpAddresses()),
       requireClaim: () => {

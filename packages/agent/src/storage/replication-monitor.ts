@@ -72,7 +72,10 @@ export class ReplicationMonitor implements Service {
     try {
       const pairs = await replicaReader.recent(replicaReader.disksOfRecord(record), maxAgeMs);
       return [...pairs].map(([resource, { isUpToDate, isPeerInSync, state }]) => ({
-        ...{ guest, resource, role: state.role, isInSync: isUpToDate && isPeerInSync },
+        guest,
+        resource,
+        role: state.role,
+        isInSync: isUpToDate && isPeerInSync,
         summary: state.summary.slice(0, limits.chars),
         ...(state.resyncProgress !== undefined && { resyncPercent: Math.floor(100 * state.resyncProgress) }),
         ...(state.unmanaged !== undefined && { unmanaged: state.unmanaged.slice(0, limits.chars) }),

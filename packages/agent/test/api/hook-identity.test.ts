@@ -5,27 +5,49 @@ import { type IdentityCheck, identityConflict, startIdentity } from "../../src/a
 
 const uuid = "11111111-2222-4333-8444-555555555555";
 const promised = (guest: string, more: Partial<PromisedGuest>): PromisedGuest => ({
-  ...{
-    guest,
-    uuid: `of ${guest}`,
-    mode: "quorum",
-    onIsolated: { kind: "pause" },
-    wanted: "running",
-    keep: "newest_epoch",
-  },
-  ...{ placementKey: "any", classMatch: true, eligible: true, memoryKib: 1, ...more },
+  guest,
+  uuid: `of ${guest}`,
+  mode: "quorum",
+  onIsolated: { kind: "pause" },
+  wanted: "running",
+  keep: "newest_epoch",
+  placementKey: "any",
+  classMatch: true,
+  eligible: true,
+  memoryKib: 1,
+  ...more,
 });
 const advert = (origin: string, guest: string, epoch: number, owner: string | null, ofUuid = uuid): GossipEntry => ({
-  ...{ origin, life: 1, seq: 1, key: `guest/${guest}` },
+  origin,
+  life: 1,
+  seq: 1,
+  key: `guest/${guest}`,
   body: {
-    ...{ kind: "guest", guest, uuid: ofUuid, promised: true, mode: "quorum", owner, inc: 1, epoch, runId: "r" },
-    ...{ startedAtMs: 0, state: "running", classMatch: true },
+    kind: "guest",
+    guest,
+    uuid: ofUuid,
+    promised: true,
+    mode: "quorum",
+    owner,
+    inc: 1,
+    epoch,
+    runId: "r",
+    startedAtMs: 0,
+    state: "running",
+    classMatch: true,
   },
 });
 
 function conflict(overrides: Partial<IdentityCheck>): string | undefined {
   return identityConflict({
-    ...{ guest: "copy", self: "h1", uuid, disks: ["d"], promised: [], ownerOf: () => "h2", gossip: [], ...overrides },
+    guest: "copy",
+    self: "h1",
+    uuid,
+    disks: ["d"],
+    promised: [],
+    ownerOf: () => "h2",
+    gossip: [],
+    ...overrides,
   });
 }
 

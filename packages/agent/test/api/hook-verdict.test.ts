@@ -15,8 +15,15 @@ const promise = guestPromise("web1", { action: { policy: "fix", ifElapsedMinutes
 
 function verdict(differences: Partial<HookInput>): string {
   const result = hookVerdict({
-    ...{ guest: "web1", self: "h1", promise, view: undefined, isOwnStart: false, leased: true },
-    ...{ policyKnown: true, promisedBefore: false, isGuarded: false },
+    guest: "web1",
+    self: "h1",
+    promise,
+    view: undefined,
+    isOwnStart: false,
+    leased: true,
+    policyKnown: true,
+    promisedBefore: false,
+    isGuarded: false,
     ...differences,
   });
   return result.kind === "allowed" ? "allowed" : result.sentence;

@@ -23,8 +23,18 @@ export interface FleetLayout {
 
 export function guestAdvertEntry(origin: string, guest: string, change: Partial<GuestAdvert> = {}): Gossip {
   const body: GuestAdvert = {
-    ...{ kind: "guest", guest, uuid: `uuid-${guest}`, promised: true, mode: "quorum" },
-    ...{ owner: origin, inc: 1, epoch: 1, runId: `${origin}/1`, startedAtMs: 0, state: "running", classMatch: true },
+    kind: "guest",
+    guest,
+    uuid: `uuid-${guest}`,
+    promised: true,
+    mode: "quorum",
+    owner: origin,
+    inc: 1,
+    epoch: 1,
+    runId: `${origin}/1`,
+    startedAtMs: 0,
+    state: "running",
+    classMatch: true,
     ...change,
   };
   return { ageMs: 100, what: { origin, life: 1, seq: 1, key: `guest/${guest}`, body } };
@@ -32,16 +42,29 @@ export function guestAdvertEntry(origin: string, guest: string, change: Partial<
 
 function hostAdvertEntry(origin: string, change: Partial<HostAdvert> = {}): Gossip {
   const body: HostAdvert = {
-    ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 2 ** 23, load: 1, draining: false, hypervisor: true },
-    ...{ matches: ["any"], leased: true },
+    kind: "host",
+    inc: 1,
+    weight: 1,
+    memoryFreeKib: 2 ** 23,
+    load: 1,
+    draining: false,
+    hypervisor: true,
+    matches: ["any"],
+    leased: true,
     ...change,
   };
   return { ageMs: 100, what: { origin, life: 1, seq: 1, key: "host", body } };
 }
 
 const domain = (name: string): ObservedDomain => ({
-  ...{ name, uuid: `uuid-${name}`, state: "running", persistent: true, autostart: false, managedSave: false },
-  ...{ vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 1024 } },
+  name,
+  uuid: `uuid-${name}`,
+  state: "running",
+  persistent: true,
+  autostart: false,
+  managedSave: false,
+  vcpus: { current: 1, maximum: 1 },
+  memoryKib: { current: 1024, maximum: 1024 },
 });
 
 /** Returns the first host's snapshot. The fleet is healthy unless `layout` specifies otherwise. */
@@ -71,7 +94,8 @@ export function buildSnapshot(layout: FleetLayout): AgentSnapshot {
       ...base.claims,
       config: { ...base.claims.config, voters: voters.map((host) => ({ voter: `disk-${host}`, host })) },
       leaseRemainingMs: votersHeard >= votersNeeded ? 3_400 : 0,
-      ...{ votersHeard, votersNeeded },
+      votersHeard,
+      votersNeeded,
       guests: placed.flatMap(([guest, host]) => {
         if (host !== self) return [];
         const claim = { owner: self, inc: 1, epoch: 1, runId: `${self}/1` };

@@ -3,7 +3,10 @@ import { escaped, html, prose } from "../../src/api/page/markup.ts";
 import { outages, type TimelineEntry } from "../../src/api/page/outages.ts";
 
 const entry = (by: string, seconds: number, code: string, about: Partial<TimelineEntry> = {}): TimelineEntry => ({
-  ...{ by, code, ms: seconds * 1000, level: "info" },
+  by,
+  code,
+  ms: seconds * 1000,
+  level: "info",
   ...about,
 });
 

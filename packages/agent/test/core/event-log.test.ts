@@ -152,8 +152,14 @@ describe("the age of an entry", () => {
 
 describe("the event log's files", () => {
   const event = (id: number): StoredEvent => ({
-    ...{ id, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X" },
-    ...{ text: "x".repeat(200), boot: "boot-1", bootMs: 1 },
+    id,
+    life: 1,
+    at: "2026-05-17T12:00:00.000Z",
+    level: "info",
+    code: "X",
+    text: "x".repeat(200),
+    boot: "boot-1",
+    bootMs: 1,
   });
   const file = () => new EventFile({ path, onProblem: () => {}, fileBytes: 10_000 });
 

@@ -25,7 +25,11 @@ export function hostContext(self = "h2") {
     broadcastNotice: (notice: AgentNotice) => sent.push({ to: "*", notice }),
   } as unknown as HostContext["network"];
   return {
-    ...{ sent, logged, time, peers, network },
+    sent,
+    logged,
+    time,
+    peers,
+    network,
     home: { self, hypervisor: true, stateDir: "/nonexistent" } as FleetHome,
     clock: { now: () => ({ bootMs: time.ms, monoMs: time.ms }) },
     eventLog: { write: (event: LogEvent) => void logged.push(event) },

@@ -27,8 +27,14 @@ export class DeadManDouble {
     this.#poll += 1;
     const at = { bootMs: uptime() * 1000, monoMs: Number(process.hrtime.bigint()) / 1e6 };
     const heartbeat: DeadManHeartbeat = {
-      ...{ pid: process.pid, poll: this.#poll, bootId: readBootId(), at },
-      ...{ expired: false, libvirtUp: true, watchdog: "absent", degraded: [] },
+      pid: process.pid,
+      poll: this.#poll,
+      bootId: readBootId(),
+      at,
+      expired: false,
+      libvirtUp: true,
+      watchdog: "absent",
+      degraded: [],
     };
     replaceTmpfsFile(this.#path, heartbeat);
   }

@@ -21,7 +21,9 @@ describe("a fleet that manages vSphere guests", () => {
   const promises = (state: string): readonly GuestLine[] => [
     { name: "web1", type: "esx", state, resources: { env_cpus: "1", env_memory: "65536" } },
     {
-      ...{ name: "lab", type: "esx_net", state: "create" },
+      name: "lab",
+      type: "esx_net",
+      state: "create",
       resources: { env_spec: "<network><name>lab</name><portgroup name='lab'/></network>" },
     },
   ];

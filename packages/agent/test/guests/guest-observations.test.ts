@@ -3,8 +3,14 @@ import { expect, test } from "vitest";
 import { guestObservations } from "../../src/guests/guest-observations.ts";
 
 const domain = (differences: Partial<ObservedDomain>): ObservedDomain => ({
-  ...{ name: "web1", uuid: "u", state: "running", persistent: true, autostart: false, managedSave: false },
-  ...{ vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 1024 } },
+  name: "web1",
+  uuid: "u",
+  state: "running",
+  persistent: true,
+  autostart: false,
+  managedSave: false,
+  vcpus: { current: 1, maximum: 1 },
+  memoryKib: { current: 1024, maximum: 1024 },
   ...differences,
 });
 const seen = (differences: Partial<ObservedDomain>) =>

@@ -10,7 +10,12 @@ const good = "/ip4/192.0.2.7/tcp/7946";
 const secret = "s".repeat(43);
 const token: TokenRecord = { id: "t", hash: secretHash(secret), createdMs: 0, expiresMs: 1_000, role: "voter" };
 const firstMember: FleetMember = {
-  ...{ hostId: "h1", peerId: "peer-1", addresses: [good], role: "voter", disk: "d1", hypervisor: true },
+  hostId: "h1",
+  peerId: "peer-1",
+  addresses: [good],
+  role: "voter",
+  disk: "d1",
+  hypervisor: true,
 };
 const body: MemberDocumentBody = { fleet: "blue", number: 1, fleetKey: "k", rotations: [], members: [firstMember] };
 

@@ -3,11 +3,20 @@ import { expect, test } from "vitest";
 import { fleetHosts } from "../../src/membership/fleet-hosts.ts";
 
 const member = (hostId: string, change: Partial<FleetMember> = {}): FleetMember => ({
-  ...{ hostId, peerId: `peer-${hostId}`, addresses: [], role: "voter", disk: `disk-${hostId}`, hypervisor: true },
+  hostId,
+  peerId: `peer-${hostId}`,
+  addresses: [],
+  role: "voter",
+  disk: `disk-${hostId}`,
+  hypervisor: true,
   ...change,
 });
 const list = (...members: FleetMember[]): MemberDocument => ({
-  ...{ fleet: "f", number: 1, fleetKey: "", rotations: [], signature: "" },
+  fleet: "f",
+  number: 1,
+  fleetKey: "",
+  rotations: [],
+  signature: "",
   members,
 });
 

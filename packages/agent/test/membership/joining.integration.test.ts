@@ -281,8 +281,14 @@ describe("the join listener", () => {
     const { stateDir, fleet, members, founding } = await fixture.create("h1");
     const reported: string[] = [];
     const listener = await listenForJoins({
-      ...{ stateDir, fleet, key: await loadHostKey(stateDir), listen: ["/ip4/127.0.0.1/tcp/0"], timeoutMs: 3_000 },
-      ...{ fleetKey: () => members.fleetKey, config: () => founding, onJoined: () => {} },
+      stateDir,
+      fleet,
+      key: await loadHostKey(stateDir),
+      listen: ["/ip4/127.0.0.1/tcp/0"],
+      timeoutMs: 3_000,
+      fleetKey: () => members.fleetKey,
+      config: () => founding,
+      onJoined: () => {},
       report: (counter) => reported.push(counter),
     });
     const client = await startBare(await createHostKey());

@@ -9,7 +9,10 @@ const [key, other] = [await createHostKey(), await createHostKey()];
 const self = { host: "h1", peerId: key.peerId };
 const good = "/ip4/192.0.2.7/tcp/7946";
 const member = (addresses: readonly string[]): Member => ({
-  ...{ hostId: "h2", peerId: other.peerId, addresses, role: "voter" },
+  hostId: "h2",
+  peerId: other.peerId,
+  addresses,
+  role: "voter",
 });
 
 describe("a member list with an invalid address", () => {
@@ -25,7 +28,12 @@ describe("a member list with an invalid address", () => {
   it("lets the agent start, and is logged once per invalid address", () => {
     const log: PeerLogLine[] = [];
     const network = createPeerNetwork({
-      ...{ fleet: "test", self: "h1", key, listen: [], fenceMs: 4_000, log: (line) => log.push(line) },
+      fleet: "test",
+      self: "h1",
+      key,
+      listen: [],
+      fenceMs: 4_000,
+      log: (line) => log.push(line),
       members: [member(["/evil"])],
     });
     network.replaceMembers([member(["/evil"])]);

@@ -18,13 +18,11 @@ function newKey(): FleetKey {
 }
 
 const member = (hostId: string, change: Partial<FleetMember> = {}): FleetMember => ({
-  ...{
-    hostId,
-    peerId: `peer-${hostId}`,
-    addresses: ["/ip4/192.0.2.1/tcp/7946"],
-    role: "voter",
-    disk: `disk-${hostId}`,
-  },
+  hostId,
+  peerId: `peer-${hostId}`,
+  addresses: ["/ip4/192.0.2.1/tcp/7946"],
+  role: "voter",
+  disk: `disk-${hostId}`,
   hypervisor: true,
   ...change,
 });

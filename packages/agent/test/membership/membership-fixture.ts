@@ -51,18 +51,34 @@ export class MembershipFixture implements AsyncDisposable {
     const peerLog: PeerLogLine[] = [];
     const { fleet, self, listen } = home;
     const network = new Libp2pNetwork({
-      ...{ fleet, self, key, listen, members: [], fenceMs: 2_000, log: (line) => peerLog.push(line) },
+      fleet,
+      self,
+      key,
+      listen,
+      members: [],
+      fenceMs: 2_000,
+      log: (line) => peerLog.push(line),
     });
     await network.start();
     const write = (code: string, text: string) => void log.push({ code, text });
     const manager = new MembershipManager({
-      ...{ home, key, network, operate: (command) => operated.push(command), config: () => home.founding },
+      home,
+      key,
+      network,
+      operate: (command) => operated.push(command),
+      config: () => home.founding,
       disk: disk ?? (await diskOf(stateDir)),
       log: { info: write, warn: write, error: write },
     });
     manager.start();
     const host: RunningHost = {
-      ...{ stateDir, home, network, manager, operated, log, peerLog },
+      stateDir,
+      home,
+      network,
+      manager,
+      operated,
+      log,
+      peerLog,
       stop: async () => {
         if (!this.#running.delete(host)) return;
         await manager.stop();

@@ -5,7 +5,12 @@ import { describe, expect, it } from "vitest";
 import { chooseVoters } from "../../src/membership/voter-choice.ts";
 
 const member = (hostId: string, role: FleetMember["role"] = "voter", disk = `disk-${hostId}`): FleetMember => ({
-  ...{ hostId, peerId: `peer-${hostId}`, addresses: [], role, disk, hypervisor: true },
+  hostId,
+  peerId: `peer-${hostId}`,
+  addresses: [],
+  role,
+  disk,
+  hypervisor: true,
 });
 const config = (...hosts: string[]): Configuration => ({
   number: 1,

@@ -17,8 +17,11 @@ function isolated(h3: Partial<AgentSnapshot["peers"][number]> = {}): AgentSnapsh
 
 const confirm = (host: string): Command => ({ kind: "confirm-dead", host, operator });
 const reset = (...deadHosts: string[]): Command => ({
-  ...{ kind: "reset-quorum", voters: [{ voter: "disk-h1", host: "h1" }] },
-  ...{ deadHosts, operator, reason: "fire" },
+  kind: "reset-quorum",
+  voters: [{ voter: "disk-h1", host: "h1" }],
+  deadHosts,
+  operator,
+  reason: "fire",
 });
 
 it("lists each command under its own kind", () => {

@@ -60,7 +60,9 @@ async function idOf(notices: readonly SentNotice[]): Promise<string> {
 }
 
 const commandNotice = (command: RemoteCommand, id = "0".repeat(32)): AgentNotice => ({
-  ...{ kind: "order", id, command },
+  kind: "order",
+  id,
+  command,
   operator: "ann",
 });
 

@@ -5,11 +5,21 @@ import { type StartResourcesContext, startResources } from "../../src/policy/sta
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const domain = (name: string, persistent: boolean): ObservedDomain => ({
-  ...{ name, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", state: "shutoff", persistent, autostart: false },
-  ...{ managedSave: false, vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 2048 } },
+  name,
+  uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8",
+  state: "shutoff",
+  persistent,
+  autostart: false,
+  managedSave: false,
+  vcpus: { current: 1, maximum: 1 },
+  memoryKib: { current: 1024, maximum: 2048 },
 });
 const context = (differences: Partial<StartResourcesContext> = {}): StartResourcesContext => ({
-  ...{ hypervisorUp: true, isPolled: true, domains: new Map(), recordOf: () => undefined, identitySeed: "" },
+  hypervisorUp: true,
+  isPolled: true,
+  domains: new Map(),
+  recordOf: () => undefined,
+  identitySeed: "",
   managedUuid: () => "",
   disks: fakeHost(),
   ...differences,
@@ -20,11 +30,19 @@ describe("startResources", () => {
   test("a guest without a definition in policy is definable only with a local or replicated definition", () => {
     expect(startResources(predefined(), context()).definable).toBe(false);
     expect(startResources(predefined(), context({ domains: new Map([["db1", domain("db1", true)]]) }))).toEqual({
-      ...{ reachable: true, definable: true, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", memoryKib: 2048, disks: [] },
+      reachable: true,
+      definable: true,
+      uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8",
+      memoryKib: 2048,
+      disks: [],
     });
     const xml = "<domain><memory unit='MiB'>4</memory></domain>";
     expect(startResources(predefined(), context({ recordOf: () => ({ disks: [], uuid: "u", xml }) }))).toEqual({
-      ...{ reachable: true, definable: true, uuid: "u", memoryKib: 4096, disks: [] },
+      reachable: true,
+      definable: true,
+      uuid: "u",
+      memoryKib: 4096,
+      disks: [],
     });
   });
 

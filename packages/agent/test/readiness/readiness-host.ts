@@ -24,11 +24,16 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const claim = { owner: "h1", inc: 1, epoch: 1, runId: "" };
   const ownership = { guest: (guest: string) => ({ guest, phase: "idle", owned: false, reason: "", claim }) as const };
   const startCheck = new StartCheck({
-    ...{ ...context, agent, recordExchange: { request: () => {} } },
+    ...context,
+    agent,
+    recordExchange: { request: () => {} },
     records: records as unknown as StateRecordStore,
   });
   const check = new ReadinessCheck({
-    ...{ ...context, config, ownership, startCheck },
+    ...context,
+    config,
+    ownership,
+    startCheck,
     hypervisors: { of: () => openHypervisor(uri, config) },
     replicas: { obstacles: async () => new Map() },
     policyService: { refreshPools: async () => {} },

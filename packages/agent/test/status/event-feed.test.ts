@@ -8,7 +8,13 @@ import { deliver } from "../core/host-context.ts";
 
 const atMs = Date.UTC(2026, 4, 17, 12);
 const event = (id: number, change: Partial<AgentEvent> = {}): AgentEvent => ({
-  ...{ id, life: 1, at: new Date(atMs).toISOString(), level: "info", code: "CLAIMED", text: "", guest: "web1" },
+  id,
+  life: 1,
+  at: new Date(atMs).toISOString(),
+  level: "info",
+  code: "CLAIMED",
+  text: "",
+  guest: "web1",
   ...change,
 });
 

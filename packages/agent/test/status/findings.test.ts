@@ -32,7 +32,10 @@ describe("findings", () => {
   it("names a promised guest that runs nowhere and suggests a command", () => {
     const [first] = findings({ guests: { ...three.guests, db1: null } });
     expect(first).toMatchObject({
-      ...{ code: "GUEST_NOWHERE", level: "now", guests: ["db1"], headline: "db1 runs on no host" },
+      code: "GUEST_NOWHERE",
+      level: "now",
+      guests: ["db1"],
+      headline: "db1 runs on no host",
       command: "berth explain guest/db1",
     });
   });

@@ -30,7 +30,11 @@ async function storeWith(pair: Partial<RecordedReplicas> | undefined) {
 async function h2(pair: Partial<RecordedReplicas> | undefined) {
   const { stateDir, records } = await storeWith(pair);
   const state = {
-    ...{ role: "secondary" as ReplicationState["role"], isInSync: false, owner: "h2", mode: "quorum", waiver: "" },
+    role: "secondary" as ReplicationState["role"],
+    isInSync: false,
+    owner: "h2",
+    mode: "quorum",
+    waiver: "",
     record: pair && { version: fromH1 as StateVersion, isPending: false },
   };
   const rejoined: boolean[] = [];
@@ -48,7 +52,10 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     return { owned, phase: "starting", claim: { owner: state.owner, epoch: owned ? 2 : 1 }, record: state.record };
   };
   const deps = {
-    ...{ config: { stateDir }, home: { self: "h2" }, records, eventLog: { write() {} } },
+    config: { stateDir },
+    home: { self: "h2" },
+    records,
+    eventLog: { write() {} },
     policy: { promises: new Map([["db", {}]]), modeOf: () => state.mode, inForce: { generation: 1 } },
     domains: { byName: new Map<string, object>(), observation: {}, isReachable: true },
     ownership: {
@@ -81,7 +88,10 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     recorder: new StateRecorder(deps as never),
   } as never);
   return {
-    ...{ keeper: controller, state, rejoined, domains: deps.domains.byName },
+    keeper: controller,
+    state,
+    rejoined,
+    domains: deps.domains.byName,
     rejoin: new ReplicaRejoin({ ...deps, replicas: controller } as never),
     stored: () => new StateRecordStore({ stateDir }).get("db"),
     async confirm() {

@@ -82,7 +82,9 @@ export class DeadMan {
 
   get frozen(): readonly FrozenGuest[] {
     return [...this.#frozen.values()].map(({ guest, process, drained, surrendered }) => ({
-      ...{ guest, process, drained },
+      guest,
+      process,
+      drained,
       ...(surrendered && { surrendered }),
     }));
   }

@@ -29,9 +29,20 @@ export interface Runs {
 
 export function noRuns(): Runs {
   return {
-    ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
+    sinceMs: undefined,
+    runningMs: undefined,
+    pausedMs: 0,
+    suspendedMs: Number.NEGATIVE_INFINITY,
     migrationEndedMs: Number.NEGATIVE_INFINITY,
-    ...{ hasTriedElsewhere: false, endedManually: false, failure: undefined, isUp: false },
-    ...{ short: 0, askedUntilMs: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
+    hasTriedElsewhere: false,
+    endedManually: false,
+    failure: undefined,
+    isUp: false,
+    short: 0,
+    askedUntilMs: 0,
+    endedMs: 0,
+    ended: "",
+    diskTries: 0,
+    diskAgainMs: 0,
   };
 }

@@ -40,18 +40,25 @@ export const stuckMs = 60_000;
 
 /** Whose leases wait until a record of this kind is durable: those of all hosts, of the host it names, or of none. */
 const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none">> = {
-  ...{ identity: "all", config: "all", "voter-disk": "all", "voter-active": "all", "voter-host": "host" },
-  ...{ owned: "none", released: "none", adopting: "none", promised: "none", draining: "none", holds: "none" },
-  ...{
-    cordon: "none",
-    stops: "none",
-    "voter-register": "none",
-    "voter-holds": "none",
-    "voter-next": "none",
-    "voter-sealed": "none",
-    "voter-page": "none",
-    "voter-quarantine-served": "none",
-  },
+  identity: "all",
+  config: "all",
+  "voter-disk": "all",
+  "voter-active": "all",
+  "voter-host": "host",
+  owned: "none",
+  released: "none",
+  adopting: "none",
+  promised: "none",
+  draining: "none",
+  holds: "none",
+  cordon: "none",
+  stops: "none",
+  "voter-register": "none",
+  "voter-holds": "none",
+  "voter-next": "none",
+  "voter-sealed": "none",
+  "voter-page": "none",
+  "voter-quarantine-served": "none",
 } as const;
 
 const everyone = "*";

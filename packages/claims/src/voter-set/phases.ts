@@ -55,9 +55,21 @@ export function newChange(
   copy: string,
 ): Change {
   return {
-    ...{ old, next, wanted: next, ballot, copy, phase, responders: [], rejections: [], best: undefined },
-    ...{ idlePeriods: 0, activated: [], snapshots: new Map(), merged: new MergedState() },
-    ...{ pages: [], deliveries: new Map() },
+    old,
+    next,
+    wanted: next,
+    ballot,
+    copy,
+    phase,
+    responders: [],
+    rejections: [],
+    best: undefined,
+    idlePeriods: 0,
+    activated: [],
+    snapshots: new Map(),
+    merged: new MergedState(),
+    pages: [],
+    deliveries: new Map(),
   };
 }
 

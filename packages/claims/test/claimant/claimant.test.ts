@@ -50,7 +50,10 @@ test("resends a slightly early FENCE only to the voter that refused it, as soon 
   const { ballot } = sent().map(({ message }) => message as Prepare)[0] ?? { ballot: { n: 0, host: "", life: 0 } };
   const value = { owner: "h9", inc: 4, epoch: 2, runId: "r" };
   const promise: Omit<PrepareReply, "voter"> = {
-    ...{ kind: "prepare-reply", ...header, ballot, owners: [{ host: "h9", inc: 4, remainingMs: 0 }] },
+    kind: "prepare-reply",
+    ...header,
+    ballot,
+    owners: [{ host: "h9", inc: 4, remainingMs: 0 }],
     results: [{ guest: "g", acceptedBallot: { n: 0, host: "h9", life: 1 }, value }],
   };
   for (const voter of ["disk-v1", "disk-v2"]) claimant.onPrepareReply({ ...promise, voter }, at(5));

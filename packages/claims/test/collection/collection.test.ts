@@ -57,7 +57,8 @@ test("the registers of a former guest, its UUID and its disk are deleted, and it
 
 test("register deletion does not wait for an observer", () => {
   const members = [...hosts, "laptop"].map((host) => ({
-    ...{ host, classes: [] },
+    host,
+    classes: [],
     ...(host === "laptop" ? { hypervisor: false, observer: true } : { hypervisor: true }),
   }));
   const fleet = retired({ members });

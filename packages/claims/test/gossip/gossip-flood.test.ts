@@ -6,7 +6,11 @@ import type { GossipEntry } from "../../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
 const floodEntry = (n: number, life = 1): GossipEntry => ({
-  ...{ origin: "mad", life, seq: n + 1, key: `guest/g${n}`, body: advert(`g${n}`, 1) },
+  origin: "mad",
+  life,
+  seq: n + 1,
+  key: `guest/g${n}`,
+  body: advert(`g${n}`, 1),
 });
 const floodEntries = (from: number, to: number) =>
   Array.from({ length: to - from }, (_, index) => floodEntry(from + index));

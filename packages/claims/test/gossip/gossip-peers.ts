@@ -10,14 +10,31 @@ import { configuration } from "../support/small-machine.ts";
 export const start = { bootMs: 0, monoMs: 0 };
 
 export const hostAdvert: HostAdvert = {
-  ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 0, load: 0, draining: false, hypervisor: true, matches: [] },
+  kind: "host",
+  inc: 1,
+  weight: 1,
+  memoryFreeKib: 0,
+  load: 0,
+  draining: false,
+  hypervisor: true,
+  matches: [],
   leased: true,
 };
 
 export function guestAdvert(guest: string, epoch: number): GuestAdvert {
   return {
-    ...{ kind: "guest", guest, uuid: `u-${guest}`, promised: true, mode: "quorum", owner: "h1", inc: 1, epoch },
-    ...{ runId: "r", startedAtMs: 0, state: "running", classMatch: true },
+    kind: "guest",
+    guest,
+    uuid: `u-${guest}`,
+    promised: true,
+    mode: "quorum",
+    owner: "h1",
+    inc: 1,
+    epoch,
+    runId: "r",
+    startedAtMs: 0,
+    state: "running",
+    classMatch: true,
   };
 }
 

@@ -10,7 +10,9 @@ function settled(change: Partial<PromisedGuest> = {}) {
   fleet.advance(6_000);
   const [owner = ""] = fleet.running("g");
   return {
-    ...{ fleet, owner, other: owner === "h1" ? "h2" : "h1" },
+    fleet,
+    owner,
+    other: owner === "h1" ? "h2" : "h1",
     command(host: string, command: OperatorCommand) {
       fleet.deliver(host, { kind: "operator", command });
       fleet.advance(2_000);

@@ -19,7 +19,10 @@ function settled(change: Partial<PromisedGuest> = {}) {
   machine.hanging.add("move").add("cancel-move");
   const command = (command: OperatorCommand) => fleet.deliver(owner, { kind: "operator", command });
   return {
-    ...{ fleet, owner, machine, command },
+    fleet,
+    owner,
+    machine,
+    command,
     other: owner === "h1" ? "h2" : "h1",
     drain(terms: DrainTerms) {
       command({ kind: "drain-terms", terms });

@@ -63,7 +63,11 @@ test("the dead-man does not treat a guest as off if it was listed after the obse
   const deadMan = createDeadManWith(productionRules);
   const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
   const feedOf = (...names: string[]) => ({
-    ...{ bootId: "b", deadline: at(1_000), killMs: 500, stopMs: 1_000, pollMs: 100 },
+    bootId: "b",
+    deadline: at(1_000),
+    killMs: 500,
+    stopMs: 1_000,
+    pollMs: 100,
     guests: names.map((guest) => ({ guest, uuid: "", resumeInFlight: false, onIsolated: { kind: "pause" as const } })),
   });
   deadMan.step({ kind: "start", bootId: "b", feed: feedOf("early"), guests: [] }, at(1_100));

@@ -12,7 +12,11 @@ function settled(init: Partial<SmallFleetInit> = {}) {
   const prepare = (host: string) => runCommand(host, { kind: "restarting", forMs: 60_000, stamp: fleet.nowMs });
   const expectStillRunning = () => expect(fleet.running("g")).toEqual([owner]);
   return {
-    ...{ fleet, owner, tell: runCommand, prepare, runsOn: expectStillRunning },
+    fleet,
+    owner,
+    tell: runCommand,
+    prepare,
+    runsOn: expectStillRunning,
     others: [...fleet.machines.keys()].filter((host) => host !== owner),
     leaseMs: (host = owner) => fleet.view(host)?.leaseRemainingMs ?? 0,
     /** Sends SIGTERM to all these agents at the same time; each exits as soon as it may. */

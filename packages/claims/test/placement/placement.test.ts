@@ -28,8 +28,14 @@ function snapshotOf(
   changes: Record<string, Partial<PlacementHost>> = {},
 ): PlacementSnapshot {
   const hosts = sizesGib.map((size, at) => ({
-    ...{ host: `h${at + 1}`, weight: 1, capacityKib: size * gib, freeKib: Number.MAX_SAFE_INTEGER },
-    ...{ matches: new Set(["any"]), prefers: new Set<string>(), closed: undefined, isHeld: false },
+    host: `h${at + 1}`,
+    weight: 1,
+    capacityKib: size * gib,
+    freeKib: Number.MAX_SAFE_INTEGER,
+    matches: new Set(["any"]),
+    prefers: new Set<string>(),
+    closed: undefined,
+    isHeld: false,
     ...changes[`h${at + 1}`],
   }));
   return { hosts, guests };

@@ -253,8 +253,15 @@ export class SmallFleet {
     m.actions.push(`${action.kind} ${action.guest}${action.kind === "fence-disk" ? ` from ${action.host}` : ""}`);
     if (m.hanging.has(action.kind)) return;
     const times = {
-      ...{ "start-paused": 400, resume: 3, suspend: 3, shutdown: 500, destroy: 205 },
-      ...{ "clear-autostart": 1, "fence-disk": 100, move: 2_000, "cancel-move": 1 },
+      "start-paused": 400,
+      resume: 3,
+      suspend: 3,
+      shutdown: 500,
+      destroy: 205,
+      "clear-autostart": 1,
+      "fence-disk": 100,
+      move: 2_000,
+      "cancel-move": 1,
     };
     this.at(times[action.kind], () => {
       if (!m.powered) return;

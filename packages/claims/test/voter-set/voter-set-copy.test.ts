@@ -59,7 +59,9 @@ function read(fleet: SmallFleet, from: string): { guests: string[]; cursor: stri
 
 const successor = (fleet: SmallFleet, names: readonly HostId[]) => ({
   ...fleet.config,
-  ...{ number: 2, voters: voters(names), previous: { number: 1, voters: fleet.config.voters } },
+  number: 2,
+  voters: voters(names),
+  previous: { number: 1, voters: fleet.config.voters },
 });
 const promise = (fleet: SmallFleet, guest: string, n: number) =>
   send(fleet, { kind: "prepare", ballot: { n, host: "h4", life: 0 }, guests: [guest] });

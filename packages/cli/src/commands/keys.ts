@@ -98,7 +98,9 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   if (options.hostKey !== undefined) {
     const { rekeyHost } = await import("@berth/agent/membership/join-fleet");
     const { self } = await rekeyHost(stateDir, {
-      ...{ token: await givenToken(options.hostKey, session), release: version, nowMs: session.terminal.nowMs },
+      token: await givenToken(options.hostKey, session),
+      release: version,
+      nowMs: session.terminal.nowMs,
       waitMs: parsePeriod("--wait", options.wait) * 1_000,
     });
     await recordDone("keys rotate --host-key", {}, options, session);

@@ -83,7 +83,11 @@ const tokenView: ListView<TokenRow> = {
   ],
   name: ({ id }) => id,
   json: ({ id, state, role, forHost, used, createdMs, expiresMs }) => ({
-    ...{ id, state, role, for: forHost ?? null, used_by: used?.host ?? null },
+    id,
+    state,
+    role,
+    for: forHost ?? null,
+    used_by: used?.host ?? null,
     created: new Date(createdMs).toISOString(),
     expires: new Date(expiresMs).toISOString(),
   }),

@@ -111,7 +111,11 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   const { fleet, host = shortHostname(), witness, networkKey } = options;
   const home = await createFleet(stateDir, {
     ...(await addressesOf(options)),
-    ...{ fleet, host, profile, hypervisor: witness !== true, networkKey: networkKey === true },
+    fleet,
+    host,
+    profile,
+    hypervisor: witness !== true,
+    networkKey: networkKey === true,
   });
   await recordDone(`fleet init ${home.fleet}`, {}, options, session);
   session.note(`Fleet ${home.fleet} created: ${home.self} has its key and is its first voter. Files: ${stateDir}.`);
@@ -141,7 +145,10 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
   let lastReason = "";
   const { self, fleet, members } = await agent.joinFleet(stateDir, {
     ...(await addressesOf(options)),
-    ...{ token, role: wanted, release: version, host: options.host },
+    token,
+    role: wanted,
+    release: version,
+    host: options.host,
     hypervisor: options.witness !== true && wanted !== "observer",
     waitMs: parsePeriod("--wait", options.wait) * 1_000,
     nowMs: session.terminal.nowMs,

@@ -40,7 +40,9 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
   const path = isAbsolute(file) ? file : join(process.cwd(), file);
   const passphrase = await newPassphrase(options, session);
   const { fleet, self, fingerprint } = await exportFleetKey(stateDir, {
-    ...{ file: path, nowMs: session.terminal.nowMs(), passphrase },
+    file: path,
+    nowMs: session.terminal.nowMs(),
+    passphrase,
   });
   await recordDone("fleet key export", { reason: path }, options, session);
   session.note(
@@ -60,7 +62,9 @@ async function importKey(file: string, options: KeyOptions, session: Session): P
   const { importFleetKey } = await import("@berth/agent/membership/key-export");
   const passphrase = () => oldPassphrase(options, session);
   const { fleet, self, fingerprint } = await importFleetKey(stateDir, {
-    ...{ file, nowMs: session.terminal.nowMs(), passphrase },
+    file,
+    nowMs: session.terminal.nowMs(),
+    passphrase,
   });
   await recordDone("fleet key import", { reason: fingerprint }, options, session);
   session.note(`${self} can now sign for fleet ${fleet}.`);

@@ -26,7 +26,10 @@ function start(
   };
   const session = new Session({
     terminal: {
-      ...{ stdout: sink, stderr, nowMs: () => 0, interruptSignal: () => new AbortController().signal },
+      stdout: sink,
+      stderr,
+      nowMs: () => 0,
+      interruptSignal: () => new AbortController().signal,
       environment: { PATH: `${directory}:/bin` },
     },
     run: () => Promise.resolve(0),

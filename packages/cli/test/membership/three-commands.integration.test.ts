@@ -60,8 +60,11 @@ class FleetFixture {
     return spawn(process.execPath, [launcher, ...argv], {
       env: {
         ...process.env,
-        ...{ BERTH_STATE_DIR: join(this.root, host), BERTH_RUN_DIR: runDir, BERTH_EMBEDDED: "true" },
-        ...{ BERTH_POLICY: join(this.root, "site.cf"), BERTH_HTTP_LISTEN: `${ownLoopback()}:7948` },
+        BERTH_STATE_DIR: join(this.root, host),
+        BERTH_RUN_DIR: runDir,
+        BERTH_EMBEDDED: "true",
+        BERTH_POLICY: join(this.root, "site.cf"),
+        BERTH_HTTP_LISTEN: `${ownLoopback()}:7948`,
       },
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -41,7 +41,12 @@ describe("-o json of an operator command", () => {
     [
       "takeover web3 --from h3 --i-have-fenced h3",
       {
-        ...{ act: "takeover", target: "guest/web3", outcome: "asked", from: "h3", to: "h1", operator: "ada" },
+        act: "takeover",
+        target: "guest/web3",
+        outcome: "asked",
+        from: "h3",
+        to: "h1",
+        operator: "ada",
         may_move_too: [],
       },
     ],
@@ -67,8 +72,13 @@ describe("-o json of an operator command", () => {
     const { stdout } = await berth(`reset-quorum ${dead} --reason fire --confirm shop -o json`);
     expect(JSON.parse(stdout).items).toEqual([
       {
-        ...{ act: "reset-quorum", target: "fleet/shop", outcome: "asked", voters: ["h1"], dead: ["h2", "h3"] },
-        ...{ operator: "ada", reason: "fire" },
+        act: "reset-quorum",
+        target: "fleet/shop",
+        outcome: "asked",
+        voters: ["h1"],
+        dead: ["h2", "h3"],
+        operator: "ada",
+        reason: "fire",
       },
     ]);
   });
@@ -142,7 +152,11 @@ describe("-o json of an operator command", () => {
     ]);
     const [left] = JSON.parse((await onHost("fleet leave --force --reason moved -o json", "h3")).stdout).items;
     expect(left).toEqual({
-      ...{ act: "fleet leave", target: "fleet/shop", outcome: "done", host: "h3", kept_in: expect.any(String) },
+      act: "fleet leave",
+      target: "fleet/shop",
+      outcome: "done",
+      host: "h3",
+      kept_in: expect.any(String),
     });
     expect(existsSync(left.kept_in)).toBe(true);
   });
@@ -153,8 +167,14 @@ describe("tokens", () => {
     const { stdout } = await onHost("token create --role member --for h4 -o json");
     const [item] = JSON.parse(stdout).items;
     expect(item).toEqual({
-      ...{ act: "token create", target: item.id, outcome: "done", id: expect.any(String), role: "member", for: "h4" },
-      ...{ token: expect.stringMatching(/^berth1-/), expires: "1970-01-02T00:00:00.000Z" },
+      act: "token create",
+      target: item.id,
+      outcome: "done",
+      id: expect.any(String),
+      role: "member",
+      for: "h4",
+      token: expect.stringMatching(/^berth1-/),
+      expires: "1970-01-02T00:00:00.000Z",
     });
     expect((await onHost("token list -o name")).stdout).toBe(`${item.id}\n`);
     const revoked = await onHost(`token revoke ${item.id} -o yaml`);

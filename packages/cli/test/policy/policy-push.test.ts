@@ -13,8 +13,14 @@ let directory = "";
 
 const placement: PlacementSnapshot = {
   hosts: Object.entries({ h1: ["any"], h2: ["any", "batch_host"], h3: ["any"] }).map(([host, matches]) => ({
-    ...{ host, weight: 1, capacityKib: 1, freeKib: 1, closed: undefined, isHeld: false },
-    ...{ matches: new Set(matches), prefers: new Set<string>() },
+    host,
+    weight: 1,
+    capacityKib: 1,
+    freeKib: 1,
+    closed: undefined,
+    isHeld: false,
+    matches: new Set(matches),
+    prefers: new Set<string>(),
   })),
   guests: [{ guest: "batch1", placementKey: "batch_host", memoryKib: 1, wishes: {}, host: null }],
 };

@@ -10,7 +10,10 @@ function sessionOn(isTerminal: boolean): { readonly session: Session; readonly o
   };
   const sink = { isTerminal, columns: 80, write };
   const terminal = {
-    ...{ stdout: sink, stderr: sink, environment: { NO_COLOR: "1" }, nowMs: () => 0 },
+    stdout: sink,
+    stderr: sink,
+    environment: { NO_COLOR: "1" },
+    nowMs: () => 0,
     interruptSignal: () => new AbortController().signal,
   };
   const unused = () => Promise.reject(new Error("not asked for here"));
@@ -18,7 +21,12 @@ function sessionOn(isTerminal: boolean): { readonly session: Session; readonly o
 }
 
 const status = (totalMs = 0): SimulationStatus => ({
-  ...{ upMs: 1_000, profile: "fast", folder: "/tmp/x", guests: [], cuts: [], story: [] },
+  upMs: 1_000,
+  profile: "fast",
+  folder: "/tmp/x",
+  guests: [],
+  cuts: [],
+  story: [],
   hosts: [{ name: "h1", powered: true, agent: "running", deadMan: "running" }],
   overlap: { totalMs, intervals: 1 },
 });

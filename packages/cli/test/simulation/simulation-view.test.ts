@@ -6,8 +6,14 @@ import { renderSimulation } from "../../src/simulation/simulation-view.ts";
 
 const paint = painter(false);
 const report = (more: Partial<AgentReport> = {}): AgentReport => ({
-  ...{ ageMs: 100, leaseRemainingMs: 1_840, voter: true, hears: ["h1", "h2", "h3"], degraded: ["no watchdog device"] },
-  ...{ promised: ["web1", "web2"], wanted: [], ...more },
+  ageMs: 100,
+  leaseRemainingMs: 1_840,
+  voter: true,
+  hears: ["h1", "h2", "h3"],
+  degraded: ["no watchdog device"],
+  promised: ["web1", "web2"],
+  wanted: [],
+  ...more,
 });
 
 const story: readonly TimelineEntry[] = [
@@ -19,7 +25,10 @@ const story: readonly TimelineEntry[] = [
 ];
 
 const status: SimulationStatus = {
-  ...{ upMs: 65_000, profile: "fast", folder: "/tmp/x", story },
+  upMs: 65_000,
+  profile: "fast",
+  folder: "/tmp/x",
+  story,
   hosts: [
     { name: "h1", powered: true, agent: "running", deadMan: "running", said: report({ hears: ["h3"] }) },
     { name: "h2", powered: false, agent: "off", deadMan: "off" },

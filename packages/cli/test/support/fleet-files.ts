@@ -27,7 +27,10 @@ export function useFleetFiles(take: (fixture: FakeFleet) => void): void {
 async function makeFleetFiles(): Promise<string> {
   const template = mkdtempSync(join(tmpdir(), "berth-fleet-files-"));
   const hosts = ["h1", "h2", "w", "h3", "h4"].map((host) => ({
-    ...{ host, stateDir: join(template, host), listen: ["/ip4/192.0.2.1/tcp/7946"], hypervisor: host !== "w" },
+    host,
+    stateDir: join(template, host),
+    listen: ["/ip4/192.0.2.1/tcp/7946"],
+    hypervisor: host !== "w",
   }));
   await makeFleet(hosts, { fleet: "shop", voters: 3 });
   return template;

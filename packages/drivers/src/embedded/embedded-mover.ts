@@ -78,7 +78,9 @@ export class EmbeddedMover implements MigrationDriver {
       return { cookie: "", postCopy: this.#isPostCopy };
     };
     return {
-      ...{ xml, cookie: "", send },
+      xml,
+      cookie: "",
+      send,
       startPostCopy: async () => {
         this.#isPostCopy = true;
       },

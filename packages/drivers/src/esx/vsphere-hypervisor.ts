@@ -70,7 +70,11 @@ class VsphereHypervisor implements Hypervisor {
     ]);
     const before = new Map(earlier?.domains.map((domain) => [domain.uuid, domain]));
     const domains = guests.map(({ name, uuid, state, unknownReason, vcpus, memoryKib, object }) => ({
-      ...{ name, uuid, state, persistent: true, managedSave: false },
+      name,
+      uuid,
+      state,
+      persistent: true,
+      managedSave: false,
       ...(unknownReason === undefined ? {} : { unknownReason }),
       autostart: before.get(uuid)?.autostart ?? starting.has(object.id),
       vcpus: { current: vcpus, maximum: vcpus },

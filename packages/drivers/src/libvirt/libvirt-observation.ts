@@ -86,8 +86,14 @@ function stateOf(reported: DomainWithState["state"]): Pick<ObservedDomain, "stat
 /** Maps libvirt's state and reason to a cause, for the reasons that affect how Berth reacts. */
 const causes: Readonly<Partial<Record<string, Readonly<Partial<Record<string, DomainCause>>>>>> = {
   paused: {
-    ...{ "io-error": "io-error", watchdog: "watchdog", crashed: "crashed" },
-    ...{ migration: "job", save: "job", dump: "job", snapshot: "job", postcopy: "job" },
+    "io-error": "io-error",
+    watchdog: "watchdog",
+    crashed: "crashed",
+    migration: "job",
+    save: "job",
+    dump: "job",
+    snapshot: "job",
+    postcopy: "job",
   },
   shutoff: { crashed: "crashed", destroyed: "destroyed", saved: "saved", shutdown: "shutdown" },
   crashed: { unknown: "crashed", panicked: "crashed" },

@@ -79,7 +79,12 @@ export class XenHypervisor extends LibvirtBasedHypervisor {
 
 function asTransient({ id, name, uuid, state, memoryKib }: XenDomain): ObservedDomain {
   return {
-    ...{ name, uuid, run: id, persistent: false, autostart: false, managedSave: false },
+    name,
+    uuid,
+    run: id,
+    persistent: false,
+    autostart: false,
+    managedSave: false,
     state: state === "ended" ? "shutting-down" : state,
     vcpus: { current: 0, maximum: 0 },
     memoryKib: { current: memoryKib, maximum: memoryKib },

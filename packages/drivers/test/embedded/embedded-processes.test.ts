@@ -179,7 +179,10 @@ describe("the execution log", () => {
 
   it("measures how long a guest executed on two hosts at once", () => {
     const entry = (ms: number, change: "executes" | "suspended" | "killed", run = "r") => ({
-      ...{ ms, guest: "web", run, change },
+      ms,
+      guest: "web",
+      run,
+      change,
     });
     const left = executionIntervals("h1", [entry(0, "executes"), entry(100, "suspended")]);
     const right = executionIntervals("h2", [entry(90, "executes", "s")]);

@@ -34,8 +34,11 @@ test("reads states from filtered lists without bulk statistics, and queries gues
   const { connection, queries } = listingDriver(lists, own);
   const found = (await readDomainStates(connection)).map(({ domain: { name }, state }) => [name, state?.state]);
   expect(Object.fromEntries(found)).toEqual({
-    ...{ runs: "running", paused: "paused", off: "shutoff" },
-    ...{ "started-between": "running", "stopped-between": "shutoff" },
+    runs: "running",
+    paused: "paused",
+    off: "shutoff",
+    "started-between": "running",
+    "stopped-between": "shutoff",
   });
   expect(queries).toEqual(["statistics", "started-between", "stopped-between", "vanished"]);
   await readDomainStates(connection);

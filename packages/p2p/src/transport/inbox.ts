@@ -28,7 +28,8 @@ export class Inbox {
 
   constructor({ checked, onDropped, isLagging }: InboxDependencies) {
     this.#gossip = new SlowLane({
-      ...{ onDropped, isLagging },
+      onDropped,
+      isLagging,
       deliver: ({ from, message }) => this.listeners.emitNow(from, checked(from, message)),
     });
     this.#claims = new SlowLane({

@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import { addressError, hostNetworks, reachableAddresses, withoutHostInternal } from "../../src/discovery/addresses.ts";
 
 const address = (on: string, text: string, internal = false) => ({
-  ...{ interfaceName: on, address: text, internal },
+  interfaceName: on,
+  address: text,
+  internal,
   family: text.includes(":") ? "IPv6" : "IPv4",
 });
 const own = [

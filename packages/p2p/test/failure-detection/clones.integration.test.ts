@@ -25,7 +25,10 @@ async function withClone(observerFirst: boolean, check: (hosts: readonly FleetHo
   const host = await fleet.add(observerFirst ? second : first);
   const member = { role: "voter" } as const;
   const of = ({ network, hostId }: FleetHost, addresses = network.addresses) => ({
-    ...{ ...member, hostId, peerId: network.peerId, addresses },
+    ...member,
+    hostId,
+    peerId: network.peerId,
+    addresses,
   });
   observer.network.replaceMembers([of(observer), of(host)]);
   host.network.replaceMembers([of(observer, only(observer.network.addresses, "ip6")), of(host)]);

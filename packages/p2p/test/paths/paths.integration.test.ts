@@ -27,7 +27,10 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
   const link = () => dialer.network.links?.get(listener.hostId)?.connection;
   const isInUse = ({ address }: { address: string }) => link()?.remoteAddr.toString().startsWith(`${address}/`);
   return {
-    ...{ fleet, dialler: dialer, listener, link },
+    fleet,
+    dialler: dialer,
+    listener,
+    link,
     inUse: proxies.find(isInUse),
     idle: proxies.find((each) => !isInUse(each)),
     states: (address?: string) =>

@@ -76,7 +76,8 @@ balance: auto
       postCopyAfter: 9,
       port: 7949,
       address: "192.0.2.7",
-      ...{ direct: true, atShutdown: 60 },
+      direct: true,
+      atShutdown: 60,
     },
     remoteOrders: false,
     powerUpWaitSeconds: 0,
@@ -98,7 +99,11 @@ test("applies the precedence flag, environment, conf.d, main file", async () => 
   const env = { BERTH_LOG_LEVEL: "debug", BERTH_WEIGHT: "3", BERTH_HTTP_LISTEN: "off" };
   const { agent } = await readAgentConfig({ file, env, agentFlags: { weight: 4 } });
   expect(agent).toMatchObject({
-    ...{ runDir: "/file", socketPath: "/file/agent.sock", passPeriodSeconds: 2, logLevel: "debug", weight: 4 },
+    runDir: "/file",
+    socketPath: "/file/agent.sock",
+    passPeriodSeconds: 2,
+    logLevel: "debug",
+    weight: 4,
     httpListen: "",
   });
 });

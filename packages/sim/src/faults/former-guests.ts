@@ -14,8 +14,13 @@ export function withFormerGuests(
   for (let count = 1 + random.below(3); count > 0; count -= 1) {
     const guest = guests.length;
     guests.push({
-      ...{ name: `old${guest + 1}`, mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" },
-      ...{ eligible, memoryMib: 1024, runsAlreadyOn: [] },
+      name: `old${guest + 1}`,
+      mode: "quorum",
+      onIsolated: { kind: "pause" },
+      keep: "longest_running",
+      eligible,
+      memoryMib: 1024,
+      runsAlreadyOn: [],
     });
     let atMs = window.fromMs;
     const after = (maxMs: number): number => {

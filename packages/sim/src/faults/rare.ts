@@ -78,7 +78,9 @@ function withConfirmDead(spec: FleetSpec, window: RareWindow, random: Prng): Fle
   if (spec.hosts < 2) return spec;
   const losses = spec.faults.filter((fault) => fault.kind === "power-loss");
   const generated: Fault = {
-    ...{ atMs: randomTime(random, window), kind: "power-loss", host: random.below(spec.hosts) },
+    atMs: randomTime(random, window),
+    kind: "power-loss",
+    host: random.below(spec.hosts),
     forMs: randomDuration(random, window.times) + 2_000,
   };
   const loss = losses.length > 0 ? random.pick(losses) : generated;

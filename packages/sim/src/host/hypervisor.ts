@@ -21,8 +21,13 @@ export type HypervisorTimes = Readonly<Record<Operation, number>>;
 
 /** Times measured on real hosts. */
 export const measuredTimes: HypervisorTimes = {
-  ...{ start: 400, suspend: 3, resume: 3, destroy: 205 },
-  ...{ "let-go": 12, save: 300, restore: 400 },
+  start: 400,
+  suspend: 3,
+  resume: 3,
+  destroy: 205,
+  "let-go": 12,
+  save: 300,
+  restore: 400,
 };
 
 /** A rare slow call takes up to this multiple of its measured time. */

@@ -28,7 +28,10 @@ function largeFleet(hosts: number, count: number): FleetSpec {
   const spec = measuredFleet("lan", 1, { count, prefix: "vm", memoryMib: 0 });
   const eligible = Array.from({ length: hosts }, (_, node) => node);
   const guests = spec.guests.map((guest) => ({
-    ...{ ...guest, eligible, comesLater: true, promise: { placementKey: "any" } },
+    ...guest,
+    eligible,
+    comesLater: true,
+    promise: { placementKey: "any" },
     memoryMib: 1024 * 2 ** random.below(5),
   }));
   const memoryGib = Math.ceil(guests.reduce((sum, { memoryMib }) => sum + memoryMib / 1024, 0) / hosts / 0.7);

@@ -112,7 +112,12 @@ function counted(core: Host, count: IdleCount): Host {
 function idleFleet(profile: ProfileName): FleetSpec {
   const everyHost = Array.from({ length: hosts }, (_, node) => node);
   return {
-    ...{ seed: 1, profile, hosts, witnesses: 0, spares: 0, voters: everyHost.slice(0, voters) },
+    seed: 1,
+    profile,
+    hosts,
+    witnesses: 0,
+    spares: 0,
+    voters: everyHost.slice(0, voters),
     guests: Array.from({ length: guests }, (_, index) => ({
       name: `vm${index + 1}`,
       mode: "quorum" as const,
@@ -122,7 +127,10 @@ function idleFleet(profile: ProfileName): FleetSpec {
       memoryMib: 64,
       runsAlreadyOn: [],
     })),
-    ...{ rho: profiles[profile].rho, timing: "ordinary", faults: [], tailMs: 0 },
+    rho: profiles[profile].rho,
+    timing: "ordinary",
+    faults: [],
+    tailMs: 0,
   };
 }
 

@@ -5,12 +5,26 @@ import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 /** The fleet has four hosts, voters on h2 to h4, and one guest that only h1 may run at first. */
 export function directedFleet(faults: readonly Fault[], profile: ProfileName = "lan"): FleetSpec {
   const guest = {
-    ...{ name: "web1", mode: "quorum" as const, onIsolated: { kind: "pause" as const }, eligible: [0] },
-    ...{ keep: "longest_running" as const, memoryMib: 1024, runsAlreadyOn: [] },
+    name: "web1",
+    mode: "quorum" as const,
+    onIsolated: { kind: "pause" as const },
+    eligible: [0],
+    keep: "longest_running" as const,
+    memoryMib: 1024,
+    runsAlreadyOn: [],
   };
   return {
-    ...{ seed: 1, profile, hosts: 4, witnesses: 0, spares: 1, voters: [1, 2, 3], guests: [guest] },
-    ...{ rho: profiles[profile].rho, timing: "ordinary", faults, tailMs: 60_000 },
+    seed: 1,
+    profile,
+    hosts: 4,
+    witnesses: 0,
+    spares: 1,
+    voters: [1, 2, 3],
+    guests: [guest],
+    rho: profiles[profile].rho,
+    timing: "ordinary",
+    faults,
+    tailMs: 60_000,
   };
 }
 

@@ -11,7 +11,12 @@ import { type Mutant, withRules } from "./mutant.ts";
  * its guests under the lease that the others granted.
  */
 const copiedMinorityFence = (changeMs: number): FleetSpec => ({
-  ...{ seed: 16_132, profile: "lan", hosts: 5, witnesses: 0, spares: 1, voters: [2, 3, 4] },
+  seed: 16_132,
+  profile: "lan",
+  hosts: 5,
+  witnesses: 0,
+  spares: 1,
+  voters: [2, 3, 4],
   guests: [
     guest("web1", [0, 1, 2, 3, 4]),
     guest("web2", [0, 2, 3], { onIsolated: { kind: "pause-then-down", afterMs: 1000 }, runsAlreadyOn: [0] }),
@@ -23,7 +28,9 @@ const copiedMinorityFence = (changeMs: number): FleetSpec => ({
     guest("web5", [0, 3], { keep: "newest_epoch" }),
     guest("web6", [0, 1, 2, 3, 4], { keep: "newest_epoch" }),
   ],
-  ...{ rho: 0.001, timing: "adversarial", tailMs: 60_393 },
+  rho: 0.001,
+  timing: "adversarial",
+  tailMs: 60_393,
   faults: [
     { atMs: 15_850, kind: "policy", guest: 4, wanted: "down" },
     { atMs: 36_633, kind: "delay", host: 4, outMs: 3600, inMs: 0, forMs: 4825 },
@@ -34,8 +41,13 @@ const copiedMinorityFence = (changeMs: number): FleetSpec => ({
 
 function guest(name: string, eligible: readonly number[], change: Partial<GuestSpec> = {}): GuestSpec {
   return {
-    ...{ name, mode: "quorum", onIsolated: { kind: "pause" }, eligible },
-    ...{ keep: "longest_running", memoryMib: 1024, runsAlreadyOn: [] },
+    name,
+    mode: "quorum",
+    onIsolated: { kind: "pause" },
+    eligible,
+    keep: "longest_running",
+    memoryMib: 1024,
+    runsAlreadyOn: [],
     ...change,
   };
 }
@@ -46,9 +58,16 @@ function guest(name: string, eligible: readonly number[], change: Partial<GuestS
  * its disk, so no agent restarts.
  */
 const outageAfterChange: FleetSpec = {
-  ...{ seed: 1, profile: "lan", hosts: 5, witnesses: 0, spares: 0, voters: [1, 2, 3] },
+  seed: 1,
+  profile: "lan",
+  hosts: 5,
+  witnesses: 0,
+  spares: 0,
+  voters: [1, 2, 3],
   guests: [guest("web1", [0, 1, 2, 3, 4])],
-  ...{ rho: 0.001, timing: "ordinary", tailMs: 60_000 },
+  rho: 0.001,
+  timing: "ordinary",
+  tailMs: 60_000,
   faults: [
     { atMs: 15_000, kind: "replace-voter", out: 1, by: 4 },
     { atMs: 40_000, kind: "outage", forMs: 15_000 },
@@ -69,7 +88,8 @@ const changedByLaggard: FleetSpec = {
     { atMs: 22_000, kind: "host-lost", host: 3 },
     { atMs: 22_000, kind: "class", guest: 0, hosts: [0] },
   ]),
-  ...{ voters: [0, 1, 2], guests: [guest("web1", [3])] },
+  voters: [0, 1, 2],
+  guests: [guest("web1", [3])],
 };
 
 /**
@@ -85,7 +105,8 @@ const claimedDuringCopy: FleetSpec = {
     { atMs: 19_900, kind: "host-lost", host: 1 },
     { atMs: 30_000, kind: "class", guest: 0, hosts: [2] },
   ]),
-  ...{ voters: [0], guests: [guest("web1", [1])] },
+  voters: [0],
+  guests: [guest("web1", [1])],
 };
 
 /** The only old voter runs the guest. It is cut off after its last page and never learns that the change is done. */
@@ -97,7 +118,8 @@ const partitionedWhenSealed: FleetSpec = {
     { atMs: 16_850, kind: "deaf", host: 1, forMs: 20_000 },
     { atMs: 17_300, kind: "mute", host: 1, forMs: 20_000 },
   ]),
-  ...{ voters: [1], guests: [guest("web1", [1])] },
+  voters: [1],
+  guests: [guest("web1", [1])],
 };
 
 /**
@@ -114,7 +136,10 @@ const resetByLaggard: FleetSpec = {
     { atMs: 61_000, kind: "class", guest: 0, hosts: [6] },
     { atMs: 75_000, kind: "host-lost", host: 5 },
   ]),
-  ...{ hosts: 7, voters: [0, 1, 2, 3, 4], guests: [guest("web1", [2, 3])], tailMs: 90_000 },
+  hosts: 7,
+  voters: [0, 1, 2, 3, 4],
+  guests: [guest("web1", [2, 3])],
+  tailMs: 90_000,
 };
 
 export const voterSetMutants: readonly Mutant[] = [

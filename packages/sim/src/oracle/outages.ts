@@ -55,9 +55,14 @@ export class OutageOracle implements OutageEvidence {
 
   host(machine: Machine): HostHistory {
     return entryOf(this.#hosts, machine, () => ({
-      ...{ instructions: new Instructions(), claimed: new Set<string>(), stranded: new Set<string>() },
-      ...{ minorityFencedInc: 0, contestedInc: 0 },
-      ...{ promptMs: 0, stalledMs: never, impairedMs: never },
+      instructions: new Instructions(),
+      claimed: new Set<string>(),
+      stranded: new Set<string>(),
+      minorityFencedInc: 0,
+      contestedInc: 0,
+      promptMs: 0,
+      stalledMs: never,
+      impairedMs: never,
     }));
   }
 

@@ -302,8 +302,19 @@ export function isGood({ disk, failures }: Replica): boolean {
 
 function newReplica(node: number): Replica {
   return {
-    ...{ node, generation: 0, disk: "good", failures: 0, isPrimary: false, link: "connected", noticesAtMs: undefined },
-    ...{ knowsPeerOutdated: false, isSuspended: false, hasDiverged: false, crashedAsPrimary: false, discards: false },
-    ...{ handler: undefined, isPromoting: false },
+    node,
+    generation: 0,
+    disk: "good",
+    failures: 0,
+    isPrimary: false,
+    link: "connected",
+    noticesAtMs: undefined,
+    knowsPeerOutdated: false,
+    isSuspended: false,
+    hasDiverged: false,
+    crashedAsPrimary: false,
+    discards: false,
+    handler: undefined,
+    isPromoting: false,
   };
 }

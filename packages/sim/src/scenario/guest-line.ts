@@ -30,8 +30,13 @@ const options: Readonly<Record<string, (tokens: Tokens, guest: GuestSpec) => Par
 /** @param eligible the hosts that may run the guest, unless the option `on` is given */
 export function readGuest(tokens: Tokens, eligible: readonly number[]): GuestSpec {
   let guest: GuestSpec = {
-    ...{ name: tokens.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
-    ...{ keep: "longest_running", memoryMib: 1024, runsAlreadyOn: [] },
+    name: tokens.word("a name"),
+    mode: "quorum",
+    onIsolated: { kind: "pause" },
+    eligible,
+    keep: "longest_running",
+    memoryMib: 1024,
+    runsAlreadyOn: [],
   };
   while (!tokens.done) {
     const option = tokens.word();

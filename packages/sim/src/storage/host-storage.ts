@@ -48,7 +48,14 @@ export class HostStorage implements StorageContact {
   open(process: GuestProcess): boolean {
     const disk = this.#diskOf(process.guest);
     const connection: Connection = {
-      ...{ process, disk, contact: this, open: false, executes: false, waits: false, revoked: false, drained: [] },
+      process,
+      disk,
+      contact: this,
+      open: false,
+      executes: false,
+      waits: false,
+      revoked: false,
+      drained: [],
       severed: false,
     };
     if (this.lostMs !== undefined || !(process.isMoving || disk.take(connection, this.#queue.nowMs))) return false;

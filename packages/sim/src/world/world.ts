@@ -312,7 +312,10 @@ export class World implements Fleet {
     const deps = machineDependencies(
       node,
       {
-        ...{ spec, queue, watchdogMs: profile.watchdogMs, steadyHypervisors: this.#steadyHypervisors },
+        spec,
+        queue,
+        watchdogMs: profile.watchdogMs,
+        steadyHypervisors: this.#steadyHypervisors,
         diskOf: (guest) => this.#diskOf(guest),
       },
       {

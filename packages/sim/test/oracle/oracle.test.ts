@@ -8,8 +8,15 @@ import type { ViolationCode } from "../../src/oracle/violation.ts";
 import { EventQueue } from "../../src/time/event-queue.ts";
 
 const profile = {
-  ...{ name: "test", renewMs: 1000, fenceMs: 4000, killMs: 500, stopMs: 1000, watchdogMs: 0 },
-  ...{ rho: 0, pollMs: 100, clockResolutionMs: 20 },
+  name: "test",
+  renewMs: 1000,
+  fenceMs: 4000,
+  killMs: 500,
+  stopMs: 1000,
+  watchdogMs: 0,
+  rho: 0,
+  pollMs: 100,
+  clockResolutionMs: 20,
 };
 const voters = ["a", "b", "c"].map((voter) => ({ voter, host: voter }));
 const config = { number: 1, voters, profile };
@@ -124,22 +131,20 @@ describe("LeaseOracle", () => {
 
 describe("ExecutionOracle", () => {
   const process = (pid: number): GuestProcess => ({
-    ...{
-      guest: "web1",
-      pid,
-      startTicks: 0,
-      startedAtMs: 0,
-      paused: false,
-      unkillable: false,
-      isManual: false,
-      resumedAtWake: false,
-      startedManually: false,
-      isDying: false,
-      isMoving: false,
-      executions: 0,
-      pausedManually: false,
-      restoredFrom: undefined,
-    },
+    guest: "web1",
+    pid,
+    startTicks: 0,
+    startedAtMs: 0,
+    paused: false,
+    unkillable: false,
+    isManual: false,
+    resumedAtWake: false,
+    startedManually: false,
+    isDying: false,
+    isMoving: false,
+    executions: 0,
+    pausedManually: false,
+    restoredFrom: undefined,
   });
 
   function executions(): { oracle: ExecutionOracle; codes: ViolationCode[] } {

@@ -43,7 +43,11 @@ export function drbdConfig(): DrbdConfig {
 function dumpConfig(): DrbdConfig {
   const env = { ...process.env, ...drbdEnvironment, LC_ALL: "C" };
   const { error, status, stdout, stderr } = spawnSync("drbdadm", ["dump-xml", "all"], {
-    ...{ cwd: "/", env, encoding: "utf8", timeout: 5_000, killSignal: "SIGKILL" },
+    cwd: "/",
+    env,
+    encoding: "utf8",
+    timeout: 5_000,
+    killSignal: "SIGKILL",
   });
   const code = (error as NodeJS.ErrnoException | undefined)?.code;
   if (code === "ENOENT") return "drbdadm cannot be run (ENOENT): install the package drbd-utils";

@@ -44,7 +44,9 @@ export function xenHost(machine: Shells, uri: string): MatrixHost {
     await machine.must(`virsh -c xen:///system ${args} <<'END'\n${input}\nEND`);
   };
   return {
-    ...{ open, openHypervisor: open, networkXml },
+    open,
+    openHypervisor: open,
+    networkXml,
     // Use guests that do not tick: ticks cost emulated CPU time, and the contract does not need them.
     guestXml: (name, init) => xenGuestXml(name, { ...init, deaf: true }),
     type: "xen",

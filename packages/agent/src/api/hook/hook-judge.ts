@@ -112,7 +112,9 @@ function judgeStart(context: HookContext, guest: GuestId, xml: string): HookVerd
       sentence: `a migration of ${guest} is unresolved: its disks here may be incomplete or stale`,
     };
   const sentence = identityConflict({
-    ...{ guest, self: home.self, ...startIdentity(xml, diskHost(policy.resolveVolume)) },
+    guest,
+    self: home.self,
+    ...startIdentity(xml, diskHost(policy.resolveVolume)),
     promised: [...policy.guests.values()],
     ownerOf: (other) => ownership.guest(other)?.claim?.owner ?? undefined,
     gossip: ownership.gossip().map(({ entry }) => entry),

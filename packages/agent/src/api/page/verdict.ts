@@ -11,7 +11,11 @@ const levelLabels: Readonly<Record<FindingItem["level"] | "well", string>> = {
   well: "All is well",
 };
 const levelSigns: Readonly<Record<FindingItem["level"] | "well", string>> = {
-  ...{ now: "✕", itself: "◐", today: "▲", note: "✓", well: "✓" },
+  now: "✕",
+  itself: "◐",
+  today: "▲",
+  note: "✓",
+  well: "✓",
 };
 const shownMax = 4;
 /** Lines shown per finding. `berth status` shows all of them. */

@@ -12,7 +12,10 @@ import { z } from "zod";
 import { existing } from "./disk-images.ts";
 
 const entrySchema = z.object({
-  ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },
+  id: z.string(),
+  guest: z.string(),
+  peer: z.string(),
+  at: z.iso.datetime(),
   /** `left` means that all disks have their stale names and the guest's local process has ended. */
   side: z.enum(["leaving", "left", "arriving"]),
   /**

@@ -89,7 +89,9 @@ function termsOf(
   // No post-copy if disks are copied: they are handed over only once the destination has the whole guest.
   const postCopy = postCopyAfter > 0 && copied.length === 0 && context.domains.byName.get(guest)?.state === "running";
   return {
-    ...{ bandwidth, maxPauseMs, autoConverge },
+    bandwidth,
+    maxPauseMs,
+    autoConverge,
     copied: copied.map(({ target }) => target),
     // The destination has verified that the disks which are not copied are shared. libvirt recognizes few shared file
     // systems, and would refuse FUSE or virtiofs.

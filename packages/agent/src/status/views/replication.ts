@@ -23,7 +23,10 @@ export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): re
     });
     return [
       {
-        ...{ guest: first.guest, resource: first.resource, state, replicas },
+        guest: first.guest,
+        resource: first.resource,
+        state,
+        replicas,
         ...(percent !== undefined && { resync_percent: percent }),
         ...(unmanaged && { unmanaged: `on ${unmanaged.host}, ${unmanaged.unmanaged}` }),
       },

@@ -197,7 +197,9 @@ export class StartCheck {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
       return {
-        ...{ record, starting, isOwn: record.host === versionHost(home.self) },
+        record,
+        starting,
+        isOwn: record.host === versionHost(home.self),
         disks: disks.splice(0, record.disks.length),
         firmware: firmware.splice(0, record.firmware.length),
       };

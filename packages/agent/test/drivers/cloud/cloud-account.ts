@@ -134,7 +134,11 @@ export class CloudAccount {
       return [textIn(disk, "DeviceName") ?? "", { volume: `vol-0${randomBytes(8).toString("hex")}`, deleted }] as const;
     });
     return {
-      ...{ id: `i-0${randomBytes(8).toString("hex")}`, image, type, token, launchedMs: performance.now() },
+      id: `i-0${randomBytes(8).toString("hex")}`,
+      image,
+      type,
+      token,
+      launchedMs: performance.now(),
       subnet: textIn(request, "SubnetId") ?? "subnet-00000001",
       address: address ?? `10.0.0.${4 + this.instances.size}`,
       key: textIn(request, "KeyName"),
@@ -270,8 +274,12 @@ function reservation(instances: readonly AccountInstance[]): ResponseValue {
   return {
     reservationId: "r-00000001",
     instancesSet: instances.map((instance) => ({
-      ...{ instanceId: instance.id, imageId: instance.image, instanceType: instance.type },
-      ...{ subnetId: instance.subnet, privateIpAddress: instance.address, clientToken: instance.token },
+      instanceId: instance.id,
+      imageId: instance.image,
+      instanceType: instance.type,
+      subnetId: instance.subnet,
+      privateIpAddress: instance.address,
+      clientToken: instance.token,
       instanceState: instance.shownState === undefined ? stateResponse(instance.state) : { name: instance.shownState },
       stateReason: instance.reason ? { message: instance.reason } : undefined,
       architecture: "x86_64",

@@ -58,7 +58,10 @@ export function describeImages(request: FormNode, withdrawn: ReadonlySet<string>
   const known = itemsIn<string>(request, "ImageId").filter((id) => id.endsWith("0") && !withdrawn.has(id));
   return {
     imagesSet: known.map((imageId) => ({
-      ...{ imageId, architecture: "x86_64", rootDeviceType: "ebs", rootDeviceName: "/dev/xvda" },
+      imageId,
+      architecture: "x86_64",
+      rootDeviceType: "ebs",
+      rootDeviceName: "/dev/xvda",
       bootMode: imageId === uefiImage ? "uefi" : undefined,
       blockDeviceMapping: [{ deviceName: "/dev/xvda", ebs: { volumeSize: 12 } }],
     })),

@@ -26,7 +26,9 @@ afterEach(async () => {
 });
 
 const web1 = (state: string, resources: GuestLine["resources"] = sized, more: Partial<GuestLine> = {}): GuestLine => ({
-  ...{ name: "web1", type: "ec2", state },
+  name: "web1",
+  type: "ec2",
+  state,
   ...(resources === undefined ? {} : { resources }),
   ...more,
 });

@@ -48,7 +48,11 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const restoreEnvironment = confineSdk(endpoint);
   return {
-    ...{ account, endpoint, calls, fates, refusedKeys },
+    account,
+    endpoint,
+    calls,
+    fates,
+    refusedKeys,
     close: async () => {
       restoreEnvironment();
       server.closeAllConnections();

@@ -11,7 +11,9 @@ async function responseTo(from: string) {
     { hostId: "h3", role: "observer" },
   ];
   const dependencies = {
-    ...{ ...context, agent: { remoteOrders: true }, membership: { members: { members } } },
+    ...context,
+    agent: { remoteOrders: true },
+    membership: { members: { members } },
     ownership: { owns: () => false },
   };
   const consoles = new Consoles(dependencies as unknown as ConstructorParameters<typeof Consoles>[0]);

@@ -39,8 +39,10 @@ const kinds: Readonly<Record<string, string>> = { scsi: "san", nfs: "nfs-locks" 
 
 function config(names: readonly string[], settings: object = {}, parameters: object = {}) {
   const device = (name: string) => ({
-    ...{ agent: path("agent"), cuts: kinds[name] ?? "power" },
-    ...{ parameters: { device: name, ...parameters }, hosts: { h1: {}, h2: {} } },
+    agent: path("agent"),
+    cuts: kinds[name] ?? "power",
+    parameters: { device: name, ...parameters },
+    hosts: { h1: {}, h2: {} },
   });
   return { fencing: { devices: Object.fromEntries(names.map((name) => [name, device(name)])), ...settings } };
 }

@@ -23,7 +23,10 @@ function host() {
   const gossip: ReceivedEntry[] = [];
   const handled: HostEvent[] = [];
   const service = new FormerGuests({
-    ...{ ...context, records, config: { stateDir }, retentionMs: dayMs },
+    ...context,
+    records,
+    config: { stateDir },
+    retentionMs: dayMs,
     ownership: { gossip: () => gossip, guest: () => undefined },
     protocol: { handle: (event) => void handled.push(event) },
   });

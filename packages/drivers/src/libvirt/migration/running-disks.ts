@@ -36,7 +36,10 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
     const target = childAttribute(disk, "target", "dev") ?? "";
     const { capacityBytes } = await connection.domains.blockInfo(domain, target);
     disks.push({
-      ...{ target, path, capacityBytes, backing: backingOf(disk) },
+      target,
+      path,
+      capacityBytes,
+      backing: backingOf(disk),
       format: childAttribute(disk, "driver", "type") ?? "raw",
       access: childNamed(disk, "readonly") ? "read" : childNamed(disk, "shareable") ? "shared" : "write",
       encrypted: (descend(disk, "source", "encryption") ?? childNamed(disk, "encryption")) !== undefined,
