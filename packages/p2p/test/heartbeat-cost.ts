@@ -13,11 +13,11 @@ fleet.introduce();
 const isFullyConnected = () => fleet.hosts.every(({ network }) => upOf(network) === hosts - 1);
 while (!isFullyConnected()) await delay(200);
 // Let the gossip meshes settle.
-await wait(5_000);
+await measureFor(5_000);
 const sent = () => fleet.hosts.reduce((sum, { network }) => sum + network.counters().sent, 0);
 const suspected = () => fleet.hosts.reduce((sum, { network }) => sum + network.counters().suspected, 0);
 const before = { cpu: process.cpuUsage(), sent: sent(), suspected: suspected() };
-await wait(seconds * 1_000);
+await measureFor(seconds * 1_000);
 const { user, system } = process.cpuUsage(before.cpu);
 const cpuShare = (user + system) / 1_000_000 / seconds / hosts;
 const pauseMs = fleet.host(0).network.links?.heartbeatIntervalMs ?? 0;
@@ -27,6 +27,6 @@ console.log(
     `whole ${isFullyConnected()}, ${(process.memoryUsage().rss / 1_048_576).toFixed(0)} MiB for all`,
 );
 
-async function wait(ms: number): Promise<void> {
+async function measureFor(ms: number): Promise<void> {
   for (const endMs = performance.now() + ms; performance.now() < endMs; ) await delay(100);
 }
