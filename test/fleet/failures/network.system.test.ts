@@ -39,9 +39,8 @@ const namesOf = (texts: readonly string[]) => texts.map((text) => text.split(" "
 
 describe("a guest has exactly one copy", () => {
   it.each<[string, (owner: string, others: readonly string[]) => readonly { from: string; to: string }[]]>([
-    ["partitioned from both others", (owner, others) => between([owner], others)],
     ["unable to send (one-way)", (owner, others) => others.map((to) => ({ from: owner, to }))],
-    ["deaf (one-way)", (owner, others) => others.map((from) => ({ from, to: owner }))],
+    ["unable to receive (one-way)", (owner, others) => others.map((from) => ({ from, to: owner }))],
   ])(
     "when its host is %s: the guest pauses and fails over, and the paused copy is destroyed after the heal",
     async (how, cuts) => {

@@ -1,4 +1,4 @@
-/** Runs the system tier with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="takeover live-move"` selects files. */
+/** Runs the suites `system` and `faults` with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="failover live-move"` selects files. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -41,7 +41,15 @@ it("runs commands on Debian 13, even after they enter another mount namespace", 
 });
 
 it("passes the system tier, and skips only what the kernel lacks", { timeout: 2 * 3_600_000 }, async () => {
-  const { status, output } = await runOnDebian13("tini", "--", "node", "test/repo/setup/run.ts", "system", ...filters);
+  const { status, output } = await runOnDebian13(
+    "tini",
+    "--",
+    "node",
+    "test/repo/setup/run.ts",
+    "system",
+    "faults",
+    ...filters,
+  );
   const lines = output.trim().split("\n");
   expect(lines.at(-1)).toMatch(/^[1-9]\d* passed, 0 failed, /);
   expect(lines.filter((line) => line.startsWith("Skipped ") && !kernelLimits.test(line))).toEqual([]);

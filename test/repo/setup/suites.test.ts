@@ -16,7 +16,8 @@ function suitesOf(path: string): string[] {
 it.each([
   ["packages/agent/test/a.test.ts", "unit"],
   ["packages/agent/test/a.integration.test.ts", "integration"],
-  ["test/fleet/failures/a.system.test.ts", "system"],
+  ["test/fleet/a.system.test.ts", "system"],
+  ["test/fleet/failures/a.system.test.ts", "faults"],
   ["test/fleet/migration/long/a.system.test.ts", "moves"],
 ])("puts %s into %s", (path, suite) => {
   expect(suitesOf(path)).toEqual([suite]);

@@ -41,7 +41,8 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "lxc"],
   },
   debian13: {
-    description: "Debian 13: the system tier, the tutorial's transcript, and a rolling upgrade from Debian 12",
+    description:
+      "Debian 13: the system tier, the fault scenarios, the tutorial's transcript, and a rolling upgrade from Debian 12",
     files: ["test/platform/debian13/*.test.ts"],
     needs: ["libvirt", "systemd-host", "debian13", "agent-guest"],
     serial: true,
@@ -56,6 +57,27 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/everyday/*.test.ts"],
     needs: ["libvirt", "agent-guest", "systemd-host", "cloud-image"],
     serial: true,
+  },
+  faults: {
+    description: "the long fault scenarios, on real hosts, on the embedded hypervisor and in the simulator",
+    files: [
+      "test/fleet/failures/*.system.test.ts",
+      "test/fleet/operations/fencing.integration.test.ts",
+      "test/fleet/placement/operators.integration.test.ts",
+      "test/support/fleet/fleet.system.test.ts",
+      "test/bench/soak.integration.test.ts",
+      "packages/agent/test/converge/kill-anywhere.system.test.ts",
+      "packages/agent/test/daemon/{agent-failures,hypervisor-away,old-state}.integration.test.ts",
+      "packages/agent/test/dead-man/{dead-man,disks}.system.test.ts",
+      "packages/agent/test/drivers/cloud/cloud-fleet.integration.test.ts",
+      "packages/agent/test/drivers/libvirt-connection.system.test.ts",
+      "packages/agent/test/store/record-store.system.test.ts",
+      "packages/cli/test/library-faults.integration.test.ts",
+      "packages/*/test/**/simulation.integration.test.ts",
+      "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{data,former,maintenance,replicas,stores}.integration.test.ts",
+    ],
+    needs: ["libvirt"],
   },
   firewall: {
     description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",

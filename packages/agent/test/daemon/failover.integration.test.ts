@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { profiles } from "@berth/claims";
-import { describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, predefinedGuest } from "./daemon-guests.ts";
@@ -98,81 +98,84 @@ describe("a canceled drain", () => {
   });
 });
 
-describe("a manual start", () => {
-  test("on a host that does not own the guest is suspended and destroyed, while the owner's copy keeps running", async () => {
-    await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = await fleet.agreedOwner("web1");
-    const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
-    const xml = await fleet.definitionOf(owner, "web1");
-    await fleet.perform(other, { kind: "define-domain", domain: "web1", xml });
-    await fleet.perform(other, { kind: "start-domain", domain: "web1", paused: false, discardSave: false });
-    await fleet.until(() => fleet.runningOn("web1"), [owner]);
-    await fleet.until(async () => (await fleet.stateOn(other, "web1")) ?? "absent", "shutoff");
-    expect(await fleet.runningOn("web1")).toEqual([owner]);
+describe("in a fleet that runs one guest", () => {
+  let fleet: DaemonFleet;
+  let owner: string;
+  beforeAll(async () => {
+    fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
+  });
+  beforeEach(async () => {
+    fleet.writePolicy(fleetPolicy([builtGuest("web1")]));
+    owner = await fleet.agreedOwner("web1");
+  });
+  afterAll(() => fleet?.[Symbol.asyncDispose]());
+
+  describe("a manual start", () => {
+    test("on a host that does not own the guest is suspended and destroyed, while the owner's copy keeps running", async () => {
+      const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
+      const xml = await fleet.definitionOf(owner, "web1");
+      await fleet.perform(other, { kind: "define-domain", domain: "web1", xml });
+      await fleet.perform(other, { kind: "start-domain", domain: "web1", paused: false, discardSave: false });
+      await fleet.until(() => fleet.runningOn("web1"), [owner]);
+      await fleet.until(async () => (await fleet.stateOn(other, "web1")) ?? "absent", "shutoff");
+      expect(await fleet.runningOn("web1")).toEqual([owner]);
+    });
+
+    test("is refused by libvirt's hook on another host, with a message that names the owner", async () => {
+      const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
+      const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth move web1 --to ${other}\``;
+      expect(await fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
+      expect(await fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
+      expect(await fleet.agent(other).hook("unpromised", "prepare")).toEqual({ kind: "allowed" });
+    });
   });
 
-  test("is refused by libvirt's hook on another host, with a message that names the owner", async () => {
-    await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = await fleet.agreedOwner("web1");
-    const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
-    const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth move web1 --to ${other}\``;
-    expect(await fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
-    expect(await fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
-    expect(await fleet.agent(other).hook("unpromised", "prepare")).toEqual({ kind: "allowed" });
-  });
-});
-
-describe("a restart of the agent", () => {
-  test("keeps the guest running without a pause, under the same claim", async () => {
-    await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = await fleet.agreedOwner("web1");
-    const claimOf = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.claim;
-    const before = claimOf();
-    const pauses = await fleet.watch(owner, "web1");
-    await fleet.stopAgent(owner);
-    await fleet.startAgent(owner);
-    await fleet.until(() => fleet.snapshot(owner).claims.leaseRemainingMs > 0, true);
-    await fleet.until(
-      () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.phase,
-      "running",
-    );
-    expect(claimOf()).toMatchObject({ owner, epoch: before?.epoch, inc: before?.inc });
-    expect(pauses()).toEqual([]);
-  });
-});
-
-describe("a policy with errors", () => {
-  const bad = "bundle agent broken { this is no policy";
-
-  test("leaves the last valid policy in force until a valid one replaces it", async () => {
-    await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = await fleet.agreedOwner("web1");
-    const { digest } = fleet.snapshot(owner).policy;
-    fleet.writePolicy(bad);
-    await fleet.until(() => fleet.snapshot(owner).policy.bad, true);
-    expect(fleet.snapshot(owner).policy).toMatchObject({ digest, promises: [{ name: "web1" }] });
-    expect(fleet.snapshot(owner).policy.diagnostics.map(({ severity }) => severity)).toContain("error");
-    expect(await fleet.runningOn("web1")).toEqual([owner]);
-    fleet.writePolicy(fleetPolicy([builtGuest("web1", { state: "down" })]));
-    await fleet.until(() => fleet.runningOn("web1"), []);
-    expect(fleet.snapshot(owner).policy.bad).toBe(false);
+  describe("a restart of the agent", () => {
+    test("keeps the guest running without a pause, under the same claim", async () => {
+      const claimOf = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.claim;
+      const before = claimOf();
+      const pauses = await fleet.watch(owner, "web1");
+      await fleet.stopAgent(owner);
+      await fleet.startAgent(owner);
+      await fleet.until(() => fleet.snapshot(owner).claims.leaseRemainingMs > 0, true);
+      await fleet.until(
+        () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.phase,
+        "running",
+      );
+      expect(claimOf()).toMatchObject({ owner, epoch: before?.epoch, inc: before?.inc });
+      expect(pauses()).toEqual([]);
+    });
   });
 
-  test("at agent startup promises nothing, and the host's guests keep running", async () => {
-    await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = await fleet.agreedOwner("web1");
-    const pauses = await fleet.watch(owner, "web1");
-    await fleet.stopAgent(owner);
-    fleet.writePolicy(bad, owner);
-    await fleet.startAgent(owner);
-    await fleet.until(() => fleet.snapshot(owner).claims.leaseRemainingMs > 0, true);
-    await fleet.until(() => fleet.snapshot(owner).observation !== undefined, true);
-    expect(fleet.snapshot(owner).policy).toMatchObject({ generation: 0, bad: true, promises: [] });
-    // Wait longer than a lease, so that a guest without renewal or protection would have stopped.
-    await fleet.until(() => fleet.snapshot(owner).upMs > 2 * profiles.lan.fenceMs, true);
-    expect(await fleet.runningOn("web1")).toEqual([owner]);
-    expect(pauses()).toEqual([]);
-    writeFileSync(fleet.host(owner).config.policyPath, fleetPolicy([builtGuest("web1", { state: "down" })]));
-    await fleet.until(() => fleet.runningOn("web1"), []);
+  describe("a policy with errors", () => {
+    const bad = "bundle agent broken { this is no policy";
+
+    test("leaves the last valid policy in force until a valid one replaces it", async () => {
+      const { digest } = fleet.snapshot(owner).policy;
+      fleet.writePolicy(bad);
+      await fleet.until(() => fleet.snapshot(owner).policy.bad, true);
+      expect(fleet.snapshot(owner).policy).toMatchObject({ digest, promises: [{ name: "web1" }] });
+      expect(fleet.snapshot(owner).policy.diagnostics.map(({ severity }) => severity)).toContain("error");
+      expect(await fleet.runningOn("web1")).toEqual([owner]);
+      fleet.writePolicy(fleetPolicy([builtGuest("web1", { state: "down" })]));
+      await fleet.until(() => fleet.runningOn("web1"), []);
+      expect(fleet.snapshot(owner).policy.bad).toBe(false);
+    });
+
+    test("at agent startup promises nothing, and the host's guests keep running", async () => {
+      const pauses = await fleet.watch(owner, "web1");
+      await fleet.stopAgent(owner);
+      fleet.writePolicy(bad, owner);
+      await fleet.startAgent(owner);
+      await fleet.until(() => fleet.snapshot(owner).claims.leaseRemainingMs > 0, true);
+      await fleet.until(() => fleet.snapshot(owner).observation !== undefined, true);
+      expect(fleet.snapshot(owner).policy).toMatchObject({ generation: 0, bad: true, promises: [] });
+      // Wait longer than a lease, so that a guest without renewal or protection would have stopped.
+      await fleet.until(() => fleet.snapshot(owner).upMs > 2 * profiles.lan.fenceMs, true);
+      expect(await fleet.runningOn("web1")).toEqual([owner]);
+      expect(pauses()).toEqual([]);
+      writeFileSync(fleet.host(owner).config.policyPath, fleetPolicy([builtGuest("web1", { state: "down" })]));
+      await fleet.until(() => fleet.runningOn("web1"), []);
+    });
   });
 });

@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { makeDisk } from "../../support/fleet/disk-record.ts";
-import { Fleet } from "../../support/fleet/fleet.ts";
-import { type FleetHost, launcher } from "../../support/fleet/fleet-host.ts";
-import { fleetGuestXml, fleetPolicy, type GuestPromise } from "../../support/fleet/fleet-policy.ts";
+import { makeDisk } from "../support/fleet/disk-record.ts";
+import { Fleet } from "../support/fleet/fleet.ts";
+import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";
+import { fleetGuestXml, fleetPolicy, type GuestPromise } from "../support/fleet/fleet-policy.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 

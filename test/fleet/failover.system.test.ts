@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { Fleet } from "../../support/fleet/fleet.ts";
-import type { FleetHost } from "../../support/fleet/fleet-host.ts";
-import { guestsOn, Incident } from "../../support/fleet/incident.ts";
-import { executingOn, overlapMs, presentOn } from "../../support/fleet/run-record.ts";
+import { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import { guestsOn, Incident } from "../support/fleet/incident.ts";
+import { executingOn, overlapMs, presentOn } from "../support/fleet/run-record.ts";
 
 // All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
@@ -62,6 +62,21 @@ describe("a guest stays on exactly one host", () => {
     const back = await Incident.begin(fleet, `${owner.name} boots again`, survivors);
     await owner.boot();
     await back.finish({ guests: promised, undisturbed: survivors, withinMs: 30_000 });
+  });
+
+  it("when its host is partitioned from both others: it pauses and fails over, and the paused copy is destroyed", async () => {
+    const owner = await fleet.ownerOf("pair");
+    const ended = await guestsOn(fleet, owner.name);
+    const movable = ended.map((text) => text.split(" ")[0] ?? "").filter((guest) => guest !== "lone");
+    const incident = await Incident.begin(fleet, `${owner.name} partitioned from both others`, promised);
+    incident.fault(await fleet.partition([owner.name], othersThan(owner)));
+    await fleet.until(
+      `${movable} on another host`,
+      (record) => movable.every((guest) => othersThan(owner).includes(executingOn(record, guest).join())),
+      { withinMs: 30_000 },
+    );
+    await fleet.heal();
+    await incident.finish({ guests: promised, ended, withinMs: 40_000 });
   });
 
   it("when its agent is killed and restarted immediately", async () => {

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { Fleet } from "../../support/fleet/fleet.ts";
-import type { FleetHost } from "../../support/fleet/fleet-host.ts";
+import { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 const waitOptions = { timeout: 180_000, interval: 100 };
