@@ -1,9 +1,9 @@
-# A fleet to try things on: three nodes, each with its own libvirtd, QEMU guests, dead-man and agent.
+# A demo fleet of three nodes, each with its own libvirtd, QEMU guests, dead-man and agent.
 #
-#   docker compose up -d           or: deploy/compose.sh up, which takes /dev/kvm where there is one and waits for the fleet
+#   docker compose up -d           or deploy/compose.sh up, which uses /dev/kvm if present and waits for the fleet
 #   deploy/compose.sh partition h1 | heal | kill h1 | watch | down
 #
-# With the profile `witness` there is a node that votes and runs no guest: deploy/compose.sh up --witness is h1, h2 and w.
+# The profile `witness` adds a node that only votes. `deploy/compose.sh up --witness` starts h1, h2 and w.
 x-node: &node
   image: ${BERTH_IMAGE:-berth-node}
   build:
@@ -12,13 +12,13 @@ x-node: &node
     network: host
     args:
       BASE: ${BERTH_BASE:-debian:12-slim}
-      # A Debian package in this folder, as deploy/deb.sh leaves it; without one it is made of the checkout.
+      # A Debian package from deploy/deb.sh, in this directory. Empty: the package is built from the checkout.
       PACKAGE: ${BERTH_PACKAGE:-}
       COMMIT: ${BERTH_COMMIT:-unknown 0}
-  # What libvirtd needs to make networks and guests; privileged is not needed.
+  # libvirtd needs these to create networks and guests. The container need not be privileged.
   cap_add: [NET_ADMIN, SYS_ADMIN, SYS_NICE, IPC_LOCK, SYS_PTRACE]
   security_opt: ["seccomp=unconfined", "apparmor=unconfined"]
-  # As on a host: what lies here is gone after a power cut.
+  # As on a real host, /run does not survive a power cut.
   tmpfs: ["/run:exec"]
   volumes:
     - fleet:/fleet
@@ -59,5 +59,5 @@ networks:
         - subnet: ${BERTH_NET:-10.78.0}.0/24
 
 volumes:
-  # Join tokens, from the founding node to the others.
+  # Passes join tokens from the first node to the others.
   fleet: {}

@@ -1,41 +1,42 @@
 #!/bin/sh
-# Run by berth-agent.service, as its last act and after its start. It does something only where the whole host goes down.
+# Run by berth-agent.service before the agent stops and after it starts. It acts only around a shutdown of the host.
 #
-#   host-shutdown.sh leave    the host goes down: its guests are handed to other hosts while the agent still can
-#   host-shutdown.sh back     the host is up again after that: it takes guests again
+#   host-shutdown.sh leave    at shutdown: drains the host while the agent still runs
+#   host-shutdown.sh back     at the next boot: undrains the host
 #
-# Without this the agent would just end, its guests would be paused when the lease ends, and libvirt-guests would wait for
-# five minutes until paused guests have shut down.
+# Without it, the guests would be paused when the lease expires, and libvirt-guests would wait five minutes for the
+# paused guests to shut down.
 set -u
 berth=$(cd "$(dirname "$0")/.." && pwd -P)/packages/cli/bin/berth.js
 state=${BERTH_STATE_DIR:-/var/lib/berth}
-# Written before the drain: a power cut in the middle of it must not leave the host drained for ever.
-mark=$state/drained-by-shutdown
+# Written before the drain, so that a power cut during the drain does not leave the host drained permanently.
+marker=$state/drained-by-shutdown
 
 leave() {
-  # Also after a crash systemd asks this first: it must not hold up the restart.
+  # systemd also runs this after a crash, when it must not delay the restart.
   [ "$(timeout 5 systemctl is-system-running 2> /dev/null)" = stopping ] || return 0
-  # No agent follows, so this one takes no long lease for a restart.
+  # The agent will not restart, so it must not take a long lease. lib/upgrade-hold.sh searches for this file name.
   touch "${BERTH_RUN_DIR:-/run/berth}/final-stop"
-  # A host that a person drained stays drained. (Six blanks: its own line of the answer, not that of another host.)
-  if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$mark"; fi
-  # Live moves (moves.at_shutdown) may take longer than the unit's time for a stop. The drain has its own end.
+  # A host that an operator drained stays drained. The indentation of six spaces selects this host's own field.
+  if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$marker"; fi
+  # Live migrations (moves.at_shutdown) may exceed the unit's stop timeout. The drain has its own timeout.
   while sleep 20; do systemd-notify EXTEND_TIMEOUT_USEC=60000000; done > /dev/null 2>&1 &
   "$berth" drain --anyway --wait --boot-after at_shutdown --timeout "${BERTH_DRAIN_TIMEOUT:-60s}"
-  drained=$?
-  # What is held has refused the drain, or stayed behind: it is shut down here, and waits for this host. 4: nothing is held.
+  drain_status=$?
+  # Held guests either blocked the drain or stayed here. Shut them down; they wait for this host to return. Exit code 4
+  # means that nothing is held.
   "$berth" hold --switching-off 2> /dev/null
-  case $? in 0) drained=0 ;; 1) drained=1 ;; esac
+  case $? in 0) drain_status=0 ;; 1) drain_status=1 ;; esac
   kill $!
-  [ "$drained" = 0 ] && return 0
-  # No host to hand over to, or a guest that takes too long. What is left would be paused in a moment, so it ends here.
-  switch_off qemu:///system --graceful
-  switch_off xen:///system
-  switch_off lxc:///system
+  [ "$drain_status" = 0 ] && return 0
+  # The drain found no destination or timed out. Power off the remaining guests, which would soon be paused anyway.
+  power_off_at qemu:///system --graceful
+  power_off_at xen:///system
+  power_off_at lxc:///system
 }
 
-# switch_off URI [OPTION]: the guests there that this host owns
-switch_off() {
+# power_off_at URI [OPTION]: destroys the active guests that this host owns.
+power_off_at() {
   virsh -q -c "$1" list --name 2> /dev/null | while IFS= read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue
     echo "host-shutdown: powering off $guest, which was not moved to another host"
@@ -44,8 +45,8 @@ switch_off() {
 }
 
 back() {
-  [ -e "$mark" ] || return 0
-  "$berth" undrain && rm -f "$mark"
+  [ -e "$marker" ] || return 0
+  "$berth" undrain && rm -f "$marker"
 }
 
 case ${1:-} in

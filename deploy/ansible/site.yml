@@ -1,6 +1,7 @@
 # ansible-playbook -i HOSTS deploy/ansible/site.yml -e berth_package=berth_VERSION_amd64.deb
 #
-# One host after the other, so that an upgrade never takes more than one from the fleet. The first host founds it, the others join.
+# Hosts are handled one at a time, so that an upgrade takes at most one out of the fleet. The first host creates the
+# fleet, and the others join it.
 - name: Install Berth on every hypervisor host
   hosts: all
   become: true

@@ -1,18 +1,18 @@
-# One node of a fleet for trying things out: libvirtd, QEMU, dead-man and agent in one container (docs/installation.md).
-# Any Debian 12 will do as the base. Without a registry, make one: deploy/compose.sh base. What a base has is not installed
-# again, and what it trusts is what npm trusts.
+# A node of the demo fleet: libvirtd, QEMU, the dead-man and the agent in one container (docs/installation.md). Any
+# Debian 12 image works as the base; without a registry, `deploy/compose.sh base` builds one. Packages in the base are
+# not reinstalled, and npm uses its CA certificates.
 ARG BASE=debian:12-slim
 
-# The package that every host gets: the file PACKAGE, or what deploy/deb.sh makes of the checkout.
+# Provides the Debian package: the file PACKAGE, or one that deploy/deb.sh builds from the checkout.
 FROM ${BASE} AS package
 WORKDIR /build
 COPY . .
 ARG PACKAGE=
-# Hash and time of the commit. Git itself is not asked: its folder is not sent to the engine.
+# The commit's hash and time are passed in, because .git is not part of the build context.
 ARG COMMIT="unknown 0"
-# Exactly what the lockfile says, Berth's own node included; no script of any package runs. npm leaves the link to
-# node out where it left out its twin for another processor. Only the package is kept: writing node_modules into a layer
-# takes as long as installing it.
+# Install from the lockfile, including the bundled Node, and run no package's scripts. npm omits the link to Node when
+# it omits the other architecture's package. Keep only the result, because writing node_modules into a layer takes as
+# long as installing it.
 RUN if [ -n "$PACKAGE" ]; then \
       [ -f "$PACKAGE" ] || { echo "BERTH_PACKAGE: there is no file $PACKAGE in the checkout" >&2; exit 1; }; \
       cp "$PACKAGE" /berth.deb; exit; \
@@ -26,7 +26,7 @@ RUN if [ -n "$PACKAGE" ]; then \
  && mv "$(DEB_COMPRESS=-Znone deploy/deb.sh /tmp)" /berth.deb \
  && rm -rf node_modules "$(npm config get cache)"
 
-# `--target witness`: a vote and nothing else, for a machine that takes containers and no packages.
+# `--target witness` builds an image that only votes, for machines that run containers but cannot install packages.
 FROM ${BASE} AS witness
 COPY --from=package /berth.deb /tmp/
 RUN dpkg -i /tmp/berth.deb && rm /tmp/berth.deb
@@ -40,9 +40,9 @@ RUN { command -v libvirtd && command -v qemu-system-x86_64 && command -v tini; }
  && apt-get clean && rm -rf /var/lib/apt/lists/*; }
 COPY --from=package /berth.deb /tmp/
 COPY test/support/tiny-guest.ts /tmp/
-# The ROM is all that the guests of the policy need.
+# The demo policy's guests need only this ROM.
 RUN dpkg -i /tmp/berth.deb && mkdir -p /opt/berth && /usr/lib/berth/current/packages/cli/bin/node -e \
       'import("/tmp/tiny-guest.ts").then((guest) => fs.writeFileSync("/opt/berth/tiny.rom", guest.tinyRom()))' \
  && rm /tmp/berth.deb /tmp/tiny-guest.ts
-# Standing in for what systemd starts on a host. Without tini, destroyed guests would remain as zombies.
+# node.sh replaces systemd. Without tini, destroyed guests would remain as zombies.
 ENTRYPOINT ["tini", "--", "/usr/lib/berth/current/deploy/compose/node.sh"]

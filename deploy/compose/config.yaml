@@ -1,5 +1,5 @@
-# Read by every node; node.sh adds conf.d/node.yaml with what differs between them.
-# The guests of policy/promises.cf do not listen to a request to power off.
+# Shared by all nodes. node.sh writes each node's own settings to conf.d/node.yaml.
+# The guests of policy/promises.cf ignore shutdown requests.
 shutdown_timeout: 1
-# Containers start in seconds, and their uptime is the machine's.
+# Containers start in seconds, and report the machine's uptime instead of their own.
 power_up_wait: 0

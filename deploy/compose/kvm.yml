@@ -1,4 +1,4 @@
-# Added by deploy/compose.sh where this machine has /dev/kvm; without it QEMU emulates the processor.
+# Added by deploy/compose.sh if this machine has /dev/kvm. Without it, QEMU emulates the CPU.
 x-kvm: &kvm
   devices: ["/dev/kvm:/dev/kvm"]
 services:

@@ -1,17 +1,17 @@
 #!/bin/bash
-# What systemd does on a host, for a container: starts libvirtd, dead-man and agent, and starts again what ends. Before
-# that, once, the node founds the fleet or joins it with a token from the shared folder.
-#   BERTH_FOUNDS="h2 h3"   this node founds, and leaves one token for each of these (absent: it joins)
-#   BERTH_PROFILE=lan      timing profile, given at founding
-#   BERTH_WITNESS=yes      votes and runs no guest: no libvirtd here
+# A container's replacement for systemd: starts libvirtd, the dead-man and the agent, and restarts them when they exit.
+# At its first start, the node creates the fleet or joins it with a token from the shared directory.
+#   BERTH_FOUNDS="h2 h3"   create the fleet, and write a join token for each of these nodes (unset: join)
+#   BERTH_PROFILE=lan      the new fleet's timing profile
+#   BERTH_WITNESS=yes      only vote, and run no libvirtd
 set -eu
 name=$(hostname)
 tokens=/fleet
-say() { echo "node.sh: $*"; }
+log() { echo "node.sh: $*"; }
 
-# A container keeps the machine's boot id for ever. A host that was cut from power has another one afterwards.
+# A container inherits the machine's boot id. Generate a new one, as a real host does at every boot.
 cat /proc/sys/kernel/random/uuid > /run/boot-id
-# Docker lays a read-only copy of these over themselves; libvirt switches forwarding on for its networks.
+# Docker mounts /proc/sys read-only, but libvirt must enable forwarding for its networks.
 umount /proc/sys 2>/dev/null || true
 mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
 mkdir -p /dev/net /run/berth /run/lock /run/libvirt
@@ -19,7 +19,7 @@ mkdir -p /dev/net /run/berth /run/lock /run/libvirt
 
 prepare_libvirt() {
   grep -q '^# berth' /etc/libvirt/qemu.conf || cat >> /etc/libvirt/qemu.conf <<'CONF'
-# berth: a container's root cannot change owners and make control groups or namespaces for each guest.
+# berth: a container's root cannot change file owners, or create cgroups and namespaces for guests.
 user = "root"
 group = "root"
 dynamic_ownership = 0
@@ -29,7 +29,7 @@ namespaces = [ ]
 cgroup_controllers = [ ]
 stdio_handler = "file"
 CONF
-  # Each container would else find the same hardware, and libvirt would call all of them one host.
+  # All containers see the same hardware, so libvirt would otherwise give them the same host UUID.
   grep -q '^host_uuid' /etc/libvirt/libvirtd.conf || cat >> /etc/libvirt/libvirtd.conf <<CONF
 host_uuid = "$(cat /proc/sys/kernel/random/uuid)"
 auth_unix_rw = "none"
@@ -39,14 +39,14 @@ CONF
 configure() {
   classes=
   if [ -r /dev/kvm ] && [ -w /dev/kvm ]; then classes=kvm_here; elif [ -z "${BERTH_WITNESS:-}" ]; then
-    say "/dev/kvm is not available: QEMU emulates the guests' CPUs"
+    log "/dev/kvm is not available: QEMU emulates the guests' CPUs"
   fi
   printf 'classes: [%s]\n' "$classes" > /etc/berth/conf.d/node.yaml
 }
 
 address() { ip -4 -o addr show scope global | awk '{ sub("/.*", "", $4); print $4; exit }'; }
 
-found_or_join() {
+create_or_join_fleet() {
   [ ! -e /var/lib/berth/fleet.json ] || return 0
   listen="/ip4/$(address)/tcp/7946"
   if [ -n "${BERTH_FOUNDS:-}" ]; then
@@ -56,33 +56,33 @@ found_or_join() {
       berth token create > "$tokens/.$other"
       mv "$tokens/.$other" "$tokens/$other.token"
     done
-    say "fleet created; wrote tokens for $BERTH_FOUNDS"
+    log "fleet created; wrote tokens for $BERTH_FOUNDS"
     return
   fi
-  say "waiting for a join token"
+  log "waiting for a join token"
   until [ -s "$tokens/$name.token" ]; do sleep 0.2; done
   until berth fleet join - --listen "$listen" ${BERTH_WITNESS:+--witness} < "$tokens/$name.token"; do
-    # The founder's agent may not listen yet.
+    # The first host's agent may not be listening yet.
     sleep 1
   done
-  say "joined the fleet"
+  log "joined the fleet"
 }
 
-# keep NAME COMMAND...: as Restart=always
-keep() {
-  what=$1; shift
+# supervise NAME COMMAND...: the equivalent of Restart=always.
+supervise() {
+  service=$1; shift
   while :; do
     "$@" && status=0 || status=$?
-    say "$what exited with status $status; restarting it"
+    log "$service exited with status $status; restarting it"
     sleep 0.5
   done
 }
 
 stop() {
-  say "stopping"
+  log "stopping"
   trap '' TERM INT
-  # In order: the agent first, so that it can say farewell while all the rest still works.
-  # The guests end with the container: no long lease for a restart.
+  # Stop the agent first, so that it can notify its peers while everything else still runs. The guests stop with the
+  # container, so the agent must not take a long lease.
   touch /run/berth/final-stop || true
   pkill -TERM -f 'berth.js agent' || true
   for _ in $(seq 100); do pgrep -f 'berth.js agent' > /dev/null || break; sleep 0.1; done
@@ -90,14 +90,14 @@ stop() {
 }
 
 configure
-found_or_join
+create_or_join_fleet
 if [ -z "${BERTH_WITNESS:-}" ]; then
   prepare_libvirt
   virtlogd -d
-  keep libvirtd libvirtd &
+  supervise libvirtd libvirtd &
   until virsh -q -c qemu:///system version > /dev/null 2>&1; do sleep 0.1; done
-  keep dead-man berth dead-man &
+  supervise dead-man berth dead-man &
 fi
-keep agent berth agent &
+supervise agent berth agent &
 trap stop TERM INT
 wait

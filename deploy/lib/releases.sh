@@ -1,90 +1,92 @@
-# Read by set-up.sh. Each release has a folder of its own below /usr/lib/berth, which nothing writes into afterwards. `current` is a link to the
-# one in use, `previous` to the one before.
+# Sourced by set-up.sh. Each release has its own immutable directory below /usr/lib/berth. `current` links to the active
+# release, and `previous` to the one before it.
 
-# Writes this release into its folder and tries it there. Hard links where the file system allows, so that the copy costs nothing.
-# The folder's name, in $name, tells its content.
+# Copies this release into its directory, with hard links where possible, and tests it there. Sets $name to the
+# directory's name, which includes a hash of the content.
 write_release() {
   node=$("$berth/packages/cli/bin/berth.js" --node-path)
   name=$("$berth/packages/cli/bin/berth.js" --version)-$(cat "$berth"/packages/cli/dist/*.mjs | sha256sum | cut -c 1-8)
   if [ ! -d "$root$releases/$name" ]; then
-    draft=$root$releases/.draft
-    rm -rf "$draft"
-    mkdir -p "$draft/packages/cli"
+    staging=$root$releases/.draft
+    rm -rf "$staging"
+    mkdir -p "$staging/packages/cli"
     for part in package.json deploy docs packages/cli/bin packages/cli/dist; do
-      # An image may have left the pages out.
+      # An image may omit the manual.
       [ -e "$berth/$part" ] || continue
-      cp -al "$berth/$part" "$draft/$part" 2> /dev/null || { rm -rf "${draft:?}/$part"; cp -a "$berth/$part" "$draft/$part"; }
+      cp -al "$berth/$part" "$staging/$part" 2> /dev/null || { rm -rf "${staging:?}/$part"; cp -a "$berth/$part" "$staging/$part"; }
     done
-    rm -f "$draft/packages/cli/dist/sources.json"
-    [ -x "$draft/packages/cli/bin/node" ] || ln "$node" "$draft/packages/cli/bin/node" 2> /dev/null || cp "$node" "$draft/packages/cli/bin/node"
-    "$draft/packages/cli/bin/berth.js" --version > /dev/null || refuse_release "$draft"
-    mv "$draft" "$root$releases/$name"
-    say "wrote $releases/$name"
+    rm -f "$staging/packages/cli/dist/sources.json"
+    [ -x "$staging/packages/cli/bin/node" ] || ln "$node" "$staging/packages/cli/bin/node" 2> /dev/null || cp "$node" "$staging/packages/cli/bin/node"
+    "$staging/packages/cli/bin/berth.js" --version > /dev/null || refuse_release "$staging"
+    mv "$staging" "$root$releases/$name"
+    print_line "wrote $releases/$name"
   fi
-  [ "$(readlink "$root$current" || true)" = "$name" ] || try_release || refuse_release "$root$releases/$name"
+  [ "$(readlink "$root$current" || true)" = "$name" ] || test_release || refuse_release "$root$releases/$name"
 }
 
-# Loads all that agent and dead-man load, with this host's configuration and fleet, while the old ones still run. Their first start compiles
-# it, which takes as long as loading it: so this is not done within the lease.
-try_release() {
-  live && [ -e /var/lib/berth/fleet.json ] || return 0
+# Loads the code of the agent and the dead-man with this host's configuration and fleet, while the old ones still run.
+# This also fills the compile cache, which would otherwise double their first start-up time while the lease runs out.
+test_release() {
+  is_live_host && [ -e /var/lib/berth/fleet.json ] || return 0
   XDG_CACHE_HOME=/var/lib/berth/cache BERTH_COMPILE=yes "$releases/$name/packages/cli/bin/berth.js" agent
 }
 
-# One that does not run must never become the one in use.
+# A release that fails to run must never become active.
 refuse_release() {
   rm -rf "$1"
   fail "this release failed to run on this host (see above): nothing was changed"
   exit 3
 }
 
-# use_release NAME: one rename, so that hook and command find a whole release at every moment.
-use_release() {
+# activate_release NAME: switches by one rename, so that the hook and the command always find a complete release.
+activate_release() {
   before=$(readlink "$root$current" || true)
   earlier=$(readlink "$root$releases/previous" || true)
   [ "$before" = "$1" ] && return 0
-  point current "$1"
-  point previous "$before"
+  set_link current "$1"
+  set_link previous "$before"
   changed=yes
 }
 
-# point LINK NAME: without a name there is no such release
-point() {
+# set_link LINK NAME: an empty name removes the link.
+set_link() {
   if [ -z "$2" ]; then rm -f "$root$releases/$1"; return; fi
   ln -sfn "$2" "$root$releases/.link"
   mv -fT "$root$releases/.link" "$root$releases/$1"
 }
 
-# Takes the new release into use where Berth runs, or goes back to the one before. What began in that ends in it, so it stays.
-restart_both() {
+# Restarts the running services with the new release, and rolls back if that fails. The previous release is kept,
+# because processes that started from it may still need its files.
+restart_services() {
   [ "${changed:-no}" = yes ] || return 0
-  if live; then
+  if is_live_host; then
     running=
     for unit in berth-dead-man.service berth-agent.service; do
       if systemctl -q is-active "$unit"; then running="$running $unit"; fi
     done
     hold_for_restart "$before"
-    restart_running || leave_release
+    restart_running || revert_failed_release
     end_restart_hold
-    end_other_dead_man
+    stop_stray_dead_man
   fi
   for old in "$root$releases"/*-????????; do
     case ${old##*/} in "$(readlink "$root$current")" | "$(readlink "$root$releases/previous")") ;; *) rm -rf "$old" ;; esac
   done
 }
 
-# First the dead-man, which is ready when it has polled; then the agent, within the long lease that it takes when it stops.
+# Restarts the dead-man first, which is ready after its first poll. The agent then restarts within the long lease that
+# it takes when it stops.
 restart_running() {
   for unit in $running; do systemctl restart "$unit" || return 1; done
 }
 
-leave_release() {
+revert_failed_release() {
   logs="journalctl -u berth-dead-man -u berth-agent"
   [ -n "$before" ] || { fail "Berth failed to start: see $logs"; exit 3; }
   failed=$(readlink "$current")
-  point current "$before"
-  point previous "$earlier"
-  install_its_parts
+  set_link current "$before"
+  set_link previous "$earlier"
+  install_active_release_files
   restart_running || fail "the previous release $before also failed to start: see $logs"
   end_restart_hold
   rm -rf "${releases:?}/$failed"
@@ -92,8 +94,8 @@ leave_release() {
   exit 3
 }
 
-# Hook and units are those of the release in use.
-install_its_parts() {
+# Installs the hook and the units of the active release.
+install_active_release_files() {
   berth=$root$releases/$(readlink "$root$current")
   install_hooks
   install_units
@@ -114,19 +116,19 @@ warn_of_downgrade() {
 warn_of_pushed_policy() {
   pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$state/pushed-policy/followed.json" 2> /dev/null || true)
   [ -n "$pushed" ] || return 0
-  say "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy applies again, and may shut guests down." >&2
-  say "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
+  print_line "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy applies again, and may shut guests down." >&2
+  print_line "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
   is_safe=no
 }
 
 # Only a running agent can rule out stops and cordons. Without its answer, the warning is printed.
 warn_of_stops() {
   [ -e "$state/fleet.json" ] || return 0
-  if live && status=$("$berth/packages/cli/bin/berth.js" status -o json 2> /dev/null < /dev/null); then
+  if is_live_host && status=$("$berth/packages/cli/bin/berth.js" status -o json 2> /dev/null < /dev/null); then
     case $status in *'"GUEST_STOPPED"'* | *'"CORDONED"'*) ;; *) return 0 ;; esac
   fi
-  say "warning: release $1 ignores stops and cordons: it may start stopped guests, and place guests on a cordoned host." >&2
-  say "  See berth status. Start the stopped guests or set them down in policy, and drain the cordoned hosts first." >&2
+  print_line "warning: release $1 ignores stops and cordons: it may start stopped guests, and place guests on a cordoned host." >&2
+  print_line "  See berth status. Start the stopped guests or set them down in policy, and drain the cordoned hosts first." >&2
   is_safe=no
 }
 
@@ -138,12 +140,12 @@ confirm_downgrade() {
   case $answer in [yY]*) ;; *) fail "nothing was changed"; exit 1 ;; esac
 }
 
-# Back to the release before, and with a second call forth again.
-go_back() {
+# Switches to the previous release. A second call switches forward again.
+roll_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
   warn_of_downgrade "$(readlink "$root$releases/previous")" || confirm_downgrade
-  use_release "$(readlink "$root$releases/previous")"
-  install_its_parts
-  restart_both
-  say "release $(readlink "$root$current") is now active"
+  activate_release "$(readlink "$root$releases/previous")"
+  install_active_release_files
+  restart_services
+  print_line "release $(readlink "$root$current") is now active"
 }

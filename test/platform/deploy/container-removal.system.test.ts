@@ -8,7 +8,7 @@ import { startContainerLibvirtd } from "../../support/libvirtd.ts";
 
 const removal = fileURLToPath(new URL("../../../deploy/lib/removal.sh", import.meta.url));
 /** The definitions that set-up.sh provides to the scripts that it sources. */
-const preamble = `set -eu; say() { printf '%s\\n' "$*"; }; fail() { say "$*" >&2; }; root=`;
+const preamble = `set -eu; print_line() { printf '%s\\n' "$*"; }; fail() { print_line "$*" >&2; }; root=`;
 
 it("a forced removal stops only the containers that other hosts will restart", async () => {
   await using libvirtd = await startContainerLibvirtd();
@@ -22,6 +22,6 @@ it("a forced removal stops only the containers that other hosts will restart", a
   }
   const owned = join(directory, "owned-guests");
   writeFileSync(owned, '0 ["ours"]\n');
-  await libvirtd.run("sh", "-c", `${preamble}; . ${removal}; owned=${owned}; switch_off`);
+  await libvirtd.run("sh", "-c", `${preamble}; . ${removal}; owned=${owned}; power_off_guests`);
   expect(await libvirtd.virsh("list", "--name")).toBe("theirs");
 });

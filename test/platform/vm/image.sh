@@ -2,13 +2,13 @@
 # Builds the machine image for the tests in this directory: Debian 12 with its own kernel, systemd, AppArmor, libvirt
 # and QEMU, but without Berth. Needs root, mmdebstrap, e2fsprogs and Debian's mirror, and takes a few minutes.
 #
-#   test/platform/vm/image.sh FOLDER        writes FOLDER/root.img, FOLDER/vmlinuz and FOLDER/initrd.img; the image last
-#   test/platform/vm/image.sh FOLDER xen    the same for a host of Xen, and the hypervisor as FOLDER/xen
+#   test/platform/vm/image.sh DIR        writes DIR/vmlinuz, DIR/initrd.img and, last, DIR/root.img
+#   test/platform/vm/image.sh DIR xen    builds a Xen host, and also writes the hypervisor to DIR/xen
 set -eu
-folder=${1:?name a folder}
+directory=${1:?name a folder}
 hypervisor=${2:-kvm}
-mkdir -p "$folder"
-tree=$folder/tree
+mkdir -p "$directory"
+tree=$directory/tree
 rm -rf "$tree"
 trap 'rm -rf "$tree"' EXIT
 
@@ -22,26 +22,26 @@ case $hypervisor in
 esac
 
 # The initramfs needs only three kernel modules. With all of them, the emulated CPU would take a minute to unpack it.
-early='mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/etc/initramfs-tools/hooks"
+essential_hook='mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/etc/initramfs-tools/hooks"
 printf "MODULES=list\nCOMPRESS=zstd\n" > "$1/etc/initramfs-tools/conf.d/berth"
 printf "#!/bin/sh\n[ \"\$1\" != prereqs ] || exit 0\n. /usr/share/initramfs-tools/hook-functions\nfor m in virtio_pci virtio_blk ext4; do force_load \$m; done\n" > "$1/etc/initramfs-tools/hooks/berth"
 chmod 755 "$1/etc/initramfs-tools/hooks/berth"'
 
 # root has no password, to allow debugging on the console. Only the test machine can reach the VM.
-late='rm -f "$1/etc/machine-id"; : > "$1/etc/machine-id"
+customize_hook='rm -f "$1/etc/machine-id"; : > "$1/etc/machine-id"
 chroot "$1" passwd -q -d root
 printf "[Match]\nMACAddress=52:54:00:bb:00:01\n[Network]\nDHCP=yes\n" > "$1/etc/systemd/network/10-mirror.network"
 printf "nameserver 10.0.2.3\n" > "$1/etc/resolv.conf"
 chroot "$1" systemctl -q enable systemd-networkd'
 
 # Copy this machine's CA certificates, because a machine behind a proxy often has its own CA.
-mmdebstrap --quiet --variant=minbase --include="$packages" --essential-hook="$early" \
+mmdebstrap --quiet --variant=minbase --include="$packages" --essential-hook="$essential_hook" \
   --customize-hook='upload /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' \
-  --customize-hook="$late" bookworm "$tree"
-cp "$(ls "$tree"/boot/vmlinuz-* | tail -n 1)" "$folder/vmlinuz"
-cp "$(ls "$tree"/boot/initrd.img-* | tail -n 1)" "$folder/initrd.img"
+  --customize-hook="$customize_hook" bookworm "$tree"
+cp "$(ls "$tree"/boot/vmlinuz-* | tail -n 1)" "$directory/vmlinuz"
+cp "$(ls "$tree"/boot/initrd.img-* | tail -n 1)" "$directory/initrd.img"
 if [ "$hypervisor" = xen ]; then
-  gzip -dc "$tree"/boot/xen-*-amd64.gz > "$folder/xen"
+  gzip -dc "$tree"/boot/xen-*-amd64.gz > "$directory/xen"
   # libvirt's Xen driver needs a matching CPU model, but the emulated CPU lacks vme, which even the oldest model has.
   sed -i /vme/d "$tree/usr/share/libvirt/cpu_map/x86_486.xml"
   # docs/hypervisors.md requires this AppArmor rule on every Debian 12 host.
@@ -50,5 +50,5 @@ if [ "$hypervisor" = xen ]; then
   chroot "$tree" systemctl -q mask systemd-networkd-wait-online e2scrub_reap systemd-binfmt getty.target timers.target
 fi
 rm -rf "$tree"/boot/* "$tree"/var/cache/apt/archives/*.deb
-mkfs.ext4 -q -L root -d "$tree" "$folder/root.img.new" 6G
-mv "$folder/root.img.new" "$folder/root.img"
+mkfs.ext4 -q -L root -d "$tree" "$directory/root.img.new" 6G
+mv "$directory/root.img.new" "$directory/root.img"

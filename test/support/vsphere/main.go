@@ -1,4 +1,4 @@
-// The simulator of VMware's Go library as a program: main HOST:PORT [vcenter]. It ends with its standard input.
+// Runs govmomi's vSphere simulator until stdin closes. Usage: main HOST:PORT [vcenter]
 package main
 
 import (
@@ -22,10 +22,10 @@ import (
 	"github.com/vmware/govmomi/vim25/types"
 )
 
-// The guests that a host starts with itself, which the library leaves out.
-type bootList struct{ mo.HostAutoStartManager }
+// autoStartManager implements a host's autostart list, which govmomi's simulator lacks.
+type autoStartManager struct{ mo.HostAutoStartManager }
 
-func (list *bootList) ReconfigureAutostart(call *types.ReconfigureAutostart) soap.HasFault {
+func (list *autoStartManager) ReconfigureAutostart(call *types.ReconfigureAutostart) soap.HasFault {
 	if call.Spec.Defaults != nil {
 		list.Config.Defaults = call.Spec.Defaults
 	}
@@ -49,7 +49,7 @@ func main() {
 	defer model.Remove()
 	for _, found := range simulator.Map.All("HostSystem") {
 		host := found.(*simulator.HostSystem)
-		list := &bootList{}
+		list := &autoStartManager{}
 		list.Self = types.ManagedObjectReference{Type: "HostAutoStartManager", Value: "boot-list-" + host.Self.Value}
 		simulator.Map.Put(list)
 		host.ConfigManager.AutoStartManager = &list.Self
@@ -62,15 +62,15 @@ func main() {
 	io.Copy(io.Discard, os.Stdin)
 }
 
-// One that is signed by itself, as a new ESX host has it.
+// certificate returns a self-signed certificate, like that of a new ESX host.
 func certificate(listen string) tls.Certificate {
 	host, _, err := net.SplitHostPort(listen)
 	must(err)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
-	about := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IPAddresses: []net.IP{net.ParseIP(host)}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
-	raw, err := x509.CreateCertificate(rand.Reader, about, about, &key.PublicKey, key)
+	raw, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	must(err)
 	return tls.Certificate{Certificate: [][]byte{raw}, PrivateKey: key}
 }

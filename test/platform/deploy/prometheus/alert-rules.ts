@@ -3,8 +3,8 @@
 import type { FindingRule } from "@berth/agent/status/findings/finding";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 
-const head = `# Alerts for a fleet of Berth, one for each finding that an operator should hear of. They are made from the table that \`berth status\` reads.
-# Prometheus takes them by "rule_files". A fleet-wide finding is one alert, however many hosts tell it.
+const head = `# Berth's alert rules, generated from the findings of \`berth status\`. List this file under "rule_files" in Prometheus.
+# A fleet-wide finding raises one alert, however many hosts report it.
 `;
 
 export function alertName(code: string): string {

@@ -1,10 +1,11 @@
-# The Debian package, on the machine that runs Ansible (deploy/deb.sh builds it).
+# Path of the Debian package on the control node. deploy/deb.sh builds it.
 berth_package: ""
-# A policy file, or a folder with a promises.cf, there; the same for every host. Empty: what lies in /etc/berth/policy stays.
+# Path of a policy file, or of a directory with a promises.cf, on the control node. All hosts get the same policy.
+# Empty: /etc/berth/policy is left unchanged.
 berth_policy: ""
 # Keys of /etc/berth/conf.d/ansible.yaml (docs/configuration.md).
 berth_config: {}
-# The host that founds the fleet and keeps its key.
+# The host that creates the fleet and keeps the fleet key.
 berth_founder: "{{ ansible_play_hosts_all | first }}"
 berth_profile: lan
 # Options of `berth fleet join` for this host, such as --witness.

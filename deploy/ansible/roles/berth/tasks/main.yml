@@ -14,7 +14,7 @@
     dest: /var/cache/berth.deb
     mode: "0644"
 
-# An older package is installed too: that is the way back.
+# Downgrades are allowed, so that the role can also roll back.
 - name: Install or upgrade Berth
   ansible.builtin.apt:
     deb: /var/cache/berth.deb
@@ -33,7 +33,7 @@
   register: berth_settings
   when: berth_config | length > 0
 
-# Both read it when they start. Guests run on, and where neither runs yet, nothing happens.
+# Both services read the configuration at start-up. Guests keep running, and inactive services are not started.
 - name: Restart Berth to apply the configuration
   ansible.builtin.command:
     cmd: systemctl try-restart {{ item }}
@@ -77,7 +77,7 @@
   no_log: true
   when: not berth_fleet.stat.exists
 
-# The next host is not touched before this one renews its lease again. The long lease of a restart does not show that.
+# Continue with the next host only when this one renews its lease again. A restart's long lease does not prove that.
 - name: Wait until this host holds its lease
   ansible.builtin.command:
     cmd: berth status -o json
