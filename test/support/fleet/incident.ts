@@ -29,7 +29,7 @@ export interface Outcome {
   readonly mayEnd?: readonly string[];
   /** Tolerated total time with two executing copies of a guest. @default 0 */
   readonly overlapMaxMs?: number;
-  /** Time allowed from the fault until each guest is on exactly one host. @default {@link failoverBoundMs} */
+  /** Time allowed from the fault until each guest is on exactly one host. @default {@link takeoverBoundMs} */
   readonly withinMs?: number;
   /** Guests that must have executed without interruption. @default none */
   readonly undisturbed?: readonly string[];

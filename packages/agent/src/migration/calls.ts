@@ -44,7 +44,7 @@ const tuning = z.object({
 
 const image = z.object({
   path,
-  /** The image's identity across hosts (`DiskIdentity.name`). */
+  /** The image's identity across hosts (`ClassifiedDisk.identity`). */
   name: text.optional(),
   local: z.boolean(),
   isFile: z.boolean(),
