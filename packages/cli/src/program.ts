@@ -3,7 +3,7 @@ import { type CommandEntry, commandGroups, commandTable } from "./command-table.
 import { resolveGuestArguments } from "./core/guest-arguments.ts";
 import { choiceOption } from "./core/options.ts";
 import type { Session } from "./core/session.ts";
-import { colourModes } from "./output/color.ts";
+import { colorModes } from "./output/color.ts";
 import { version } from "./version.ts";
 
 /** Every subcommand is registered with its name and summary, but only those that `wanted` selects are loaded. */
@@ -14,7 +14,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     .helpOption("-h, --help", "show this help")
     .commandsGroup("Service and integration commands:")
     .helpCommand("help [command]", "show the help of a command")
-    .addOption(choiceOption("--color <when>", "when to color the output", colourModes).default("auto"))
+    .addOption(choiceOption("--color <when>", "when to color the output", colorModes).default("auto"))
     .configureHelp({ styleTitle: (title) => title, showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => session.terminal.stdout.write(text),

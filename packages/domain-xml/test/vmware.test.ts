@@ -27,7 +27,7 @@ describe("a vSphere guest", () => {
       rootOf(guest("<vcpu>2</vcpu><os firmware='efi'><type>hvm</type></os>", devices)),
     );
     expect(errors).toEqual([]);
-    expect(machine).toMatchObject({ memoryMib: 64, vcpus: 2, firmware: "efi", cards: [{ model: "vmxnet3" }] });
+    expect(machine).toMatchObject({ memoryMib: 64, vcpus: 2, firmware: "efi", nics: [{ model: "vmxnet3" }] });
     // Unit 7 of a SCSI bus is its controller.
     expect(machine.drives.map(({ controller, unit }) => [controller, unit])).toEqual([
       [0, 8],

@@ -205,7 +205,7 @@ export class PeerEngine {
     this.#tickPaths(now);
     if (guards.pullGaps) for (const record of this.#records.values()) this.#pullGaps(record, now);
     const unreachable = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
-    this.#deps.lan?.tick(now, { heard: others.length - unreachable.length, all: others.length });
+    this.#deps.lan?.tick(now, { reachable: others.length - unreachable.length, all: others.length });
     this.#names.tick(now, unreachable);
     this.#dialer.tick(others);
     if (now - this.#guardedMs < guardMs * timeoutScale(others.length)) return;

@@ -85,7 +85,7 @@ export function comparesDefinition(intent: GuestIntent): boolean {
 }
 
 export function seedPath(promise: GuestPromise, settings: PlannerSettings): string {
-  return `${settings.volumeFolder}/${promise.name}.seed.iso`;
+  return `${settings.volumeDirectory}/${promise.name}.seed.iso`;
 }
 
 /** Returns the path of the disk that `env_disk` and `env_baseline` describe, or `undefined` if neither is stated. */
@@ -94,10 +94,10 @@ export function volumePath(promise: GuestPromise, settings: PlannerSettings): st
   if (spec !== undefined || (diskMb === undefined && baseline === undefined)) return undefined;
   const { name, type } = promise;
   if (type === "esx") return `[${settings.datastore}] ${name}/${name}.vmdk`;
-  return `${settings.volumeFolder}/${name}.qcow2`;
+  return `${settings.volumeDirectory}/${name}.qcow2`;
 }
 
 export function withDefaultVolumeDirectory(settings: PlannerSettings): PlannerSettings {
-  const { volumeFolder } = defaultPlannerSettings;
-  return settings.volumeFolder === volumeFolder ? settings : { ...settings, volumeFolder };
+  const { volumeDirectory } = defaultPlannerSettings;
+  return settings.volumeDirectory === volumeDirectory ? settings : { ...settings, volumeDirectory };
 }

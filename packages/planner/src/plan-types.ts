@@ -11,7 +11,7 @@ export interface PlannerSettings {
   /** The goal of `create` and `running` where the guest may not run. @default "down", which frees the host's memory */
   readonly notOwnedState: "down" | "suspended";
   /** Absolute path for the disks of guests built from resources. @default "/var/lib/libvirt/images", as in libvirt */
-  readonly volumeFolder: string;
+  readonly volumeDirectory: string;
   /** vSphere datastore for the disks of guests built from resources. @default "datastore1", as on a new ESX host */
   readonly datastore: string;
   /** Mixed into derived UUIDs and MAC addresses, so that two fleets on one network differ. @default "" */
@@ -21,7 +21,7 @@ export interface PlannerSettings {
 export const defaultPlannerSettings: PlannerSettings = {
   shutdownTimeoutMs: 60_000,
   notOwnedState: "down",
-  volumeFolder: "/var/lib/libvirt/images",
+  volumeDirectory: "/var/lib/libvirt/images",
   datastore: "datastore1",
   identitySeed: "",
 };

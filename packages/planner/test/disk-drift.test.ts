@@ -176,7 +176,7 @@ describe("a guest built from resources", () => {
     const made = planPass(model, {
       promises: [promise],
       ownership,
-      settings: { ...defaultPlannerSettings, volumeFolder: volumeDirectory },
+      settings: { ...defaultPlannerSettings, volumeDirectory },
     });
     performPlan(model, made);
     return made.items[0];

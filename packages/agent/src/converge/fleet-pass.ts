@@ -241,8 +241,8 @@ function isGuest({ kind }: EnvironmentPromise): boolean {
 
 /** A guest that should run but does not is reported as failed, even if convergence cannot repair it. */
 function withReason(report: PromiseReport, view: GuestView | undefined): PromiseReport {
-  const trouble = report.kind === "guest" && report.outcome === "kept" ? view?.trouble : undefined;
-  if (trouble !== undefined) return { ...report, outcome: "failed", reason: trouble };
+  const problem = report.kind === "guest" && report.outcome === "kept" ? view?.trouble : undefined;
+  if (problem !== undefined) return { ...report, outcome: "failed", reason: problem };
   const needsNone = report.kind === "network" || report.reason !== "" || view === undefined;
   return needsNone ? report : { ...report, reason: view.reason };
 }

@@ -51,7 +51,7 @@ body environment_interface ${label}
 }
 
 export function writtenPaths(promise: GuestPromise, volumeDirectory: string): readonly string[] {
-  const built = volumePath(promise, { ...defaultPlannerSettings, volumeFolder: volumeDirectory });
+  const built = volumePath(promise, { ...defaultPlannerSettings, volumeDirectory });
   if (built !== undefined) return [built];
   return promisedDefinition(promise).disks.flatMap(({ exclusive, place }) => (exclusive ? [place] : []));
 }

@@ -9,7 +9,7 @@ export function plannerSettings(config: BerthConfig): PlannerSettings {
     shutdownTimeoutMs,
     notOwnedState,
     identitySeed,
-    volumeFolder: config.volumeDir,
+    volumeDirectory: config.volumeDir,
     ...(datastore === undefined ? {} : { datastore: decodeURIComponent(datastore) }),
   };
 }

@@ -14,7 +14,7 @@ export interface OutcomeInput {
 }
 
 export function reportItem({ item, result, violation, explain }: OutcomeInput): PromiseReport {
-  const { outcome, reason, failure } = judge(item, result, violation);
+  const { outcome, reason, failure } = classify(item, result, violation);
   return {
     ...baseReport(item.promise, outcome, reason, failure),
     here: item.here,
@@ -51,13 +51,17 @@ export function reportUnplanned(
   return { ...baseReport(promise, outcome, reason, failure), here: "", steps: [], pending: [], warnings: [] };
 }
 
-interface Judgement {
+interface Classification {
   readonly outcome: Outcome;
   readonly reason: string;
   readonly failure?: FailureReport;
 }
 
-function judge(item: PromisePlan, result: ItemResult | undefined, violation: PlanViolation | undefined): Judgement {
+function classify(
+  item: PromisePlan,
+  result: ItemResult | undefined,
+  violation: PlanViolation | undefined,
+): Classification {
   if (violation !== undefined) {
     const isOwn = violation.name === item.promise.name;
     const message = isOwn

@@ -5,7 +5,7 @@ import type { PollResult } from "./host-hypervisors.ts";
 
 export interface ObserverDependencies {
   readonly poll: () => Promise<PollResult>;
-  readonly onPoll: (look: PollResult) => void;
+  readonly onPoll: (result: PollResult) => void;
   /** Called after every poll with the reason why a hypervisor did not respond, or with undefined if all did. */
   readonly onReachability: (problem: string | undefined) => void;
   readonly idleMs: () => number;
@@ -58,7 +58,7 @@ export class Observer {
     this.#order.begin();
     const began = performance.now();
     const found = await this.#deps.poll().then(
-      (look) => ({ look }),
+      (result) => ({ look: result }),
       (error: unknown) => ({ problem: reasonOf(error) }),
     );
     if (this.#stopped) return;

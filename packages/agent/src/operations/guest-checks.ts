@@ -65,13 +65,13 @@ type Demand = keyof typeof demands;
 
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
-  if (!on.heard) return `it is unreachable (${on.silence})`;
+  if (!on.isReachable) return `it is unreachable (${on.silence})`;
   const context = {
     snapshot,
     guest,
     on,
     known: knownGuests(snapshot).get(guest),
-    heard: reachabilityByHost(snapshot),
+    reachability: reachabilityByHost(snapshot),
   };
   const steps = [...explainPolicy(context), ...explainProtection(context)];
   const { checks, tolerates } = demands[demand];

@@ -39,14 +39,14 @@ export function isForWitness({ snapshot, host, strict, remote }: Context): boole
 export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
   const status = strict ? requireHost(host, snapshot) : reachabilityByHost(snapshot).get(host);
   if (status === undefined) return;
-  const { self, heard, peer, heardBy } = status;
+  const { self, isReachable, peer, heardBy } = status;
   if (self) throw refusal(`${host} is this host: it cannot be fenced while it runs`);
   if (heardBy.length > 0)
     throw refusal(
       `${host} is reachable from ${heardBy.join(", ")}, though not from ${snapshot.self}: its guests may be running`,
       `Check the link between ${snapshot.self} and ${host}. If ${host} has just failed, try again in a few seconds.`,
     );
-  if (heard || peer?.state === "incompatible")
+  if (isReachable || peer?.state === "incompatible")
     throw refusal(
       `${host} is reachable: it is not dead, and its guests may be running`,
       `To move its guests safely: berth drain ${host}`,
@@ -67,7 +67,7 @@ export function requireReachable(host: HostId, snapshot: AgentSnapshot): void {
 }
 
 export function unreachableHosts(snapshot: AgentSnapshot): HostId[] {
-  return [...reachabilityByHost(snapshot).values()].filter(({ heard }) => !heard).map(({ host }) => host);
+  return [...reachabilityByHost(snapshot).values()].filter(({ isReachable }) => !isReachable).map(({ host }) => host);
 }
 
 export function deadOptions(hosts: readonly HostId[]): string {
@@ -77,7 +77,7 @@ export function deadOptions(hosts: readonly HostId[]): string {
 function reachableVoters(snapshot: AgentSnapshot): HostId[] {
   return snapshot.claims.config.voters
     .map(({ host }) => host)
-    .filter((host) => reachabilityByHost(snapshot).get(host)?.heard);
+    .filter((host) => reachabilityByHost(snapshot).get(host)?.isReachable);
 }
 
 export function hasQuorum(snapshot: AgentSnapshot): boolean {

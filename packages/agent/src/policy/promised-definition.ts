@@ -28,9 +28,9 @@ export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): Pro
   return found;
 }
 
-function read(promise: GuestPromise, given?: XmlParse): PromisedDefinition {
+function read(promise: GuestPromise, provided?: XmlParse): PromisedDefinition {
   const { spec, memoryKib } = promise.resources;
-  const parse = spec === undefined || spec.problem !== undefined ? undefined : (given ?? parseXml(spec.xml));
+  const parse = spec === undefined || spec.problem !== undefined ? undefined : (provided ?? parseXml(spec.xml));
   if (parse?.ok !== true) return { isStated: false, uuid: undefined, memoryKib, disks: [] };
   const { root } = parse;
   return {

@@ -54,7 +54,7 @@ function builtRequirements({ promise, volumePath, ownXml, isWaived, mayHaveRun }
   if (promise.login) others.push({ kind: "seed-tool" });
   // A guest that is defined here may keep its disk in an earlier volume directory.
   if (volumePath === undefined || ownXml !== undefined) return others;
-  const unless = `${defaultPlannerSettings.volumeFolder}/${promise.name}.qcow2`;
+  const unless = `${defaultPlannerSettings.volumeDirectory}/${promise.name}.qcow2`;
   if (mayHaveRun && !isWaived)
     return [{ kind: "path", what: "disk", path: volumePath, unless, disk: "vda" }, ...others];
   if (!baseline?.startsWith("/")) return others;

@@ -86,7 +86,7 @@ export class ReadinessCheck {
       .map(({ name }) => name)
       .filter((name) => domains.byName.has(name) && startCheck.recordOf(name)?.applied !== false);
     const own = defined.length === 0 ? undefined : await (await hypervisors.of(first)).domainXml(defined, "inactive");
-    const [settings, host] = [{ ...defaultPlannerSettings, volumeFolder: config.volumeDir }, diskHost()];
+    const [settings, host] = [{ ...defaultPlannerSettings, volumeDirectory: config.volumeDir }, diskHost()];
     const subjects = await mapInSlices(promises, (promise) => {
       const view = ownership.guest(promise.name);
       return this.#subject(fit, host, {

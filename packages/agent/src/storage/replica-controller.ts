@@ -162,12 +162,12 @@ export class ReplicaController implements Service {
     const waiting = owned.find((guest) => !this.#replicas(guest).isConfirmed(resource));
     if (waiting === undefined) return { kind: "recorded" };
     const replicas = this.#replicas(waiting);
-    const isRefused = replicas.mayRecord && replicas.mark(resource, this.#grounds(waiting)) === undefined;
+    const isRefused = replicas.mayRecord && replicas.mark(resource, this.#evidence(waiting)) === undefined;
     // A guest that has just started or migrated here appears only in the next poll, so its request stays pending.
     if (
       isRefused &&
       (this.#promoting.has(waiting) ||
-        this.#grounds(waiting).isRunning ||
+        this.#evidence(waiting).isRunning ||
         ownership.guest(waiting)?.phase !== "starting")
     )
       return { kind: "refused", why: `${waiting}: ${replicas.obstacle(resource)}` };
@@ -189,7 +189,7 @@ export class ReplicaController implements Service {
   async #recordAlone(guest: GuestId, resource: string): Promise<void> {
     await this.#deps.recorder
       .amendReplicas(guest, async () => {
-        const marked = this.#replicas(guest).mark(resource, this.#grounds(guest));
+        const marked = this.#replicas(guest).mark(resource, this.#evidence(guest));
         return marked === undefined ? [] : [marked];
       })
       .catch((error: unknown) =>
@@ -241,7 +241,7 @@ export class ReplicaController implements Service {
     this.#observing.add(guest);
     try {
       await this.#observe(guest, replicaReader.disksOfRecord(record), (_, { isUnmanaged }) => {
-        const { isRunning } = this.#grounds(guest);
+        const { isRunning } = this.#evidence(guest);
         return { isRunning, isCleared: isRunning && isUnmanaged };
       });
       this.#problems.delete(guest);
@@ -256,22 +256,22 @@ export class ReplicaController implements Service {
   async #observe(
     guest: GuestId,
     disks: readonly ClassifiedDisk[],
-    groundsOf: (replicas: Replicas, pair: ReplicaPair) => ReplicaEvidence,
+    evidenceOf: (replicas: Replicas, pair: ReplicaPair) => ReplicaEvidence,
   ): Promise<ReplicaPairs> {
     const { recorder, replicaReader } = this.#deps;
     let pairs: ReplicaPairs = new Map();
     const decide = async (): Promise<RecordedReplicas[]> => {
       pairs = await replicaReader.read(disks);
       const replicas = this.#replicas(guest);
-      return [...pairs].flatMap(([name, pair]) => replicas.observe(name, pair, groundsOf(replicas, pair)) ?? []);
+      return [...pairs].flatMap(([name, pair]) => replicas.observe(name, pair, evidenceOf(replicas, pair)) ?? []);
     };
     // A running guest's devices all exist, so the guest no longer uses a resource that is not among them.
-    const isRetained = (resource: string) => pairs.has(resource) || !this.#grounds(guest).isRunning;
+    const isRetained = (resource: string) => pairs.has(resource) || !this.#evidence(guest).isRunning;
     await recorder.amendReplicas(guest, decide, isRetained);
     return pairs;
   }
 
-  #grounds(guest: GuestId): ReplicaEvidence {
+  #evidence(guest: GuestId): ReplicaEvidence {
     const { domains, ownership } = this.#deps;
     const isRunning =
       isActive(domains.byName.get(guest)?.state ?? "shutoff") && ownership.guest(guest)?.hasStaleCopy !== true;

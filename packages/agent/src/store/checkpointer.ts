@@ -15,10 +15,10 @@ export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 
 const freeBytesMin = 4_194_304;
 
 export interface CheckpointerDependencies {
-  readonly folder: string;
+  readonly directory: string;
   /** Undefined if the disk is too full to open LevelDB. */
   readonly level: Pick<Level<string, string>, "batch" | "close"> | undefined;
-  readonly spare: Pick<SpareFiles, "save" | "clear" | "keepRoom" | "close">;
+  readonly spare: Pick<SpareFiles, "save" | "clear" | "reserveSpace" | "close">;
 }
 
 export class Checkpointer {
@@ -28,8 +28,8 @@ export class Checkpointer {
   /** Whether the spare files hold the authoritative state. */
   #isSaved = false;
 
-  constructor({ folder, level, spare }: CheckpointerDependencies) {
-    this.#directory = folder;
+  constructor({ directory, level, spare }: CheckpointerDependencies) {
+    this.#directory = directory;
     this.#level = level;
     this.#spare = spare;
   }
@@ -55,7 +55,7 @@ export class Checkpointer {
   }
 
   async reserveSpace({ bytes }: StoreContents): Promise<void> {
-    await this.#spare.keepRoom(bytes);
+    await this.#spare.reserveSpace(bytes);
   }
 
   async close(): Promise<void> {

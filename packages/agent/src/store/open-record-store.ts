@@ -47,7 +47,7 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
       saved === undefined
         ? await levelContents(path, marker, options.scratch ?? "/dev/shm")
         : savedContents(path, saved, marker);
-    const checkpointer = new Checkpointer({ folder: directory, level, spare });
+    const checkpointer = new Checkpointer({ directory, level, spare });
     opened.splice(1, 1, checkpointer);
     const replay = replayOf(contents, await log.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);

@@ -57,7 +57,7 @@ export class SpareFiles {
   }
 
   /** Preallocates as much as the disk allows. A shortfall surfaces in `save`. */
-  async keepRoom(bytes: number): Promise<void> {
+  async reserveSpace(bytes: number): Promise<void> {
     // Double the size, because quotes are escaped inside JSON strings.
     const wanted = Math.max(bytesMin, Math.ceil((bytes * 2) / bytesMin) * bytesMin);
     for (const file of this.#files) {

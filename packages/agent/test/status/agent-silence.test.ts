@@ -1,6 +1,6 @@
 import type { PingResult } from "@berth/drivers/guest-probes";
 import { expect, test } from "vitest";
-import { type Excuses, judgeSilence, noSilence, type SilenceInput } from "../../src/status/health/agent-silence.ts";
+import { type Excuses, evaluateSilence, noSilence, type SilenceInput } from "../../src/status/health/agent-silence.ts";
 
 const excuses: Excuses = {
   isPaused: false,
@@ -10,7 +10,7 @@ const excuses: Excuses = {
   isStorageLost: false,
   isHypervisorDown: false,
 };
-const ping = (result: PingResult, second: number) => ({ ping: { result, askedMs: second * 1_000 } });
+const ping = (result: PingResult, second: number) => ({ ping: { result, sentMs: second * 1_000 } });
 
 /** The timeout is 30 s and the guest agent responds until second 9. `change` returns null to skip an evaluation. */
 function restartAt(change: (second: number) => Partial<SilenceInput> | null | false = () => false): number | undefined {
@@ -19,7 +19,7 @@ function restartAt(change: (second: number) => Partial<SilenceInput> | null | fa
     const changed = change(second);
     if (changed === null) continue;
     const usual = { nowMs: second * 1_000, timeoutMs: 30_000, excuses };
-    const verdict = judgeSilence(silence, {
+    const verdict = evaluateSilence(silence, {
       ...usual,
       ...ping(second < 10 ? "answered" : "silent", second - 1),
       ...changed,

@@ -159,7 +159,7 @@ describe("the write-ahead log", () => {
     const contents = new StoreContents({ diskId, commit: 0 });
     const lock = await acquireFileLock(`${path}.lock`, 0);
     const spare = await SpareFiles.open([join(path, "spare.a"), join(path, "spare.b")], diskId);
-    const checkpointer = new Checkpointer({ folder: join(path, "level"), level, spare });
+    const checkpointer = new Checkpointer({ directory: join(path, "level"), level, spare });
     const store = new LevelRecordStore({ path, level: checkpointer, journal, contents, lock, founded: false });
     for (let epoch = 1; epoch <= halfPages + 5; epoch += 1) await store.put([owned(`web${epoch}`, epoch)]);
     expect(batches).toBe(1);

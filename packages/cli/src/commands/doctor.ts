@@ -39,7 +39,7 @@ const findingView: ListView<Finding> = {
   kind: "HostCheckList",
   columns: [
     { title: "PART", cell: ({ part }) => part },
-    { title: "HEALTH", cell: ({ health }) => health, coloured: true },
+    { title: "HEALTH", cell: ({ health }) => health, colored: true },
     { title: "WHAT", cell: ({ text }) => text },
   ],
   name: ({ part }) => part,

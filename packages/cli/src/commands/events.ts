@@ -71,7 +71,7 @@ const eventView: ListView<EventItem> = {
   kind: "EventList",
   columns: [
     { title: "TIME", cell: ({ at }) => at },
-    { title: "LEVEL", cell: ({ level }) => level, coloured: true },
+    { title: "LEVEL", cell: ({ level }) => level, colored: true },
     { title: "CODE", cell: ({ code }) => code },
     { title: "ABOUT", cell: about },
     { title: "LIFE", cell: ({ life }) => String(life), wide: true },

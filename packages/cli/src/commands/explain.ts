@@ -64,7 +64,7 @@ interface Row extends ExplainStep {
 
 const columns: readonly Column<Row>[] = [
   { title: "CHECK", cell: ({ check }) => check },
-  { title: "ANSWER", cell: ({ verdict }) => verdict, coloured: true },
+  { title: "ANSWER", cell: ({ verdict }) => verdict, colored: true },
   { title: "WHY", cell: ({ text, decides }) => (decides ? `${text}   <- decides` : text) },
 ];
 

@@ -23,7 +23,7 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(
       async (_driver: string, guest: string, operation: string, subOperation: string, _extra, options: Options) => {
-        const { requestHookVerdict } = await import("@berth/agent/api/hook/hook-answer");
+        const { requestHookVerdict } = await import("@berth/agent/api/hook/hook-client");
         const { agent, config } = await settings(options, session);
         const { stateDir } = config;
         const verdict = await requestHookVerdict({

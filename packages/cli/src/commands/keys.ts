@@ -4,10 +4,10 @@ import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
-import { givenToken } from "../membership/given-token.ts";
 import { defineKeyCopies } from "../membership/key-commands.ts";
 import { removeMember } from "../membership/member-commands.ts";
 import { type ForceOptions, recordDone } from "../membership/preconditions.ts";
+import { readToken } from "../membership/token-input.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { version } from "../version.ts";
@@ -98,7 +98,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   if (options.hostKey !== undefined) {
     const { rekeyHost } = await import("@berth/agent/membership/join-fleet");
     const { self } = await rekeyHost(stateDir, {
-      token: await givenToken(options.hostKey, session),
+      token: await readToken(options.hostKey, session),
       release: version,
       nowMs: session.terminal.nowMs,
       waitMs: parsePeriod("--wait", options.wait) * 1_000,

@@ -7,7 +7,7 @@ import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { hasAgentUnit, startAgentUnit } from "../membership/agent-unit.ts";
 import { addAddressOptions, enterFleet, type JoinOptions } from "../membership/entry-commands.ts";
-import { tokenSources } from "../membership/given-token.ts";
+import { tokenSources } from "../membership/token-input.ts";
 
 export function define(command: Command, session: Session): void {
   addAddressOptions(command.argument("[token]", tokenSources))

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import type { Command } from "commander";
-import { type Colour, type ColourMode, type Painter, painter, wantsColour } from "../output/color.ts";
+import { type Color, type ColorMode, type Painter, painter, wantsColor } from "../output/color.ts";
 import { type ListOptions, type ListView, type OutputFormat, renderList } from "../output/list-view.ts";
 import { printableLines } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";
@@ -28,7 +28,7 @@ export class Session {
   readonly wholeProgram: SessionDependencies["wholeProgram"];
   readonly host: string = hostname();
   exitCode: ExitCode = exitCodes.fine;
-  private colourMode: ColourMode = "auto";
+  private colorMode: ColorMode = "auto";
 
   constructor(deps: SessionDependencies) {
     this.terminal = deps.terminal;
@@ -37,12 +37,12 @@ export class Session {
   }
 
   useOptionsOf(command: Command): void {
-    const { color } = command.optsWithGlobals<{ color?: ColourMode }>();
-    this.colourMode = color ?? "auto";
+    const { color } = command.optsWithGlobals<{ color?: ColorMode }>();
+    this.colorMode = color ?? "auto";
   }
 
   get paint(): Painter {
-    return painter(this.wantsColourOn(this.terminal.stdout));
+    return painter(this.wantsColorOn(this.terminal.stdout));
   }
 
   /** Maximum table width in characters; undefined if stdout is not a terminal. */
@@ -57,8 +57,8 @@ export class Session {
   }
 
   /** Writes a note, warning or error to stderr. Control characters are escaped before color is applied. */
-  note(text: string, colour?: Colour): void {
-    this.terminal.stderr.write(`${painter(this.wantsColourOn(this.terminal.stderr))(colour, printableLines(text))}\n`);
+  note(text: string, color?: Color): void {
+    this.terminal.stderr.write(`${painter(this.wantsColorOn(this.terminal.stderr))(color, printableLines(text))}\n`);
   }
 
   async list<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<void> {
@@ -84,9 +84,9 @@ export class Session {
     );
   }
 
-  private wantsColourOn(sink: TextSink): boolean {
-    return wantsColour({
-      mode: this.colourMode,
+  private wantsColorOn(sink: TextSink): boolean {
+    return wantsColor({
+      mode: this.colorMode,
       noColor: this.terminal.environment.NO_COLOR,
       term: this.terminal.environment.TERM,
       isTerminal: sink.isTerminal,

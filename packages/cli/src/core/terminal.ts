@@ -1,5 +1,5 @@
 import { fstatSync, statSync, writeSync } from "node:fs";
-import { isAskedByScript } from "./asked-by-script.ts";
+import { isRunByScript } from "./script-detection.ts";
 
 /** The command's I/O and environment, which tests replace. Data goes to `stdout`, and everything else to `stderr`. */
 export interface Terminal {
@@ -39,7 +39,7 @@ export function processTerminal(): Terminal {
     nowMs: Date.now,
     interruptSignal,
     // Avoids `process.stdin`: once it has been accessed, a synchronous read from a pipe fails instead of blocking.
-    ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isAskedByScript()
+    ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isRunByScript()
       ? { prompter: { ask: askOnTerminal, countDown: countDownOnTerminal } }
       : {}),
   };

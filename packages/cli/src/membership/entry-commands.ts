@@ -8,9 +8,9 @@ import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
-import { givenToken, tokenSources } from "./given-token.ts";
 import { recordDone } from "./preconditions.ts";
 import { profileNames } from "./profile-command.ts";
+import { readToken, tokenSources } from "./token-input.ts";
 import { type CreatedToken, noteTokens, tokenDetails } from "./token-text.ts";
 
 interface EntryOptions extends FleetOptions, OutcomeOptions {
@@ -138,7 +138,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
 
 /** Does not start the agent. @throws the errors of the agent's `joinFleet` */
 export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
-  const token = await givenToken(typed, session);
+  const token = await readToken(typed, session);
   const stateDir = await stateDirOf(options, session);
   const agent = await import("@berth/agent/membership/join-fleet");
   const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;

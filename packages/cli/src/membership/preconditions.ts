@@ -71,16 +71,16 @@ export async function refuseIfBlocked(
   options: FleetOptions,
   session: Session,
 ): Promise<void> {
-  const { host, act, remedy } = what;
-  if (forceOptions.force === true) return recordForced(act, forceOptions, options, session);
+  const { host, act: action, remedy } = what;
+  if (forceOptions.force === true) return recordForced(action, forceOptions, options, session);
   const blockers = await removalBlockers(host, options, session);
   if (blockers.length === 0) return;
-  throw new CliError("REFUSED", `${act}: refused, because ${blockers.join(" and ")}`, { remedy });
+  throw new CliError("REFUSED", `${action}: refused, because ${blockers.join(" and ")}`, { remedy });
 }
 
 /** Records a forced action in the audit trail. @throws CliError USAGE without a reason */
 export async function recordForced(
-  act: string,
+  action: string,
   { reason, operator }: ForceOptions,
   options: FleetOptions,
   session: Session,
@@ -88,11 +88,11 @@ export async function recordForced(
   if (reason === undefined || reason.trim() === "") {
     throw new CliError("USAGE", "--force requires --reason TEXT, for the audit trail");
   }
-  await recordDone(act, { reason, operator: operatorName(operator, session) }, options, session);
+  await recordDone(action, { reason, operator: operatorName(operator, session) }, options, session);
 }
 
 export async function recordDone(
-  act: string,
+  action: string,
   { reason, operator }: ForceOptions,
   options: FleetOptions,
   session: Session,
@@ -102,7 +102,7 @@ export async function recordDone(
   appendAudit(await stateDirOf(options, session), {
     at,
     operator: operator ?? requesterName(session),
-    act,
+    act: action,
     reason: reason ?? "",
   });
 }

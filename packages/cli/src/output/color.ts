@@ -1,10 +1,10 @@
 /** Color never carries information that the text lacks. */
 
-export const colourModes = ["auto", "always", "never"] as const;
-export type ColourMode = (typeof colourModes)[number];
+export const colorModes = ["auto", "always", "never"] as const;
+export type ColorMode = (typeof colorModes)[number];
 
-export interface ColourConditions {
-  readonly mode: ColourMode;
+export interface ColorConditions {
+  readonly mode: ColorMode;
   /** Value of `NO_COLOR`; any non-empty string disables color (no-color.org). */
   readonly noColor: string | undefined;
   /** Value of `TERM`; `dumb` disables color. */
@@ -12,24 +12,23 @@ export interface ColourConditions {
   readonly isTerminal: boolean;
 }
 
-export function wantsColour(conditions: ColourConditions): boolean {
+export function wantsColor(conditions: ColorConditions): boolean {
   if (conditions.mode !== "auto") return conditions.mode === "always";
   if (conditions.noColor !== undefined && conditions.noColor !== "") return false;
   return conditions.isTerminal && conditions.term !== "dumb";
 }
 
 const sequences = { red: 31, green: 32, yellow: 33, cyan: 36, bold: 1, dim: 2 } as const;
-export type Colour = keyof typeof sequences;
+export type Color = keyof typeof sequences;
 
-export type Painter = (colour: Colour | undefined, text: string) => string;
+export type Painter = (color: Color | undefined, text: string) => string;
 
 export function painter(enabled: boolean): Painter {
-  if (!enabled) return (_colour, text) => text;
-  return (colour, text) =>
-    colour === undefined || text === "" ? text : `\u001b[${sequences[colour]}m${text}\u001b[0m`;
+  if (!enabled) return (_color, text) => text;
+  return (color, text) => (color === undefined || text === "" ? text : `\u001b[${sequences[color]}m${text}\u001b[0m`);
 }
 
-const colourOfWord: Readonly<Record<string, Colour>> = {
+const colorByKeyword: Readonly<Record<string, Color>> = {
   running: "green",
   active: "green",
   kept: "green",
@@ -63,6 +62,6 @@ const colourOfWord: Readonly<Record<string, Colour>> = {
 };
 
 /** Only the first word counts, so a reason in parentheses is ignored. */
-export function colourOf(word: string): Colour | undefined {
-  return colourOfWord[word.split(" ", 1)[0] ?? ""];
+export function colorOf(word: string): Color | undefined {
+  return colorByKeyword[word.split(" ", 1)[0] ?? ""];
 }

@@ -1,5 +1,5 @@
 /** Tables have no borders or trailing spaces, so that tools such as `awk` can read them. */
-import { colourOf, type Painter } from "./color.ts";
+import { colorOf, type Painter } from "./color.ts";
 import { printable } from "./printable.ts";
 
 export interface Column<T> {
@@ -8,7 +8,7 @@ export interface Column<T> {
   /** Shown only with `-o wide`. @default false */
   readonly wide?: boolean;
   /** Whether the cells are states, outcomes or severities, which are colored. @default false */
-  readonly coloured?: boolean;
+  readonly colored?: boolean;
 }
 
 export interface TableOptions {
@@ -37,7 +37,7 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
       .join("")
       .trimEnd();
   const lines = (widths === fullWidths ? rows : rows.flatMap((row) => folded(row, widths))).map((row) =>
-    line(row, (text, index) => options.paint(shown[index]?.coloured === true ? colourOf(text) : undefined, text)),
+    line(row, (text, index) => options.paint(shown[index]?.colored === true ? colorOf(text) : undefined, text)),
   );
   if (options.headers) lines.unshift(line(titles, (text) => options.paint("bold", text)));
   return lines.map((text) => `${text}\n`).join("");

@@ -19,7 +19,7 @@ export const fleetGuestView: ListView<GuestItem> = {
   columns: [
     { title: "NAME", cell: ({ name }) => name },
     { title: "HOST", cell: ({ host }) => host ?? "-" },
-    { title: "STATE", cell: guestState, coloured: true },
+    { title: "STATE", cell: guestState, colored: true },
     { title: "PROMISED", cell: promisedCell },
     { title: "OWNER", cell: ({ owner }) => owner ?? "-" },
     { title: "EPOCH", cell: ({ epoch }) => (epoch === 0 ? "-" : String(epoch)), wide: true },
@@ -57,8 +57,8 @@ export const fleetHostView: ListView<HostItem> = {
   columns: [
     { title: "NAME", cell: ({ name }) => name },
     { title: "ROLE", cell: ({ role, hypervisor }) => (hypervisor ? role : `${role}, witness`) },
-    { title: "STATE", cell: hostState, coloured: true },
-    { title: "LEASE", cell: ({ leased }) => booleanCell(leased, "held", "none"), coloured: true },
+    { title: "STATE", cell: hostState, colored: true },
+    { title: "LEASE", cell: ({ leased }) => booleanCell(leased, "held", "none"), colored: true },
     { title: "GUESTS", cell: ({ guests }) => cell(guests) },
     { title: "FREE", cell: ({ memory_free_bytes: free }) => (free === null ? "-" : formatBytes(free)) },
     { title: "VERSION", cell: ({ release }) => release ?? "-" },
@@ -96,7 +96,7 @@ export const claimView: ListView<ClaimItem> = {
   columns: [
     { title: "GUEST", cell: ({ guest }) => guest },
     { title: "OWNER", cell: ({ owner }) => owner ?? "-" },
-    { title: "LIVES", cell: ({ owner_state }) => owner_state, coloured: true },
+    { title: "LIVES", cell: ({ owner_state }) => owner_state, colored: true },
     { title: "EPOCH", cell: ({ epoch }) => String(epoch) },
     { title: "INCARNATION", cell: ({ incarnation }) => String(incarnation) },
     { title: "PHASE", cell: ({ phase }) => phase ?? "-" },
@@ -116,7 +116,7 @@ export const fleetNetworkView: ListView<NetworkItem> = {
   columns: [
     { title: "NAME", cell: ({ name }) => name },
     { title: "HOST", cell: ({ host }) => host },
-    { title: "STATE", cell: ({ state }) => state, coloured: true },
+    { title: "STATE", cell: ({ state }) => state, colored: true },
     { title: "PROMISED", cell: ({ promised }) => promised ?? "-" },
     { title: "AUTOSTART", cell: ({ autostart }) => booleanCell(autostart, "yes", "no") },
     { title: "PERSISTENT", cell: ({ persistent }) => booleanCell(persistent, "yes", "no"), wide: true },
@@ -136,7 +136,7 @@ export const fleetPromiseView: ListView<PromiseItem> = {
     { title: "CLASS", cell: ({ class: hostClass }) => hostClass },
     { title: "MATCHES", cell: holdsOn },
     { title: "NOW", cell: ({ now }) => now },
-    { title: "PASS", cell: ({ outcome }) => outcome ?? "-", coloured: true },
+    { title: "PASS", cell: ({ outcome }) => outcome ?? "-", colored: true },
     { title: "PENDING", cell: ({ pending }) => (pending.length === 0 ? "-" : String(pending.length)) },
     { title: "WHY", cell: ({ reason }) => reason || "-", wide: true },
     { title: "PLACE", cell: ({ place }) => place, wide: true },
@@ -156,7 +156,7 @@ export const peerView: ListView<PeerItem> = {
   columns: [
     { title: "NAME", cell: ({ name }) => name },
     { title: "ROLE", cell: ({ role }) => role },
-    { title: "STATE", cell: ({ state }) => state, coloured: true },
+    { title: "STATE", cell: ({ state }) => state, colored: true },
     { title: "SINCE", cell: ({ state_age_seconds }) => formatDuration(state_age_seconds) },
     { title: "RTT", cell: ({ round_trip_seconds: trip }) => (trip === null ? "-" : `${milliseconds(trip)}ms`) },
     { title: "VERSION", cell: ({ release }) => release ?? "-" },

@@ -9,7 +9,7 @@ export const guestView: ListView<GuestRow> = {
   columns: [
     { title: "NAME", cell: (row) => row.name },
     { title: "TYPE", cell: (row) => row.type },
-    { title: "STATE", cell: (row) => stateOf(row, stateText), coloured: true },
+    { title: "STATE", cell: (row) => stateOf(row, stateText), colored: true },
     { title: "PROMISED", cell: promisedCell },
     { title: "CPUS", cell: ({ observed }) => String(observed?.vcpus.current ?? "-") },
     { title: "MEMORY", cell: ({ observed }) => memoryCell(observed?.memoryKib.current) },

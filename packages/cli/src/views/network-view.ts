@@ -8,7 +8,7 @@ export const networkView: ListView<NetworkRow> = {
   columns: [
     { title: "NAME", cell: (row) => row.name },
     { title: "TYPE", cell: (row) => row.promise?.type ?? `${row.type}_net` },
-    { title: "STATE", cell: (row) => stateOf(row, activity), coloured: true },
+    { title: "STATE", cell: (row) => stateOf(row, activity), colored: true },
     { title: "PROMISED", cell: promisedCell },
     { title: "AUTOSTART", cell: ({ observed }) => yesNo(observed?.autostart) },
     { title: "PERSISTENT", cell: ({ observed }) => yesNo(observed?.persistent), wide: true },

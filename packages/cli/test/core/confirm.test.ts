@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
-import { includesScript } from "../../src/core/asked-by-script.ts";
+import { includesScript } from "../../src/core/script-detection.ts";
 import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
@@ -67,7 +67,7 @@ describe("script detection", () => {
   });
 
   it("distinguishes scripts from interactive use on a real terminal", () => {
-    const module = new URL("../../src/core/asked-by-script.ts", import.meta.url);
+    const module = new URL("../../src/core/script-detection.ts", import.meta.url);
     const probe = `${process.execPath} -p 'require("${module.pathname}").isAskedByScript()'`;
     const onTerminal = (line: string) =>
       execFileSync("script", ["-qec", line, "/dev/null"], { env: { SHELL: "/bin/sh", NO_COLOR: "1" } })

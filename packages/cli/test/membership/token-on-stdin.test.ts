@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
 
 it("waits for a token that arrives late on stdin", async () => {
-  const source = new URL("../../src/membership/given-token.ts", import.meta.url);
+  const source = new URL("../../src/membership/token-input.ts", import.meta.url);
   // Accessing `process.stdin` makes the pipe non-blocking.
   const program = `import { givenToken } from "${source}";
     process.stdin.isTTY;

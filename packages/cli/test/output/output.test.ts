@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { painter, wantsColour } from "../../src/output/color.ts";
+import { painter, wantsColor } from "../../src/output/color.ts";
 import { type ListView, renderList } from "../../src/output/list-view.ts";
 import { printable, printableLines } from "../../src/output/printable.ts";
 import { renderTable } from "../../src/output/table.ts";
@@ -50,7 +50,7 @@ describe("untrusted strings", () => {
   });
 });
 
-describe("wantsColour", () => {
+describe("wantsColor", () => {
   const pipe = { mode: "auto", noColor: undefined, term: "xterm", isTerminal: false } as const;
   it.each([
     [pipe, false],
@@ -61,7 +61,7 @@ describe("wantsColour", () => {
     [{ ...pipe, mode: "always", noColor: "1" } as const, true],
     [{ ...pipe, mode: "never", isTerminal: true } as const, false],
   ])("with %j returns %s", (conditions, expected) => {
-    expect(wantsColour(conditions)).toBe(expected);
+    expect(wantsColor(conditions)).toBe(expected);
   });
 });
 
@@ -77,7 +77,7 @@ const view: ListView<Item> = {
   kind: "GuestList",
   columns: [
     { title: "NAME", cell: ({ name }) => name },
-    { title: "STATE", cell: ({ state }) => state, coloured: true },
+    { title: "STATE", cell: ({ state }) => state, colored: true },
     { title: "NOTE", cell: () => "-", wide: true },
   ],
   name: ({ name }) => `guest/${name}`,

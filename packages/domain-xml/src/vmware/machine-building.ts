@@ -31,7 +31,7 @@ export function buildMachine(request: MachineRequest): XmlElement {
     vcpus: cpus,
     scsi: diskPath === undefined ? new Map() : new Map([[0, "lsilogic"]]),
     drives: diskPath === undefined ? [] : [{ bus: "scsi", controller: 0, unit: 0, kind: "disk", file: diskPath }],
-    cards: network === undefined ? [] : [{ model: "vmxnet3", network, mac }],
+    nics: network === undefined ? [] : [{ model: "vmxnet3", network, mac }],
   });
 }
 

@@ -78,7 +78,7 @@ class MachineReader {
       vcpus: vcpu === undefined ? 1 : Number(textOf(vcpu)),
       scsi: new Map(parts.flatMap((part) => (part.name === "controller" ? this.#controller(part) : []))),
       drives: parts.flatMap((part) => (part.name === "disk" ? this.#drive(part) : [])),
-      cards: parts.flatMap((part) => (part.name === "interface" ? this.#nic(part) : [])),
+      nics: parts.flatMap((part) => (part.name === "interface" ? this.#nic(part) : [])),
     };
   }
 

@@ -18,7 +18,7 @@ export function machineElement(machine: Machine): XmlElement {
       ...[...machine.scsi].map(([index, model]) =>
         newElement("controller", { type: "scsi", index: String(index), model }),
       ),
-      ...machine.cards.map(nicElement),
+      ...machine.nics.map(nicElement),
     ]),
   ]);
 }

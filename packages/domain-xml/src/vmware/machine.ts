@@ -37,7 +37,7 @@ export interface Machine {
   /** SCSI controller models by bus number. */
   readonly scsi: ReadonlyMap<number, ScsiModel>;
   readonly drives: readonly MachineDrive[];
-  readonly cards: readonly MachineNic[];
+  readonly nics: readonly MachineNic[];
 }
 
 const busLimits: Readonly<Record<DriveBus, { readonly drives: number; readonly controllers: number }>> = {

@@ -37,7 +37,7 @@ export interface InventoryMachine {
   readonly machine: Machine;
   readonly controllers: readonly InventoryController[];
   readonly drives: ReadonlyMap<MachineDrive, XmlElement>;
-  readonly cards: ReadonlyMap<MachineNic, XmlElement>;
+  readonly nics: ReadonlyMap<MachineNic, XmlElement>;
 }
 
 export const scsiTypes: Readonly<Record<ScsiModel, string>> = {
@@ -70,7 +70,7 @@ export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap
     return bus === undefined ? [] : [{ bus, index: numberIn(device, "busNumber"), key: numberIn(device, "key") }];
   });
   const drives = new Map(devices.flatMap((device) => driveOf(device, controllers)));
-  const cards = new Map(devices.flatMap((device) => nicOf(device, networkNames)));
+  const nics = new Map(devices.flatMap((device) => nicOf(device, networkNames)));
   const machine: Machine = {
     name: nameOf(found),
     uuid: text("config.uuid").toLowerCase(),
@@ -81,9 +81,9 @@ export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap
     vcpus: Number(text("config.hardware.numCPU")),
     scsi: new Map(devices.flatMap(scsiOf)),
     drives: [...drives.keys()],
-    cards: [...cards.keys()],
+    nics: [...nics.keys()],
   };
-  return { machine, controllers, drives, cards };
+  return { machine, controllers, drives, nics };
 }
 
 const emptyElement: XmlElement = { name: "none", attributes: new Map(), children: [], offset: -1 };
@@ -126,12 +126,12 @@ function nicOf(device: XmlElement, networkNames: ReadonlyMap<string, string>) {
   const [name, key] = [childNamed(backing, "deviceName"), descend(backing, "port", "portgroupKey")];
   const deviceName = name === undefined ? "" : textOf(name);
   const mac = childNamed(device, "macAddress");
-  const card: MachineNic = {
+  const nic: MachineNic = {
     model,
     network: key === undefined ? deviceName : (networkNames.get(textOf(key)) ?? textOf(key)),
     ...(mac === undefined ? {} : { mac: textOf(mac).toLowerCase() }),
   };
-  return [[card, device] as const];
+  return [[nic, device] as const];
 }
 
 function numberIn(element: XmlElement, name: string): number {

@@ -66,9 +66,9 @@ export function refuseDiskLoss({ detached, attached }: ReturnType<typeof driveCh
 }
 
 /** Without these, ESX refuses to start a guest whose MAC is outside VMware's range (libvirt.org/drvesx.html). */
-function macCheckOverrides({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
-  const known = new Set(before?.cards.map(({ mac }) => mac));
-  return cards.flatMap(({ mac }, index) => {
+function macCheckOverrides({ nics }: Machine, before: Machine | undefined): readonly XmlElement[] {
+  const known = new Set(before?.nics.map(({ mac }) => mac));
+  return nics.flatMap(({ mac }, index) => {
     if (mac === undefined || known.has(mac) || mac.startsWith("00:50:56:")) return [];
     return newElement("extraConfig", { "xsi:type": "OptionValue" }, [
       newElement("key", {}, [`ethernet${index}.checkMACAddress`]),
@@ -150,13 +150,13 @@ class DeviceChanges {
   }
 
   #nics(): readonly XmlElement[] {
-    const unmatched = new Map(this.#current?.cards ?? []);
+    const unmatched = new Map(this.#current?.nics ?? []);
     const take = (fits: (card: MachineNic) => boolean) => {
       const found = [...unmatched].find(([card]) => fits(card));
       if (found !== undefined) unmatched.delete(found[0]);
       return found;
     };
-    const pairs = this.#wanted.cards.map((card) => {
+    const pairs = this.#wanted.nics.map((card) => {
       return { card, found: card.mac === undefined ? undefined : take(({ mac }) => mac === card.mac) };
     });
     const changes = pairs.flatMap(({ card, found = card.mac === undefined ? take(() => true) : undefined }) => {

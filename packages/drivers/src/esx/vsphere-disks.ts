@@ -73,10 +73,10 @@ export class VsphereDisks {
   }
 
   async #makeDirectory(path: string): Promise<void> {
-    const folder = path.slice(0, path.lastIndexOf("/"));
+    const directory = path.slice(0, path.lastIndexOf("/"));
     try {
       await this.#session.call("MakeDirectory", this.#session.service("fileManager"), [
-        newElement("name", {}, [folder]),
+        newElement("name", {}, [directory]),
         reference("datacenter", await this.#locations.datacenter()),
         newElement("createParentDirectories", {}, ["true"]),
       ]);

@@ -86,8 +86,8 @@ export class DefinitionXmlReader {
     this.#redacted.delete(name);
     const xml = await reads.domains.xml(domain, { inactive });
     if (!mayHaveSecrets(xml)) return xml;
-    const performers = await changes.open().catch(() => undefined);
-    if (performers !== undefined) return performers.connection.domains.xml(domain, { inactive, secure: true });
+    const executors = await changes.open().catch(() => undefined);
+    if (executors !== undefined) return executors.connection.domains.xml(domain, { inactive, secure: true });
     this.#redacted.add(name);
     cache.invalidate(domain.uuid);
     return xml;

@@ -2,17 +2,17 @@ import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Connection, connect } from "node-libvirt";
 import { DefinitionNormalizer } from "./definition-normalizer.ts";
-import { DomainPerformer } from "./domain-performer.ts";
+import { DomainExecutor } from "./domain-executor.ts";
 import type { DomainStops } from "./domain-stops.ts";
 import { isDaemonError, isLibvirtCode, unreachable } from "./libvirt-failure.ts";
 import { isLiveStep, type LiveStep } from "./live-changes.ts";
-import { performNetworkStep } from "./network-performer.ts";
-import { VolumePerformer } from "./volume-performer.ts";
+import { performNetworkStep } from "./network-executor.ts";
+import { VolumeExecutor } from "./volume-executor.ts";
 
-export interface Performers {
+export interface Executors {
   readonly connection: Connection;
-  readonly domains: DomainPerformer;
-  readonly volumes: VolumePerformer;
+  readonly domains: DomainExecutor;
+  readonly volumes: VolumeExecutor;
   readonly reader: DefinitionNormalizer;
 }
 
@@ -20,7 +20,7 @@ export interface Performers {
 export class LibvirtChanges {
   readonly #uri: string;
   readonly #stops: DomainStops;
-  #performers: Promise<Performers> | undefined;
+  #executors: Promise<Executors> | undefined;
   #liveConnection: Promise<Connection> | undefined;
 
   constructor(deps: { readonly stops: DomainStops }, init: { readonly uri: string }) {
@@ -29,13 +29,13 @@ export class LibvirtChanges {
   }
 
   /** @throws AgentError HYPERVISOR_UNREACHABLE */
-  async open(): Promise<Performers> {
-    const opening = this.#performers ?? this.#connect();
-    this.#performers = opening;
+  async open(): Promise<Executors> {
+    const opening = this.#executors ?? this.#connect();
+    this.#executors = opening;
     try {
       return await opening;
     } catch (error) {
-      if (this.#performers === opening) this.#performers = undefined;
+      if (this.#executors === opening) this.#executors = undefined;
       throw error;
     }
   }
@@ -49,9 +49,9 @@ export class LibvirtChanges {
   }
 
   async close(): Promise<void> {
-    const performers = await this.#performers?.catch(() => undefined);
+    const executors = await this.#executors?.catch(() => undefined);
     const liveConnection = await this.#liveConnection?.catch(() => undefined);
-    await Promise.all([performers?.connection.close(), liveConnection?.close()]);
+    await Promise.all([executors?.connection.close(), liveConnection?.close()]);
   }
 
   /** A hung guest blocks its connection, so live changes use a separate one, which is dropped if a guest hangs. */
@@ -60,7 +60,7 @@ export class LibvirtChanges {
     this.#liveConnection = opening;
     try {
       const connection = await opening;
-      await new DomainPerformer({ connection, stops: this.#stops }).perform(step);
+      await new DomainExecutor({ connection, stops: this.#stops }).perform(step);
     } catch (error) {
       if (isDaemonError(error) || error instanceof AgentError) throw error;
       if (this.#liveConnection === opening) this.#liveConnection = undefined;
@@ -70,17 +70,17 @@ export class LibvirtChanges {
     }
   }
 
-  async #connect(): Promise<Performers> {
+  async #connect(): Promise<Executors> {
     const connection = await connect(this.#uri).catch((error: unknown) => {
       throw unreachable(this.#uri, error);
     });
     void connection.closed.then(() => {
-      this.#performers = undefined;
+      this.#executors = undefined;
     });
     return {
       connection,
-      domains: new DomainPerformer({ connection, stops: this.#stops }),
-      volumes: new VolumePerformer({ connection }),
+      domains: new DomainExecutor({ connection, stops: this.#stops }),
+      volumes: new VolumeExecutor({ connection }),
       reader: new DefinitionNormalizer({ connection, uri: this.#uri }),
     };
   }

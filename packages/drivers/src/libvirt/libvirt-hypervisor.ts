@@ -28,7 +28,7 @@ import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts
 import { LibvirtGuestProbes } from "./libvirt-guest-probes.ts";
 import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
 import { withUntrackedGuests } from "./untracked-guests.ts";
-import { volumeCapacity, volumeExists } from "./volume-performer.ts";
+import { volumeCapacity, volumeExists } from "./volume-executor.ts";
 import { XmlCache } from "./xml-cache.ts";
 
 /** Full polls after which all XML is reread, for changes that raised no event: every six minutes by default. */

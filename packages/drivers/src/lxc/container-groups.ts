@@ -25,7 +25,7 @@ export interface ContainerPaths {
 
 /** A cgroup that libvirt created for a container, with at least one process in it. */
 export interface ContainerGroup {
-  readonly folder: string;
+  readonly directory: string;
   /** The machine name, `lxc-ID-NAME`. */
   readonly machine: string;
   /** Undefined once libvirt has lost track of the container, as it does when the helper dies. */
@@ -52,10 +52,10 @@ export function findContainers({ cgroupRoot = "/sys/fs/cgroup", runDirectory }: 
   try {
     const found = containerDirectories(freezerRoot(cgroupRoot));
     const records = readContainerRecords(runDirectory);
-    const groups = found.flatMap(({ folder: directory, machine }) => {
+    const groups = found.flatMap(({ directory, machine }) => {
       const owner = records.find(({ id, name }) => machineName(id, name) === machine);
       const pid = anyProcessOf(directory);
-      return pid === undefined ? [] : [{ folder: directory, machine, owner, pid }];
+      return pid === undefined ? [] : [{ directory, machine, owner, pid }];
     });
     return { groups, records };
   } catch (cause) {
@@ -79,11 +79,11 @@ function freezerRoot(cgroupRoot: string): string {
 }
 
 /** Never descends into a container's cgroup, in which the guest chooses the names. */
-function containerDirectories(parent: string): readonly Pick<ContainerGroup, "folder" | "machine">[] {
+function containerDirectories(parent: string): readonly Pick<ContainerGroup, "directory" | "machine">[] {
   return directoriesIn(parent).flatMap((name) => {
     const directory = join(parent, name);
     const machine = machineOf(name);
-    if (machine !== undefined) return [{ folder: directory, machine }];
+    if (machine !== undefined) return [{ directory, machine }];
     return partitionDirectory.test(name) ? containerDirectories(directory) : [];
   });
 }
@@ -116,7 +116,7 @@ function anyProcessOf(directory: string): number | undefined {
 }
 
 /** An unreadable state is reported as `freezing`: the container is not confirmed frozen, but may need a thaw. */
-export function freezerState({ folder: directory }: ContainerGroup): FreezerState {
+export function freezerState({ directory }: ContainerGroup): FreezerState {
   try {
     const first = textOf(join(directory, "freezer.state")).trim();
     if (first !== "") return first.toLowerCase() as FreezerState;
@@ -128,7 +128,7 @@ export function freezerState({ folder: directory }: ContainerGroup): FreezerStat
 }
 
 /** Asks the kernel to freeze or thaw all processes of a cgroup. File system errors propagate. */
-export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
+export function setFrozen({ directory }: Pick<ContainerGroup, "directory">, frozen: boolean): void {
   const [file, value] = existsSync(join(directory, "freezer.state"))
     ? ["freezer.state", frozen ? "FROZEN" : "THAWED"]
     : ["cgroup.freeze", frozen ? "1" : "0"];
@@ -144,12 +144,12 @@ export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">,
 export function killContainer(group: ContainerGroup): boolean {
   try {
     setFrozen(group, true);
-    const tree = treeOf(group.folder);
+    const tree = treeOf(group.directory);
     for (const pid of tree.flatMap(processesIn)) kill(pid);
-    for (const directory of tree.toReversed()) unlessGone(() => setFrozen({ folder: directory }, false));
+    for (const directory of tree.toReversed()) unlessGone(() => setFrozen({ directory }, false));
     return true;
   } catch (error) {
-    return isGone(error) && !existsSync(group.folder);
+    return isGone(error) && !existsSync(group.directory);
   }
 }
 

@@ -191,7 +191,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     );
     if (rival === undefined) return { group };
     return {
-      unknownReason: `libvirt has lost track of the processes in ${group.folder}, which may belong to ${name} or ${rival.name}; end them`,
+      unknownReason: `libvirt has lost track of the processes in ${group.directory}, which may belong to ${name} or ${rival.name}; end them`,
     };
   }
 }

@@ -8,7 +8,7 @@ import { readHypervisorProperty } from "./control-domain.ts";
 export type RunXl = (
   args: readonly string[],
   signal?: AbortSignal,
-) => Promise<{ readonly failed: boolean; readonly out: string; readonly complaints: string }>;
+) => Promise<{ readonly failed: boolean; readonly out: string; readonly stderr: string }>;
 
 export interface XenDomain {
   readonly id: number;
@@ -54,11 +54,11 @@ export class Xl {
   }
 
   async #runChecked(args: readonly string[], signal?: AbortSignal): Promise<string> {
-    const { failed, out, complaints } = await this.#run(args, signal);
+    const { failed, out, stderr } = await this.#run(args, signal);
     // `xl pause` and `xl unpause` exit with 0 even if they fail.
-    const isRefused = args[0]?.endsWith("pause") === true && complaints.includes("libxl: error");
+    const isRefused = args[0]?.endsWith("pause") === true && stderr.includes("libxl: error");
     if (!failed && !isRefused) return out;
-    throw new AgentError("OPERATION_FAILED", `xl ${args.join(" ")}: ${complaints.trim().split("\n")[0]}`);
+    throw new AgentError("OPERATION_FAILED", `xl ${args.join(" ")}: ${stderr.trim().split("\n")[0]}`);
   }
 }
 
@@ -102,7 +102,7 @@ const runXl: RunXl = (args, signal) =>
     const env = { PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" };
     const options = { env, signal, timeout: callDeadlineMs, killSignal: "SIGKILL" } as const;
     execFile(program(), args, options, (cause, out, stderr) => {
-      resolve({ failed: cause !== null, out, complaints: stderr || (cause?.message ?? "") });
+      resolve({ failed: cause !== null, out, stderr: stderr || (cause?.message ?? "") });
     });
   });
 

@@ -1,7 +1,7 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection } from "node-libvirt";
 import { expect, test } from "vitest";
-import { DomainPerformer } from "../../src/libvirt/domain-performer.ts";
+import { DomainExecutor } from "../../src/libvirt/domain-executor.ts";
 import { DomainStops } from "../../src/libvirt/domain-stops.ts";
 
 test.each(["resume-domain", "wake-domain"] as const)(
@@ -11,7 +11,7 @@ test.each(["resume-domain", "wake-domain"] as const)(
     const called: string[] = [];
     const call = (name: string) => async () => void called.push(name);
     const domains = { lookupByName: () => found.promise, resume: call("resume"), wake: call("wake") };
-    const performer = new DomainPerformer({
+    const executor = new DomainExecutor({
       connection: { domains } as unknown as Connection,
       stops: new DomainStops(),
     });
@@ -20,13 +20,13 @@ test.each(["resume-domain", "wake-domain"] as const)(
       if (!leased) throw new AgentError("ABORTED", "the lease has ended");
     };
     const step = { kind, domain: "web1", tag: "live", reason: "test" } as const;
-    const late = performer.perform(step, undefined, mayBegin);
+    const late = executor.perform(step, undefined, mayBegin);
     leased = false;
     found.resolve({ name: "web1", uuid: "u", id: 1 });
     await expect(late).rejects.toThrow("the lease has ended");
     expect(called).toEqual([]);
     leased = true;
-    await performer.perform(step, undefined, mayBegin);
+    await executor.perform(step, undefined, mayBegin);
     expect(called).toHaveLength(1);
   },
 );

@@ -45,7 +45,7 @@ it("finds, freezes, thaws and kills a container by its cgroup, and leaves other 
     writeFileSync(join(threads, "cgroup.type"), "threaded");
     writeFileSync(join(threads, "cgroup.threads"), String(guest.pid));
     const { groups } = findContainers(paths);
-    expect(groups).toMatchObject([{ folder: scope, owner: { name: "web1", uuid }, pid: guest.pid }]);
+    expect(groups).toMatchObject([{ directory: scope, owner: { name: "web1", uuid }, pid: guest.pid }]);
     const group = groupsOf({ name: "web1", uuid }, groups)[0] ?? expect.fail("not found");
     expect(groupsOf({ name: "web1", uuid: uuid.replace("6", "7") }, groups)).toEqual([]);
     expect(freezerState(group)).toBe("thawed");

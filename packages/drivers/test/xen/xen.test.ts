@@ -12,7 +12,7 @@ const line = (name: string, id: number, flags: string) =>
   `${name.padEnd(40)}     ${id}    32     1     ${flags}       0.0 ${uuid}        -                -\n`;
 const list = (...lines: readonly string[]) =>
   `Name ID Mem VCPUs\tState\tTime(s) UUID Reason-Code\tSecurity Label\n${line("Domain-0", 0, "r-----")}${lines.join("")}`;
-const printed = (out: string) => ({ failed: false, out, complaints: "" });
+const printed = (out: string) => ({ failed: false, out, stderr: "" });
 
 describe("the xl domain list", () => {
   test("has each guest with its state, but neither dom0 nor dying guests", () => {
@@ -60,7 +60,7 @@ describe("a guest that libvirt reports as off and whose state Xen cannot report"
   const libvirt = { observe: async () => ({ domains: [{ name: "web1", uuid, state: "shutoff" }], networks: [] }) };
 
   test.each([
-    ["fails", { failed: true, out: "", complaints: "cannot init xl context" }],
+    ["fails", { failed: true, out: "", stderr: "cannot init xl context" }],
     ["prints nothing", printed("")],
     ["prints a partial list", printed(list("web1    1    32\n"))],
   ])("fails each poll while xl %s, and is reported as running once xl recovers", async (_how, fault) => {
@@ -82,11 +82,11 @@ describe("the Xen fence driver", () => {
     driverWith(async ([subcommand]) =>
       subcommand === "list"
         ? printed(list(line("web1", 1, "r-----")))
-        : { failed, out: "", complaints: "libxl: error: no" },
+        : { failed, out: "", stderr: "libxl: error: no" },
     );
 
   test("reports guests as unknown and itself as degraded while xl fails", async () => {
-    const driver = driverWith(async () => ({ failed: true, out: "", complaints: "cannot init xl context" }));
+    const driver = driverWith(async () => ({ failed: true, out: "", stderr: "cannot init xl context" }));
     expect(await driver.poll([web1])).toEqual([{ guest: "web1", state: "unknown" }]);
     expect(driver.degraded).toEqual([expect.stringContaining("cannot init xl context")]);
   });

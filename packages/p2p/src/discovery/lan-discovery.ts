@@ -33,9 +33,9 @@ export interface LanDependencies {
 /** In mode `asks` the host sends queries and responds to them. In mode `answers` it only responds. */
 export type LanMode = "off" | "answers" | "asks";
 
-export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
-  if (heard === all) return "off";
-  if (heard === 0) return "asks";
+export function wantedMode({ reachable, all }: { readonly reachable: number; readonly all: number }): LanMode {
+  if (reachable === all) return "off";
+  if (reachable === 0) return "asks";
   return all < respondersMax ? "answers" : "off";
 }
 
@@ -76,7 +76,7 @@ export class LanDiscovery {
   }
 
   /** Call at every tick, with the number of reachable peers. */
-  tick(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
+  tick(nowMs: number, peers: { readonly reachable: number; readonly all: number }): void {
     if (this.#init.always || this.#deps === undefined) return;
     const mode = this.#switch.update(nowMs, wantedMode(peers));
     if (mode !== undefined) void this.#run(mode);

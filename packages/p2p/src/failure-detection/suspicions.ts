@@ -76,13 +76,13 @@ export class Suspicions {
       from.sendProbe({ t: "probed", host, heardMs: 0 });
       return;
     }
-    const asked = record(host);
-    if (asked === undefined) return;
-    const isReachable = asked.state === "up" && asked.suspectedMs === undefined;
-    from.sendProbe({ t: "probed", host, ...(isReachable && { heardMs: asked.silentMs(nowMs) }) });
+    const target = record(host);
+    if (target === undefined) return;
+    const isReachable = target.state === "up" && target.suspectedMs === undefined;
+    from.sendProbe({ t: "probed", host, ...(isReachable && { heardMs: target.silentMs(nowMs) }) });
     // Probe the target unless it was seen very recently, because its next heartbeat may be a long way off.
-    const isStale = asked.silentMs(nowMs) > timing.turnMs;
-    if (isReachable && isStale && links.heartbeatIntervalMs > timing.beatMs) this.#suspect(asked, nowMs);
+    const isStale = target.silentMs(nowMs) > timing.turnMs;
+    if (isReachable && isStale && links.heartbeatIntervalMs > timing.beatMs) this.#suspect(target, nowMs);
   }
 
   /** Handles a probe reply. A reply about the sender itself has already counted as activity. */

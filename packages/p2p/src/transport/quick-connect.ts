@@ -3,8 +3,8 @@ import type { Connection } from "@libp2p/interface";
 import { tcp } from "@libp2p/tcp";
 import type { Multiaddr } from "@multiformats/multiaddr";
 
-type TransportMaker = ReturnType<typeof tcp>;
-type Dial = ReturnType<TransportMaker>["dial"];
+type TransportFactory = ReturnType<typeof tcp>;
+type Dial = ReturnType<TransportFactory>["dial"];
 
 export interface ConnectOptions {
   readonly signal: AbortSignal;
@@ -21,7 +21,7 @@ export type Connect = (address: Multiaddr, options: ConnectOptions) => Promise<C
  * a partition sooner. The remote kernel responds to a SYN however busy its host is; later handshakes keep their longer
  * limit. The timeout is checked after one more event loop iteration, in case this process was stalled.
  */
-export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number): TransportMaker {
+export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number): TransportFactory {
   const make = tcp(init);
   return (components) => {
     const transport = make(components);

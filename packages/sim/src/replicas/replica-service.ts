@@ -120,11 +120,11 @@ export class ReplicaService {
     }
     const replicas = this.of(guest);
     if (replicas.isConfirmed(guest)) return "recorded";
-    const grounds = this.#grounds(guest);
-    if (replicas.mayRecord && replicas.mark(guest, grounds) === undefined)
-      return this.#promoting.has(guest) || grounds.isRunning || view?.phase !== "starting" ? "refused" : "pending";
+    const evidence = this.#evidence(guest);
+    if (replicas.mayRecord && replicas.mark(guest, evidence) === undefined)
+      return this.#promoting.has(guest) || evidence.isRunning || view?.phase !== "starting" ? "refused" : "pending";
     this.#once(`mark ${guest}`, (done) =>
-      this.#records.amend(guest, (found) => found(listOf(this.of(guest).mark(guest, this.#grounds(guest)))), done),
+      this.#records.amend(guest, (found) => found(listOf(this.of(guest).mark(guest, this.#evidence(guest)))), done),
     );
     return "pending";
   }
@@ -161,14 +161,14 @@ export class ReplicaService {
       const seen = early ?? mirror.observe(replica);
       const observed = this.#ports.flaws.clearsEarly === true ? { ...seen, isPeerInSync: true } : seen;
       const toolMs = this.#ports.random.between(5, 50);
-      this.#after(toolMs, () => found(listOf(this.of(guest).observe(guest, observed, this.#grounds(guest)))));
+      this.#after(toolMs, () => found(listOf(this.of(guest).observe(guest, observed, this.#evidence(guest)))));
     };
     this.#once(`poll ${guest}`, (done) =>
       this.#after(early === undefined ? 0 : outdatedMs, () => this.#records.amend(guest, find, done)),
     );
   }
 
-  #grounds(guest: string): ReplicaEvidence {
+  #evidence(guest: string): ReplicaEvidence {
     const { core, machine } = this.#agent;
     const isRunning = machine.hypervisor.processes.has(guest) && core.guest(guest)?.hasStaleCopy !== true;
     return { isRunning, isCleared: this.#promoting.get(guest) === true };

@@ -28,9 +28,9 @@ function networkXml(name: string): string {
 export function xlOf(machine: Shells, isBroken = () => false): Xl {
   return new Xl({
     run: async (args) => {
-      if (isBroken()) return { failed: true, out: "", complaints: "cannot init xl context" };
+      if (isBroken()) return { failed: true, out: "", stderr: "cannot init xl context" };
       const { status, out } = await machine.run(`/usr/lib/xen-4.17/bin/xl ${args.join(" ")}`);
-      return { failed: status !== 0, out, complaints: out };
+      return { failed: status !== 0, out, stderr: out };
     },
   });
 }

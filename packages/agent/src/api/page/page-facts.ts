@@ -1,10 +1,10 @@
 import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
-import type { JudgedStatus } from "../../status/views/status-item.ts";
+import type { StatusWithFindings } from "../../status/views/status-item.ts";
 import type { TimelineEntry } from "./outages.ts";
 
 export interface PageInput {
-  readonly status: JudgedStatus;
+  readonly status: StatusWithFindings;
   readonly guests: readonly GuestItem[];
   readonly peers: readonly PeerItem[];
   readonly pending: readonly DeferredChange[];

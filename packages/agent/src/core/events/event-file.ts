@@ -39,7 +39,7 @@ export interface StoredEvents {
 export interface EventFileEnd {
   /** ID of the newest entry; 0 if the log is empty. */
   readonly lastId: number;
-  readonly lastLife: number;
+  readonly lastAgentRun: number;
   /** Whether the file ends in the middle of a line, because the machine crashed during a write. */
   readonly isTorn: boolean;
 }
@@ -73,7 +73,7 @@ export class EventFile {
     const isTorn = text !== "" && !text.endsWith("\n");
     if (isTorn) this.#queue.push("\n");
     const newest = parse(text).events.at(-1) ?? parse(readTail(rotatedPath(this.#path))).events.at(-1);
-    return { lastId: newest?.id ?? 0, lastLife: newest?.life ?? 0, isTorn };
+    return { lastId: newest?.id ?? 0, lastAgentRun: newest?.life ?? 0, isTorn };
   }
 
   read(): StoredEvents {

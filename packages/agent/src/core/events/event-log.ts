@@ -43,8 +43,8 @@ export class EventLog {
     const onProblem = (error: unknown, dropped: number) =>
       log.warn("EVENTS_NOT_KEPT", `the event log cannot be written, ${dropped} entries so far: ${reasonOf(error)}`);
     this.#file = new EventFile({ path, onProblem });
-    const { lastId, lastLife, isTorn } = this.#file.end();
-    this.#run = lastLife + 1;
+    const { lastId, lastAgentRun, isTorn } = this.#file.end();
+    this.#run = lastAgentRun + 1;
     this.#lastId = lastId === 0 ? 0 : Math.ceil((lastId + 1) / idStep) * idStep;
     this.#firstId = this.#lastId + 1;
     if (isTorn) {

@@ -9,7 +9,7 @@ export const acceptData = operation({
   schema: z.strictObject({ kind: z.literal("accept-data"), guest: name, overlay: z.boolean() }),
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
-    const { view, claim, said } = requireGuest(guest, snapshot);
+    const { view, claim, adverts: said } = requireGuest(guest, snapshot);
     const obstacle = obstacleOn(host, guest, snapshot, "acceptData");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     const reachable = new Set([

@@ -27,14 +27,17 @@ export const changeProfile = operation({
     requireVoters(snapshot);
     requireUpgraded(members, snapshot);
     if (ignore_watchdog !== true) requireWatchdogs(profile, members, snapshot);
-    return { steps: [{ kind, profile }], left_out: members.filter(({ heard }) => !heard).map(({ host }) => host) };
+    return {
+      steps: [{ kind, profile }],
+      left_out: members.filter(({ isReachable }) => !isReachable).map(({ host }) => host),
+    };
   },
 });
 
 /** All voters must be reachable: one that misses the change stops voting until it receives the new configuration. */
 function requireVoters(snapshot: AgentSnapshot): void {
   const hosts = snapshot.claims.config.voters.map(({ host }) => host);
-  const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.heard !== true);
+  const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.isReachable !== true);
   if (absent.length === 0) return;
   throw refusal(
     `the profile can change only while every voter is reachable; unreachable: ${absent.join(", ")}`,
@@ -46,8 +49,8 @@ function requireVoters(snapshot: AgentSnapshot): void {
  * Releases up to 0.2.0+500fbbe adopt a new profile, but could pause guests, and their voters do not protect old leases.
  */
 function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
-  const isOld = ({ self, heard, peer }: Reachability) =>
-    self ? watchdogs === undefined : heard && peer?.features.includes("profiles") !== true;
+  const isOld = ({ self, isReachable, peer }: Reachability) =>
+    self ? watchdogs === undefined : isReachable && peer?.features.includes("profiles") !== true;
   const old = members.filter(isOld).map(({ host }) => host);
   if (old.length === 0) return;
   throw refusal(
@@ -71,8 +74,8 @@ function requireWatchdogs(profile: Profile, members: readonly Reachability[], sn
   );
 }
 
-function watchdogProblem({ watchdogMs }: Profile, { host, heard }: Reachability, { watchdogs }: AgentSnapshot) {
-  const report = heard ? watchdogs?.get(host) : undefined;
+function watchdogProblem({ watchdogMs }: Profile, { host, isReachable }: Reachability, { watchdogs }: AgentSnapshot) {
+  const report = isReachable ? watchdogs?.get(host) : undefined;
   if (report === undefined) return `the device of ${host} is unknown`;
   if (watchdogMs === 0) return report.state === "absent" ? undefined : `${host} has one`;
   if (report.state === "absent") return `${host} has none`;

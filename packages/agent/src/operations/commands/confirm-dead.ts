@@ -26,7 +26,7 @@ export const confirmDead = operation({
 function awaitsPreviousBoot(host: HostId, snapshot: AgentSnapshot): boolean {
   const { claims } = snapshot;
   const status = reachabilityByHost(snapshot).get(host);
-  if (claims.holds === undefined || !status?.heard || status.member?.hypervisor === false) return false;
+  if (claims.holds === undefined || !status?.isReachable || status.member?.hypervisor === false) return false;
   const present = status.self ? { inc: claims.inc, leased: claims.leaseRemainingMs > 0 } : status.advert;
   if (present?.leased !== false) return false;
   return guestsClaimedBy(host, snapshot).every(({ claim }) => claim !== undefined && claim.claim.inc < present.inc);

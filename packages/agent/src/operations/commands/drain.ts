@@ -22,7 +22,7 @@ export const drain = operation({
     if (strict)
       requireNotHeld(snapshot, [`host/${host}`, ...(skip_held ? [] : owned.map(({ guest }) => `guest/${guest}`))]);
     const leaving = owned.filter(({ guest }) => guestHold(snapshot.claims, guest) === undefined);
-    if (strict && !allow_stranded && requireHost(host, snapshot).heard) {
+    if (strict && !allow_stranded && requireHost(host, snapshot).isReachable) {
       const stranded = leaving
         // Skip guests that only other hosts' policies name: they may have a destination that this host cannot see.
         .filter(({ promise, view }) => promise !== undefined || view !== undefined)

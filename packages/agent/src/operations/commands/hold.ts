@@ -99,8 +99,8 @@ function refuseUnfit(
   );
 }
 
-function whyAbsent({ host, self, heard, silence, peer }: Reachability): string | undefined {
-  if (!heard) return silence;
+function whyAbsent({ host, self, isReachable, silence, peer }: Reachability): string | undefined {
+  if (!isReachable) return silence;
   return self || peer?.features.includes("holds") === true
     ? undefined
     : `the release on ${host} does not support holds`;

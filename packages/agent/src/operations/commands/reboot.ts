@@ -31,7 +31,7 @@ export const reboot = operation({
     const reachability = reachabilityByHost(snapshot);
     const state = itemsOf(known, snapshot, reachability).find((copy) => copy.host === host)?.state ?? "off";
     // An unreachable owner is reported later, when the command is sent.
-    if (state !== "running" && reachability.get(host)?.heard === true)
+    if (state !== "running" && reachability.get(host)?.isReachable === true)
       throw refusal(`${guest} is not running on ${host}: its state is ${state}`, remedy);
     if (host === snapshot.self) {
       requireOwnedHere(guest, undefined, snapshot);

@@ -50,7 +50,7 @@ export const start = operation({
 });
 
 function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
-  const { promise, view, said } = requireGuest(guest, snapshot);
+  const { promise, view, adverts: said } = requireGuest(guest, snapshot);
   const inPolicy = 'set `environment_state => "down"` in policy instead';
   const isGuarded = snapshot.policy.guarded.some(({ name }) => name === guest);
   if (promise === undefined && !isGuarded && !said.some(({ advert }) => advert.promised))
@@ -95,7 +95,7 @@ function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
 
 function requireReachableOwner(guest: GuestId, snapshot: AgentSnapshot): void {
   const owner = reachabilityByHost(snapshot).get(requireGuest(guest, snapshot).claim?.claim.owner ?? "");
-  if (owner === undefined || owner.heard) return;
+  if (owner === undefined || owner.isReachable) return;
   const [other] = owner.heardBy;
   throw new AgentError("AGENT_UNREACHABLE", `${guest} cannot be shut down on its owner: ${owner.silence}`, {
     remedy:

@@ -4,7 +4,7 @@ import type { PingResult } from "@berth/drivers/guest-probes";
 /** The timer state for one boot of one guest. Times are on the boot-time clock. */
 export interface Silence {
   readonly hasAnswered: boolean;
-  readonly judgedMs: number;
+  readonly evaluatedMs: number;
   /** The last time at which something other than the guest could have explained the missing responses. */
   readonly excusedMs: number;
   readonly sinceMs?: number;
@@ -23,7 +23,7 @@ export interface Excuses {
 
 export interface Ping {
   readonly result: PingResult;
-  readonly askedMs: number;
+  readonly sentMs: number;
 }
 
 export interface SilenceInput {
@@ -40,19 +40,19 @@ const gapMaxMs = 3_000;
 const pingMaxMs = 8_000;
 
 export function noSilence(nowMs: number): Silence {
-  return { hasAnswered: false, judgedMs: nowMs, excusedMs: nowMs };
+  return { hasAnswered: false, evaluatedMs: nowMs, excusedMs: nowMs };
 }
 
-export function judgeSilence(before: Silence, input: SilenceInput): { silence: Silence; restart: boolean } {
+export function evaluateSilence(before: Silence, input: SilenceInput): { silence: Silence; restart: boolean } {
   const { nowMs, timeoutMs, excuses, ping } = input;
   const hasAnswered = before.hasAnswered || ping?.result === "answered";
   const isUncertain =
     ping !== undefined &&
-    (ping.result === "unknown" || ping.askedMs < before.excusedMs || nowMs - ping.askedMs > pingMaxMs);
-  if (Object.values(excuses).includes(true) || nowMs - before.judgedMs > gapMaxMs || isUncertain)
+    (ping.result === "unknown" || ping.sentMs < before.excusedMs || nowMs - ping.sentMs > pingMaxMs);
+  if (Object.values(excuses).includes(true) || nowMs - before.evaluatedMs > gapMaxMs || isUncertain)
     return { silence: { ...noSilence(nowMs), hasAnswered }, restart: false };
-  if (ping === undefined) return { silence: { ...before, judgedMs: nowMs }, restart: false };
-  const silence = { hasAnswered, judgedMs: nowMs, excusedMs: before.excusedMs };
+  if (ping === undefined) return { silence: { ...before, evaluatedMs: nowMs }, restart: false };
+  const silence = { hasAnswered, evaluatedMs: nowMs, excusedMs: before.excusedMs };
   if (ping.result === "answered" || !hasAnswered) return { silence, restart: false };
   const sinceMs = before.sinceMs ?? nowMs;
   return { silence: { ...silence, sinceMs }, restart: nowMs - sinceMs >= timeoutMs };

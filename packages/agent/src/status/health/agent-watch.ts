@@ -6,7 +6,7 @@ import type { Service } from "../../core/service.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { guestHold, hostHold } from "../../membership/holds.ts";
-import { type Excuses, judgeSilence, noSilence, type Ping, type Silence } from "./agent-silence.ts";
+import { type Excuses, evaluateSilence, noSilence, type Ping, type Silence } from "./agent-silence.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "ownership"> {
   readonly hypervisors: Pick<HostHypervisors, "of">;
@@ -68,7 +68,7 @@ export class AgentWatch implements Service {
       }
       const { ping } = watched;
       const excuses = this.#excuses(guest, watched);
-      const { silence, restart } = judgeSilence(watched.silence, { nowMs, timeoutMs, excuses, ping });
+      const { silence, restart } = evaluateSilence(watched.silence, { nowMs, timeoutMs, excuses, ping });
       Object.assign(watched, { silence, ping: undefined, wasInterrupted: false });
       if (restart) protocol.handle({ kind: "guest-fault", guest, fault: "agent-silent" });
       // An unresponsive guest agent is pinged continuously, so that a stall of libvirtd cannot go unnoticed.
@@ -90,12 +90,12 @@ export class AgentWatch implements Service {
     const standing = ownership.standing();
     const view = ownership.guest(guest);
     const state = domains.byName.get(guest)?.state;
-    const acts = [...guests.actions.keys()].filter((act) => act.guest === guest);
+    const actions = [...guests.actions.keys()].filter((act) => act.guest === guest);
     return {
       isPaused: wasInterrupted || state !== "running",
-      isMigrating: view?.arrival !== undefined || acts.some(({ kind }) => kind === "move"),
+      isMigrating: view?.arrival !== undefined || actions.some(({ kind }) => kind === "move"),
       isHeld: (guestHold(standing, guest) ?? hostHold(standing, home.self)) !== undefined,
-      isStopping: view?.owned !== true || view.phase !== "running" || acts.length > 0,
+      isStopping: view?.owned !== true || view.phase !== "running" || actions.length > 0,
       isStorageLost: view?.storeLoss !== undefined,
       isHypervisorDown: !domains.isReachable,
     };
@@ -112,10 +112,10 @@ export class AgentWatch implements Service {
 
   async #ping(guest: GuestId, watched: Watched): Promise<void> {
     const { clock, hypervisors } = this.#deps;
-    const askedMs = clock.now().bootMs;
+    const sentMs = clock.now().bootMs;
     this.#pinging.add(guest);
     const hypervisor = await hypervisors.of(guest).catch(() => undefined);
-    watched.ping = { result: (await hypervisor?.guestProbes?.ping(guest)) ?? "unknown", askedMs };
+    watched.ping = { result: (await hypervisor?.guestProbes?.ping(guest)) ?? "unknown", sentMs };
     this.#pinging.delete(guest);
     this.#next();
   }

@@ -88,7 +88,7 @@ export class GuestNetworks implements Service {
     for (const tracked of due.sort((a, b) => b.sinceMs - a.sinceMs))
       if (domains.isReachable && this.#reading.size < readsPerTick && !this.#reading.has(tracked.guest))
         void this.#read(tracked, nowMs);
-    this.#askAgents();
+    this.#queryAgents();
     if (this.#ticks++ % uplinkTicks === 0) this.#checkUplinks();
     if (!this.#hasChanged || nowMs < this.#publishMs) return;
     this.#hasChanged = false;
@@ -116,7 +116,7 @@ export class GuestNetworks implements Service {
         else await this.#find(tracked, probes, source);
       if (!tracked.wiring.isAgentConnected) this.#set(tracked, "agent", []);
       else this.#awaitingAgent.set(guest, (hasTimeLimit) => this.#findByAgent(tracked, probes, hasTimeLimit));
-      this.#askAgents();
+      this.#queryAgents();
     } catch {
       // The regular hypervisor poll already reports an unreachable hypervisor or a missing guest.
     } finally {
@@ -124,7 +124,7 @@ export class GuestNetworks implements Service {
     }
   }
 
-  #askAgents(): void {
+  #queryAgents(): void {
     for (const [guest, ask] of this.#awaitingAgent) {
       const nowMs = this.#deps.clock.now().bootMs;
       const { size } = this.#askingAgent;
@@ -135,7 +135,7 @@ export class GuestNetworks implements Service {
       this.#askingAgent.set(guest, nowMs);
       void ask(allHang).finally(() => {
         this.#askingAgent.delete(guest);
-        this.#askAgents();
+        this.#queryAgents();
       });
     }
   }

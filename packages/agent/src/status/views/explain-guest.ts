@@ -15,10 +15,10 @@ import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
 
 /** Returns undefined if `host` is unknown. */
 export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: HostId): ExplanationItem | undefined {
-  const heard = reachabilityByHost(snapshot);
-  const on = heard.get(host ?? snapshot.self);
+  const reachability = reachabilityByHost(snapshot);
+  const on = reachability.get(host ?? snapshot.self);
   if (on === undefined) return undefined;
-  const context: ExplainContext = { snapshot, guest, known: knownGuests(snapshot).get(guest), heard, on };
+  const context: ExplainContext = { snapshot, guest, known: knownGuests(snapshot).get(guest), reachability, on };
   const steps = [...explainPolicy(context), ...explainPlacement(context), ...explainProtection(context)];
   const runs = runsThere(context);
   const decisive = runs !== "no" ? undefined : steps.find(({ verdict }) => verdict === "no");
@@ -34,29 +34,29 @@ export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: Hos
   };
 }
 
-function runsThere({ known, snapshot, heard, on }: ExplainContext): ExplanationItem["runs"] {
-  if (!on.heard) return "unknown";
-  const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
+function runsThere({ known, snapshot, reachability, on }: ExplainContext): ExplanationItem["runs"] {
+  if (!on.isReachable) return "unknown";
+  const copy = known && itemsOf(known, snapshot, reachability).find(({ host }) => host === on.host);
   if (copy?.state === "unknown") return "unknown";
   return copy?.state === "running" ? "yes" : "no";
 }
 
-function isNowhere({ known, snapshot, heard }: ExplainContext): boolean {
-  return known !== undefined && runsNowhere(itemsOf(known, snapshot, heard));
+function isNowhere({ known, snapshot, reachability }: ExplainContext): boolean {
+  return known !== undefined && runsNowhere(itemsOf(known, snapshot, reachability));
 }
 
 function conclusion(
-  { guest, on, known, snapshot, heard }: ExplainContext,
+  { guest, on, known, snapshot, reachability }: ExplainContext,
   runs: ExplanationItem["runs"],
   because: ExplainStep | undefined,
 ): string {
   if (runs === "yes") return `${guest} runs on ${on.host}.`;
   const why = because === undefined ? (known?.view?.reason ?? "nothing blocks it; it is about to start") : because.text;
   if (runs === "unknown") {
-    const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
+    const copy = known && itemsOf(known, snapshot, reachability).find(({ host }) => host === on.host);
     return `Whether ${guest} runs on ${on.host} is unknown: ${on.silence || (copy?.condition_reason ?? why)}.`;
   }
-  const elsewhere = (known === undefined ? [] : itemsOf(known, snapshot, heard)).find(
+  const elsewhere = (known === undefined ? [] : itemsOf(known, snapshot, reachability)).find(
     ({ state }) => state === "running",
   );
   const instead = elsewhere === undefined ? "" : ` It runs on ${elsewhere.host}.`;
@@ -64,7 +64,7 @@ function conclusion(
 }
 
 function blindSpots(
-  { host, heard, heardBy, ageMs, advert }: Reachability,
+  { host, isReachable, heardBy, ageMs, advert }: Reachability,
   { self, facts, policy }: AgentSnapshot,
 ): string[] {
   const spots = [
@@ -74,7 +74,7 @@ function blindSpots(
   if (digest !== policy.digest)
     spots.unshift(`the policy shown is that of ${self}; ${host} has a different one, or has not reported it`);
   if (heardBy.length > 0) spots.unshift(`${heardBy.join(", ")} can reach ${host}: run the command there`);
-  if (!heard)
+  if (!isReachable)
     spots.unshift(
       `${host} was ${ageMs === undefined ? "never reached" : `last reached ${shortDuration(ageMs)} ago`}; its status may be out of date`,
     );

@@ -18,16 +18,16 @@ export function explainPlacement(context: ExplainContext): ExplainStep[] {
   );
 }
 
-function holdStep({ snapshot, guest, known, heard }: ExplainContext): ExplainStep | undefined {
+function holdStep({ snapshot, guest, known, reachability }: ExplainContext): ExplainStep | undefined {
   const [check, owner] = ["hold", known?.claim?.claim.owner ?? undefined];
   const own = guestHold(snapshot.claims, guest);
   const hold = own ?? hostHold(snapshot.claims, owner);
   if (hold === undefined || known === undefined) return undefined;
-  const runs = itemsOf(known, snapshot, heard).some(({ state }) => state === "running");
+  const runs = itemsOf(known, snapshot, reachability).some(({ state }) => state === "running");
   if (own !== undefined)
     return { check, verdict: runs ? "yes" : "no", text: `${heldText(hold)}: Berth neither starts, stops nor moves it` };
   if (owner === undefined) return undefined;
-  const isAway = heard.get(owner)?.heard !== true || heard.get(owner)?.advert?.leased === false;
+  const isAway = reachability.get(owner)?.isReachable !== true || reachability.get(owner)?.advert?.leased === false;
   const text = `${heldText(hold)}: it stays with ${owner}`;
   return isAway
     ? { check, verdict: "no", text: `${text}, unless \`berth confirm-dead ${owner}\` frees it` }
@@ -52,7 +52,7 @@ function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined
   if (after === undefined) return undefined;
   const owner = known.claim?.claim.owner;
   // The owner advertises a waiting start as a suffix of the run id.
-  if (known.said.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
+  if (known.adverts.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
     return {
       check: "order",
       verdict: "no",
@@ -61,8 +61,8 @@ function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined
   return { check: "order", verdict: "yes", text: `it starts after ${listed(after)} (depends_on)` };
 }
 
-function conditionStep({ snapshot, known, heard }: ExplainContext): ExplainStep | undefined {
-  const copy = known && itemsOf(known, snapshot, heard).find(({ condition }) => condition !== undefined);
+function conditionStep({ snapshot, known, reachability }: ExplainContext): ExplainStep | undefined {
+  const copy = known && itemsOf(known, snapshot, reachability).find(({ condition }) => condition !== undefined);
   return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
 }
 
@@ -74,10 +74,10 @@ function replicationStep({ snapshot, guest }: ExplainContext): ExplainStep | und
 }
 
 /** Shown only for the host that runs the guest, so that it is never mistaken for a reason why it does not run. */
-function failoverStep({ snapshot, known, heard, on }: ExplainContext): ExplainStep | undefined {
+function failoverStep({ snapshot, known, reachability, on }: ExplainContext): ExplainStep | undefined {
   const failover = known && failoverOf(known, snapshot);
   if (known === undefined || failover === undefined || failover.obstacles.length === 0) return undefined;
-  if (!itemsOf(known, snapshot, heard).some(({ host, state }) => host === on.host && state === "running"))
+  if (!itemsOf(known, snapshot, reachability).some(({ host, state }) => host === on.host && state === "running"))
     return undefined;
   const able = listed([...failover.ready, ...failover.unknown]) || "no other host";
   const text = `${able} could take it; ${blockedText(failover)}`;

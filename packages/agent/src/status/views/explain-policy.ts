@@ -49,7 +49,7 @@ function noPromise({ known, snapshot: { policy, self }, guest, on }: ExplainCont
       text: `${what}, and no host in the fleet reports a guest of this name`,
     };
   }
-  const others = known.said
+  const others = known.adverts
     .filter(({ origin, advert }) => origin !== self && advert.promised)
     .map(({ origin }) => origin);
   const theirs = others.length === 0 ? "" : `; that of ${others.join(", ")} does`;
@@ -83,7 +83,7 @@ function classStep(promise: EnvironmentPromise, { on, snapshot }: ExplainContext
       text: `class ${hostClass} ${hostHolds ? "is defined" : "is not defined"} on ${on.host}`,
     };
   }
-  if (!on.heard || on.advert === undefined)
+  if (!on.isReachable || on.advert === undefined)
     return { check: "class", verdict: "unknown", text: on.silence || noReportText(on) };
   if (on.advert.matches.includes(placementKey(hostClass))) {
     return {
@@ -111,7 +111,7 @@ function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: Ex
     const waiting =
       snapshot.troubles?.get(on.host)?.pending?.filter(({ name, tag }) => name === promise.name && tag !== driftTag) ??
       [];
-    if (!on.heard || waiting.length === 0)
+    if (!on.isReachable || waiting.length === 0)
       return { check, verdict: "unknown", text: `whether it is defined on ${on.host} is only known there` };
     const text = `defined on ${on.host}; pending until its next start: ${waiting.map(({ what }) => what).join("; ")}`;
     return { check, verdict: "yes", text };
@@ -139,7 +139,8 @@ function hypervisorStep({ on, snapshot }: ExplainContext): ExplainStep {
       return { check, verdict: "no", text: `the hypervisor is not responding: ${hypervisorProblem}` };
     return { check, verdict: "yes", text: "the hypervisor is responding" };
   }
-  if (!on.heard || on.advert === undefined) return { check, verdict: "unknown", text: on.silence || noReportText(on) };
+  if (!on.isReachable || on.advert === undefined)
+    return { check, verdict: "unknown", text: on.silence || noReportText(on) };
   const verdict = on.advert.hypervisor ? "yes" : "no";
   return {
     check,
@@ -149,10 +150,10 @@ function hypervisorStep({ on, snapshot }: ExplainContext): ExplainStep {
 }
 
 /** Returns a step only if the host is not known to be ready. */
-function readinessSteps({ guest, on: { host, heard }, snapshot }: ExplainContext): ExplainStep[] {
+function readinessSteps({ guest, on: { host, isReachable }, snapshot }: ExplainContext): ExplainStep[] {
   const check = "ready";
   const obstacle = startObstacle(snapshot, host, guest);
-  if (!heard || snapshot.readiness === undefined) return [];
+  if (!isReachable || snapshot.readiness === undefined) return [];
   if (!reportsReadiness(snapshot, host))
     return [{ check, verdict: "unknown", text: `${host} has not reported whether it could start it` }];
   if (obstacle === undefined) return [];
@@ -190,9 +191,9 @@ function capacityStep(promise: EnvironmentPromise, { on, snapshot, known }: Expl
   }
 }
 
-function startSteps({ guest, on, snapshot, known, heard }: ExplainContext): ExplainStep[] {
+function startSteps({ guest, on, snapshot, known, reachability }: ExplainContext): ExplainStep[] {
   const fault = snapshot.troubles?.get(on.host)?.guests.find((each) => each.guest === guest);
-  const copies = known === undefined ? [] : itemsOf(known, snapshot, heard);
+  const copies = known === undefined ? [] : itemsOf(known, snapshot, reachability);
   if (fault === undefined || copies.some(({ host, state }) => host === on.host && state === "running")) return [];
   return [{ check: "start", verdict: "no", text: `its last start on ${on.host} failed: ${fault.why}` }];
 }

@@ -25,18 +25,18 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
 function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
   const own = about.filter(({ message }) => message.startsWith(`${guest} `));
-  const isGossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
+  const isGossip = known?.adverts.some(({ advert }) => advert.mode === "gossip") === true;
   const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
   return texts.map((text) => ({ check: "storage", verdict: "yes", text }));
 }
 
-function claimStep({ known, on, heard }: ExplainContext): ExplainStep {
+function claimStep({ known, on, reachability }: ExplainContext): ExplainStep {
   const check = "claim";
   const claim = known?.claim;
   const own = on.self && known?.view !== undefined ? ` (${known.view.phase}: ${known.view.reason})` : "";
   if (claim === undefined) return { check, verdict: "no", text: `no host has claimed it yet${own}` };
   const { owner, epoch, next } = claim.claim;
-  const gossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
+  const gossip = known?.adverts.some(({ advert }) => advert.mode === "gossip") === true;
   const granted = gossip
     ? "; gossip mode: its host claimed it without the voters, so it may also run on the other side of a partition"
     : "";
@@ -45,8 +45,8 @@ function claimStep({ known, on, heard }: ExplainContext): ExplainStep {
     const reservation = next === undefined ? "" : `; reserved for ${next}`;
     return { check, verdict: "no", text: `it was released at epoch ${epoch}${reservation}${own}` };
   }
-  const silence = heard.get(owner)?.silence ?? "";
-  const state = silence === "" ? ` (${ownerState(owner, heard)})` : `; ${silence}`;
+  const silence = reachability.get(owner)?.silence ?? "";
+  const state = silence === "" ? ` (${ownerState(owner, reachability)})` : `; ${silence}`;
   return { check, verdict: "no", text: `${owner} owns it, epoch ${epoch}${state}` };
 }
 
@@ -62,26 +62,26 @@ function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
       text: `the lease has ${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} left; ${voters}`,
     };
   }
-  if (!on.heard || on.advert === undefined)
+  if (!on.isReachable || on.advert === undefined)
     return { check, verdict: "unknown", text: `whether ${on.host} has a lease is not known` };
   const { leased } = on.advert;
   return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
 }
 
 /** A guest leaves an unreachable owner only once that is fenced. A fenced host stops all guests before it rejoins. */
-function fenceStep({ on, known, snapshot, heard }: ExplainContext): ExplainStep {
+function fenceStep({ on, known, snapshot, reachability }: ExplainContext): ExplainStep {
   const check = "fence";
   const claim = known?.claim?.claim;
   const owner = claim?.owner ?? null;
-  const otherOwner = owner === null || owner === on.host ? undefined : heard.get(owner);
-  if (otherOwner !== undefined && !otherOwner.heard && claim !== undefined) {
+  const otherOwner = owner === null || owner === on.host ? undefined : reachability.get(owner);
+  if (otherOwner !== undefined && !otherOwner.isReachable && claim !== undefined) {
     return {
       check,
       verdict: "no",
       text: `incarnation ${claim.inc} of ${owner} must be fenced first, which the voters do only after its lease has expired`,
     };
   }
-  const past = known?.said.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
+  const past = known?.adverts.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
   if (
     past !== undefined &&
     claim !== undefined &&
@@ -118,10 +118,10 @@ function deadManStep({ on, snapshot }: ExplainContext): ExplainStep {
   return { check, verdict: "yes", text: "the dead-man is active and its deadline has not passed" };
 }
 
-function executionStep({ known, on, snapshot, heard, guest }: ExplainContext): ExplainStep {
+function executionStep({ known, on, snapshot, reachability, guest }: ExplainContext): ExplainStep {
   const check = "execution";
-  const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
-  if (!on.heard) return { check, verdict: "unknown", text: on.silence };
+  const copy = known && itemsOf(known, snapshot, reachability).find(({ host }) => host === on.host);
+  if (!on.isReachable) return { check, verdict: "unknown", text: on.silence };
   if (copy === undefined) return { check, verdict: "no", text: `${on.host} has no running or claimed copy of it` };
   if (copy.state === "unknown")
     return { check, verdict: "unknown", text: copy.state_reason ?? "no status was reported for it" };

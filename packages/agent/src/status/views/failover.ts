@@ -41,8 +41,8 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
   if (stoppedOf(snapshot, guest) !== undefined) return undefined;
   const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
-    const { host, heard, advert } = on;
-    if (host === claim?.claim.owner || !heard) continue;
+    const { host, isReachable, advert } = on;
+    if (host === claim?.claim.owner || !isReachable) continue;
     // A drain is brief, but a cordon may last. It counts as an obstacle, so that a guest without failover is reported.
     if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
     if (advert?.draining === true) continue;

@@ -19,7 +19,7 @@ import { type Reachability, reachabilityByHost, seconds, shortDuration } from ".
 
 export interface KnownClaim {
   readonly claim: ClaimValue;
-  readonly saidBy: HostId;
+  readonly reportedBy: HostId;
   readonly ageMs: number;
 }
 
@@ -36,7 +36,7 @@ export interface KnownGuest {
   readonly promise: EnvironmentPromise | undefined;
   readonly domain: ObservedDomain | undefined;
   readonly view: GuestView | undefined;
-  readonly said: readonly AdvertisedCopy[];
+  readonly adverts: readonly AdvertisedCopy[];
   readonly claim: KnownClaim | undefined;
 }
 
@@ -48,41 +48,41 @@ function collectGuests(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest
   for (const promise of snapshot.policy.promises) if (promise.kind === "guest") promises.set(promise.name, promise);
   const domains = new Map(snapshot.observation?.what.domains.map((domain) => [domain.name, domain]));
   const views = new Map(snapshot.claims.guests.map((view) => [view.guest, view]));
-  const said = advertisedCopies(snapshot.gossip);
-  const names = new Set([...promises.keys(), ...domains.keys(), ...views.keys(), ...said.keys()]);
+  const adverts = advertisedCopies(snapshot.gossip);
+  const names = new Set([...promises.keys(), ...domains.keys(), ...views.keys(), ...adverts.keys()]);
   return new Map(
     [...names].sort().map((guest) => {
       const view = views.get(guest);
-      const copies = said.get(guest) ?? [];
+      const copies = adverts.get(guest) ?? [];
       const claim = newestClaim(view, copies, snapshot.self);
-      return [guest, { guest, view, said: copies, promise: promises.get(guest), domain: domains.get(guest), claim }];
+      return [guest, { guest, view, adverts: copies, promise: promises.get(guest), domain: domains.get(guest), claim }];
     }),
   );
 }
 
 function advertisedCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, AdvertisedCopy[]> {
-  const said = new Map<GuestId, AdvertisedCopy[]>();
+  const adverts = new Map<GuestId, AdvertisedCopy[]>();
   for (const { what, ageMs } of gossip) {
     const { origin, body }: GossipEntry = what;
     if (body?.kind !== "guest") continue;
-    said.set(body.guest, (said.get(body.guest) ?? []).concat({ origin, advert: body, ageMs }));
+    adverts.set(body.guest, (adverts.get(body.guest) ?? []).concat({ origin, advert: body, ageMs }));
   }
-  return said;
+  return adverts;
 }
 
 /** Epochs never decrease. On a tie, this host's value from the registers wins over gossip. */
 function newestClaim(
   view: GuestView | undefined,
-  said: readonly AdvertisedCopy[],
+  adverts: readonly AdvertisedCopy[],
   self: HostId,
 ): KnownClaim | undefined {
-  let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, saidBy: self, ageMs: 0 };
-  for (const { origin, advert, ageMs } of said) {
+  let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, reportedBy: self, ageMs: 0 };
+  for (const { origin, advert, ageMs } of adverts) {
     const { owner, inc, epoch, runId, next } = advert;
     if (epoch === 0 || epoch <= (newest?.claim.epoch ?? 0)) continue;
     newest = {
       claim: { owner, inc, epoch, runId, ...(next === undefined ? {} : { next }) },
-      saidBy: origin,
+      reportedBy: origin,
       ageMs,
     };
   }
@@ -158,9 +158,9 @@ interface Copy {
 }
 
 /** Returns the copy in this host's hypervisor, or none if this host has neither the domain nor the claim. */
-function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSnapshot): readonly Copy[] {
+function ownCopy({ domain, view, adverts, promise }: KnownGuest, snapshot: AgentSnapshot): readonly Copy[] {
   const { self, hypervisorProblem, observation } = snapshot;
-  const ownAdvert = said.find(({ origin }) => origin === self)?.advert;
+  const ownAdvert = adverts.find(({ origin }) => origin === self)?.advert;
   const uuid = domain?.uuid ?? ownAdvert?.uuid ?? "";
   const ageMs = observation?.ageMs ?? 0;
   if (hypervisorProblem !== undefined) {
@@ -168,7 +168,7 @@ function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSna
     return [unknownCopy(self, uuid, ageMs)];
   }
   // A promised guest that is defined but off is not a copy, because every eligible host may have that definition.
-  const isCopy = domain !== undefined && (isActive(domain.state) || (promise === undefined && said.length === 0));
+  const isCopy = domain !== undefined && (isActive(domain.state) || (promise === undefined && adverts.length === 0));
   if (domain?.state === "unknown")
     return [{ host: self, uuid, state: "unknown", reason: whyUnknown(domain), isUnreadable: true, ageMs }];
   if (isCopy) return [{ host: self, uuid, state: stateOf(domain), ageMs }];
@@ -186,20 +186,16 @@ function stateOf({ state }: ObservedDomain): string {
 }
 
 function otherCopies(
-  { said, claim, promise }: KnownGuest,
+  { adverts, claim, promise }: KnownGuest,
   { self, upMs, facts }: AgentSnapshot,
   reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
-  return said
+  return adverts
     .map(({ origin, advert, ageMs }): Copy | undefined => {
       // After a crash, a host advertises its old claims until it learns of the failover.
       const isOwner = advert.owner === origin && (claim === undefined || claim.claim.epoch <= advert.epoch);
       if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
-      const {
-        heard: isReachable,
-        silence,
-        ageMs: heardAgeMs,
-      } = reachability.get(origin) ?? formerMember(origin, ageMs);
+      const { isReachable, silence, ageMs: heardAgeMs } = reachability.get(origin) ?? formerMember(origin, ageMs);
       const { uuid, state } = advert;
       // A host whose hypervisor is unresponsive advertises the last state it saw. Cloud guests do not depend on it.
       if (
@@ -215,8 +211,8 @@ function otherCopies(
     .filter((copy) => copy !== undefined);
 }
 
-function formerMember(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
-  return { heard: false, silence: `${host} is not a member`, ageMs };
+function formerMember(host: HostId, ageMs: number): Pick<Reachability, "isReachable" | "silence" | "ageMs"> {
+  return { isReachable: false, silence: `${host} is not a member`, ageMs };
 }
 
 /** A quorum claim of a later epoch is granted only after the old owner is fenced, so the old copy has stopped. */
@@ -227,17 +223,17 @@ function isFencedOff(
 ): boolean {
   if (advert.mode !== "quorum" || claim === undefined || claim.claim.epoch <= advert.epoch) return false;
   const { owner } = claim.claim;
-  return owner !== null && reachability.get(owner)?.heard === true;
+  return owner !== null && reachability.get(owner)?.isReachable === true;
 }
 
 /** Builds the item of a guest without a copy: off if every host has reported, unknown if a report is missing. */
 function missingCopy(
-  { promise, claim, said }: KnownGuest,
+  { promise, claim, adverts }: KnownGuest,
   { upMs }: AgentSnapshot,
   reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
   if (promise === undefined && claim === undefined) return [];
-  const uuid = said[0]?.advert.uuid ?? "";
+  const uuid = adverts[0]?.advert.uuid ?? "";
   const owner = claim?.claim.owner ?? null;
   const unobserved = unobservedHosts(reachability);
   const first = unobserved.find(({ host }) => host === owner) ?? unobserved[0];
@@ -252,7 +248,7 @@ export const unobservedHosts = memoizePerSnapshot(findUnobserved);
 function findUnobserved(
   reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly { readonly host: HostId; readonly why: string; readonly ageMs: number | undefined }[] {
-  return [...reachability.values()].flatMap(({ host, member, heard: isReachable, silence, advert, self, ageMs }) => {
+  return [...reachability.values()].flatMap(({ host, member, isReachable, silence, advert, self, ageMs }) => {
     if (member?.hypervisor === false) return [];
     if (!isReachable) return [{ host, why: silence, ageMs }];
     if (self) return [];
@@ -275,8 +271,8 @@ const networkReports = memoizePerSnapshot(
 
 function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate: boolean): GuestItem {
   const { places, troubles, claims } = snapshot;
-  const { guest, promise, view, said, claim } = known;
-  const advert = said.find(({ origin }) => origin === copy.host)?.advert ?? said[0]?.advert;
+  const { guest, promise, view, adverts, claim } = known;
+  const advert = adverts.find(({ origin }) => origin === copy.host)?.advert ?? adverts[0]?.advert;
   const isManaged = promise?.kind === "guest" && isManagedType(promise.type);
   // Optional fields are assigned afterwards: a spread inside this literal makes building thousands of items slow.
   const result: { -readonly [Key in keyof GuestItem]: GuestItem[Key] } = {
@@ -285,7 +281,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
     host: copy.host,
     state: copy.state,
     promised: promise?.state ?? null,
-    protected: promise !== undefined || said.some((one) => one.advert.promised),
+    protected: promise !== undefined || adverts.some((one) => one.advert.promised),
     owner: claim?.claim.owner ?? null,
     epoch: claim?.claim.epoch ?? 0,
     mode: advert?.mode ?? null,

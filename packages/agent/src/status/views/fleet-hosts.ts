@@ -15,16 +15,18 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   return [...reachabilityByHost(snapshot).values()].map((reachability) => ({
     ...hostItem(reachability, snapshot),
     ...(mayBeHeld(reachability) && heldUntil(hostHold(snapshot.claims, reachability.host), snapshot)),
-    ...(reachability.heard && memoryProblems(reachability.host, snapshot)),
-    ...(reachability.heard && storesOf(reachability.host, snapshot)),
+    ...(reachability.isReachable && memoryProblems(reachability.host, snapshot)),
+    ...(reachability.isReachable && storesOf(reachability.host, snapshot)),
     guests:
-      reachability.heard && reachability.member?.hypervisor !== false ? (owned.get(reachability.host) ?? 0) : null,
+      reachability.isReachable && reachability.member?.hypervisor !== false
+        ? (owned.get(reachability.host) ?? 0)
+        : null,
   }));
 }
 
 /** A release without holds pauses its guests regardless. An unreachable host's guests wait, whatever its release. */
-function mayBeHeld({ self, heard, peer }: Reachability): boolean {
-  return self || !heard || peer?.features.includes("holds") === true;
+function mayBeHeld({ self, isReachable, peer }: Reachability): boolean {
+  return self || !isReachable || peer?.features.includes("holds") === true;
 }
 
 function memoryProblems(host: HostId, { troubles }: AgentSnapshot): Pick<HostItem, "no_room_for" | "overbooked"> {
@@ -60,9 +62,9 @@ function ownedCounts({ claims, gossip, self }: AgentSnapshot): Map<HostId, numbe
 }
 
 function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<HostItem, "guests"> {
-  const { host, self, member, peer, advert, heard, ageMs } = reachability;
+  const { host, self, member, peer, advert, isReachable, ageMs } = reachability;
   const free = freeMemory(reachability);
-  const admission = self || heard ? admissionOf(reachability, snapshot) : undefined;
+  const admission = self || isReachable ? admissionOf(reachability, snapshot) : undefined;
   const signer = snapshot.troubles?.get(host)?.signs;
   return {
     name: host,
@@ -88,23 +90,23 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
 }
 
 /** Whether a host has a lease. Null for a witness, which needs none, and for a host that has not reported it. */
-function leased({ self, heard, member, advert }: Reachability, { claims }: AgentSnapshot): boolean | null {
+function leased({ self, isReachable, member, advert }: Reachability, { claims }: AgentSnapshot): boolean | null {
   if (member?.hypervisor === false) return null;
   if (self) return claims.leaseRemainingMs > 0;
-  return heard ? (advert?.leased ?? null) : null;
+  return isReachable ? (advert?.leased ?? null) : null;
 }
 
 function hypervisorUp(
-  { self, heard, member, advert }: Reachability,
+  { self, isReachable, member, advert }: Reachability,
   { hypervisorProblem }: AgentSnapshot,
 ): boolean | null {
   if (member?.hypervisor === false) return null;
   if (self) return hypervisorProblem === undefined;
-  return heard ? (advert?.hypervisor ?? null) : null;
+  return isReachable ? (advert?.hypervisor ?? null) : null;
 }
 
-function stateOf({ heard, peer }: Reachability): string {
-  if (heard) return "up";
+function stateOf({ isReachable, peer }: Reachability): string {
+  if (isReachable) return "up";
   return peer?.state === "incompatible" ? "incompatible" : "unknown";
 }
 
@@ -115,8 +117,11 @@ type Facts = Pick<
 
 /** This host's own facts come directly from the snapshot, which is newer than what it published. */
 function factsOf(host: HostId, { facts, self, release, policy, claims, degraded }: AgentSnapshot): Facts {
-  const heard = facts.get(host)?.what;
-  const size = { memory_bytes: heard === undefined ? null : heard.memoryKib * 1024, cpus: heard?.cpus ?? null };
+  const reported = facts.get(host)?.what;
+  const size = {
+    memory_bytes: reported === undefined ? null : reported.memoryKib * 1024,
+    cpus: reported?.cpus ?? null,
+  };
   if (host === self) {
     const { config } = claims;
     return {
@@ -130,21 +135,21 @@ function factsOf(host: HostId, { facts, self, release, policy, claims, degraded 
   }
   return {
     ...size,
-    release: heard?.release ?? null,
-    policy_digest: heard?.policyDigest ?? null,
-    ...(heard?.policyProblem === undefined ? {} : { policy_problem: heard.policyProblem }),
-    config_number: heard?.configNumber ?? null,
-    profile: heard?.profile ?? null,
-    degraded: heard?.degraded ?? [],
+    release: reported?.release ?? null,
+    policy_digest: reported?.policyDigest ?? null,
+    ...(reported?.policyProblem === undefined ? {} : { policy_problem: reported.policyProblem }),
+    config_number: reported?.configNumber ?? null,
+    profile: reported?.profile ?? null,
+    degraded: reported?.degraded ?? [],
   };
 }
 
 /** The host's clock minus this host's, in whole seconds: the report's transit time allows no more precision. */
 function clockOffset(host: HostId, { facts, self, wallClockMs }: AgentSnapshot): number | null {
   if (host === self) return 0;
-  const heard = facts.get(host);
-  if (heard === undefined) return null;
-  const offset = Math.round((heard.what.wallClockMs + heard.ageMs - wallClockMs) / 1000);
+  const reported = facts.get(host);
+  if (reported === undefined) return null;
+  const offset = Math.round((reported.what.wallClockMs + reported.ageMs - wallClockMs) / 1000);
   return offset === 0 ? 0 : offset;
 }
 
@@ -188,24 +193,24 @@ function hears(host: HostId, up: boolean, ageMs: number | undefined): PeerItem["
 
 /** The items of `berth get claims`: the newest claim of every guest that ever had one. */
 export function claimItems(snapshot: AgentSnapshot): ClaimItem[] {
-  const heard = reachabilityByHost(snapshot);
-  return [...knownGuests(snapshot).values()].flatMap(({ guest, claim, view, said }) => {
+  const hosts = reachabilityByHost(snapshot);
+  return [...knownGuests(snapshot).values()].flatMap(({ guest, claim, view, adverts: said }) => {
     if (claim === undefined) return [];
     const { owner, inc, epoch, runId, next } = claim.claim;
     return [
       {
         guest,
         owner,
-        owner_state: ownerState(owner, heard),
+        owner_state: ownerState(owner, hosts),
         incarnation: inc,
         epoch,
         run_id: runId,
         ...(next === undefined ? {} : { next }),
         mode: said[0]?.advert.mode ?? null,
-        said_by: claim.saidBy,
+        said_by: claim.reportedBy,
         phase: view?.phase ?? null,
         reason: view?.reason ?? null,
-        age_seconds: seconds(owner === null ? claim.ageMs : (heard.get(owner)?.ageMs ?? claim.ageMs)),
+        age_seconds: seconds(owner === null ? claim.ageMs : (hosts.get(owner)?.ageMs ?? claim.ageMs)),
       },
     ];
   });

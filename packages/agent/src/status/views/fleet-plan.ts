@@ -82,6 +82,6 @@ function hostOf(items: readonly GuestItem[]): HostId | null {
 function votersLeft(snapshot: AgentSnapshot, lost: ReadonlySet<HostId>): FleetPlan["voters"] {
   const { voters } = snapshot.claims.config;
   const reachability = reachabilityByHost(snapshot);
-  const left = voters.filter(({ host }) => !lost.has(host) && reachability.get(host)?.heard === true).length;
+  const left = voters.filter(({ host }) => !lost.has(host) && reachability.get(host)?.isReachable === true).length;
   return { left, needed: majority(voters.length), total: voters.length };
 }

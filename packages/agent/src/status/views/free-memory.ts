@@ -10,7 +10,7 @@ export type FreeMemory =
   | { readonly kind: "unknown" };
 
 /** Unknown for an unreachable host, which may have allocated memory since its last advert. */
-export function freeMemory({ advert, member, heard }: Reachability): FreeMemory {
-  if (advert === undefined || !heard || member?.hypervisor === false) return { kind: "unknown" };
+export function freeMemory({ advert, member, isReachable }: Reachability): FreeMemory {
+  if (advert === undefined || !isReachable || member?.hypervisor === false) return { kind: "unknown" };
   return advert.memoryFreeKib >= unlimitedKib ? { kind: "unlimited" } : { kind: "known", kib: advert.memoryFreeKib };
 }

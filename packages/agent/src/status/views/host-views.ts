@@ -40,8 +40,8 @@ export function networksElsewhere(snapshot: AgentSnapshot): Unreachable[] {
 
 export function matchingHosts({ hostClass }: EnvironmentPromise, snapshot: AgentSnapshot): readonly string[] {
   const key = placementKey(hostClass);
-  return [...reachabilityByHost(snapshot).values()].flatMap(({ host, heard, advert }) =>
-    heard && advert?.matches.includes(key) === true ? [host] : [],
+  return [...reachabilityByHost(snapshot).values()].flatMap(({ host, isReachable, advert }) =>
+    isReachable && advert?.matches.includes(key) === true ? [host] : [],
   );
 }
 

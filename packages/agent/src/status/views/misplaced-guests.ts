@@ -13,22 +13,24 @@ import { freeMemory } from "./free-memory.ts";
 import { type Reachability, reachabilityByHost } from "./reachability.ts";
 
 export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem["guests"]["misplaced"]> {
-  const heard = reachabilityByHost(snapshot);
-  return [...knownGuests(snapshot).values()].flatMap(({ guest, promise, said }) => {
+  const hosts = reachabilityByHost(snapshot);
+  return [...knownGuests(snapshot).values()].flatMap(({ guest, promise, adverts: said }) => {
     if (promise?.kind !== "guest") return [];
     const here = said.find(({ origin, advert: { owner, promised, classMatch, state } }) => {
-      return owner === origin && promised && !classMatch && state === "running" && heard.get(origin)?.heard === true;
+      return (
+        owner === origin && promised && !classMatch && state === "running" && hosts.get(origin)?.isReachable === true
+      );
     });
     if (here === undefined) return [];
-    const others = [...heard.values()].filter(({ host }) => host !== here.origin);
+    const others = [...hosts.values()].filter(({ host }) => host !== here.origin);
     if (others.some((other) => couldTake(other, promise))) return [];
     return [{ name: guest satisfies GuestId, host: here.origin, class: promise.hostClass }];
   });
 }
 
 function couldTake(reachability: Reachability, promise: GuestPromise): boolean {
-  const { heard, advert } = reachability;
-  if (!heard || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;
+  const { isReachable: hosts, advert } = reachability;
+  if (!hosts || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;
   if (!advert.matches.includes(placementKey(promise.hostClass))) return false;
   const free = freeMemory(reachability);
   return free.kind !== "known" || (promisedMemoryKib(promise) ?? 0) <= free.kib;

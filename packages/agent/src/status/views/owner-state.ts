@@ -5,7 +5,7 @@ export function ownerState(owner: HostId | null, reachability: ReadonlyMap<HostI
   if (owner === null) return "released";
   const status = reachability.get(owner);
   if (status === undefined) return `unknown (${owner} is not a member)`;
-  if (!status.heard) return `unknown (${status.silence})`;
+  if (!status.isReachable) return `unknown (${status.silence})`;
   if (status.self) return "this host";
   if (status.advert === undefined) return "heard";
   return status.advert.leased ? "leased" : "without a lease";

@@ -16,7 +16,7 @@ export interface Reachability {
   readonly host: HostId;
   readonly self: boolean;
   /** Whether the host is reachable, so that its reports are valid as of {@link ageMs} ago. */
-  readonly heard: boolean;
+  readonly isReachable: boolean;
   /** Time since the last direct contact. Undefined if there was none. */
   readonly ageMs: number | undefined;
   /** Describes why the host is not reachable, such as `h3 unreachable 42s`. Empty while it is reachable. */
@@ -65,15 +65,15 @@ type HostIdentity = Pick<Reachability, "host" | "self" | "peer">;
 function verdict(
   { host, self, peer }: HostIdentity,
   heardBy: readonly HostId[],
-): Pick<Reachability, "heard" | "ageMs" | "silence"> {
-  if (self) return { heard: true, ageMs: 0, silence: "" };
+): Pick<Reachability, "isReachable" | "ageMs" | "silence"> {
+  if (self) return { isReachable: true, ageMs: 0, silence: "" };
   const ageMs = peer?.heardAgeMs;
-  if (peer?.state === "up") return { heard: true, ageMs: ageMs ?? 0, silence: "" };
+  if (peer?.state === "up") return { isReachable: true, ageMs: ageMs ?? 0, silence: "" };
   if (peer?.state === "incompatible") {
-    return { heard: false, ageMs, silence: `${host} runs an incompatible release` };
+    return { isReachable: false, ageMs, silence: `${host} runs an incompatible release` };
   }
   const others = heardBy.length === 0 ? "" : `, reachable from ${heardBy.join(" and ")}`;
-  return { heard: false, ageMs, silence: `${silenceText(host, ageMs)}${others}` };
+  return { isReachable: false, ageMs, silence: `${silenceText(host, ageMs)}${others}` };
 }
 
 export function silenceText(host: HostId, ageMs: number | undefined): string {
@@ -101,7 +101,7 @@ function hostAdverts(gossip: readonly Aged<GossipEntry>[]): Map<HostId, HostAdve
 }
 
 export function unreachableItems(reachability: ReadonlyMap<HostId, Reachability>): readonly Unreachable[] {
-  return [...reachability.values()].flatMap(({ host, heard: isReachable, silence, ageMs }) =>
+  return [...reachability.values()].flatMap(({ host, isReachable, silence, ageMs }) =>
     isReachable ? [] : [{ host, reason: silence, ...(ageMs === undefined ? {} : { age_seconds: seconds(ageMs) }) }],
   );
 }

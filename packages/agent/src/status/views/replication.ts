@@ -11,7 +11,7 @@ export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): re
   return [...pairs.values()].flatMap((pair): ReplicationItem[] => {
     const [first] = pair;
     if (first === undefined) return [];
-    const fresh = pair.filter(({ host }) => reachabilityByHost(snapshot).get(host)?.heard === true);
+    const fresh = pair.filter(({ host }) => reachabilityByHost(snapshot).get(host)?.isReachable === true);
     const known = fresh.filter(({ role }) => role !== "unknown");
     const percent = known.find(({ resyncPercent }) => resyncPercent !== undefined)?.resyncPercent;
     const outOfSync = percent === undefined ? "degraded" : "resyncing";

@@ -24,11 +24,11 @@ export function runsNowhere(items: readonly GuestItem[]): boolean {
 }
 
 export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly Obstacle[] {
-  const heard = reachabilityByHost(snapshot);
+  const reachability = reachabilityByHost(snapshot);
   const known = knownGuests(snapshot).get(guest);
-  const hosts = [...heard.values()].filter((on) => on.heard && on.member?.hypervisor !== false);
+  const hosts = [...reachability.values()].filter((on) => on.isReachable && on.member?.hypervisor !== false);
   const reasons = hosts.map((on) => {
-    const steps = explainPolicy({ snapshot, guest, known, heard, on });
+    const steps = explainPolicy({ snapshot, guest, known, reachability, on });
     // A failed start is more informative than the host's current eligibility.
     const step =
       steps.find(({ check }) => check === "start") ??

@@ -23,12 +23,12 @@ export const alarmsMs = 3_600_000;
 const alarmsMax = 10;
 
 /** @param events the events of the last {@link alarmsMs} */
-export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): JudgedStatus {
+export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): StatusWithFindings {
   const status = statusFacts(snapshot, events);
   return { ...status, findings: findingsOf({ status, guests: guestItems(snapshot) }) };
 }
 
-export type JudgedStatus = StatusItem & Required<Pick<StatusItem, "findings">>;
+export type StatusWithFindings = StatusItem & Required<Pick<StatusItem, "findings">>;
 
 function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Omit<StatusItem, "findings"> {
   const { policy, lastPass, observation, hypervisorProblem } = snapshot;
@@ -126,7 +126,7 @@ export function policyItem(policy: PolicyInForce): PolicyItem {
 function notKeptElsewhere(snapshot: AgentSnapshot): NonNullable<StatusItem["not_kept_elsewhere"]> {
   const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.failedPromises ?? [])]
-    .filter(([host]) => host !== snapshot.self && reachability.get(host)?.heard === true)
+    .filter(([host]) => host !== snapshot.self && reachability.get(host)?.isReachable === true)
     .flatMap(([host, { promises }]) => promises.map((promise) => ({ host, ...promise })));
 }
 
@@ -167,7 +167,7 @@ function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"
 function problemsOf(snapshot: AgentSnapshot): StatusItem["troubles"] {
   const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.troubles ?? [])].flatMap(([host, troubles]) =>
-    reachability.get(host)?.heard === true ? troubles.host.map((text) => ({ host, text })) : [],
+    reachability.get(host)?.isReachable === true ? troubles.host.map((text) => ({ host, text })) : [],
   );
 }
 

@@ -24,7 +24,7 @@ export function driftedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["d
 function reportedElsewhere(snapshot: AgentSnapshot): readonly ChangeElsewhere[] {
   const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.troubles ?? [])].flatMap(([host, { pending = [] }]) =>
-    host !== snapshot.self && reachability.get(host)?.heard === true
+    host !== snapshot.self && reachability.get(host)?.isReachable === true
       ? pending.map((change) => ({ ...change, host }))
       : [],
   );

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { requestHookVerdict } from "../../src/api/hook/hook-answer.ts";
+import { requestHookVerdict } from "../../src/api/hook/hook-client.ts";
 import { ownedGuestsPath } from "../../src/store/owned-guests-file.ts";
 import { promisedGuestsPath, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 

@@ -25,7 +25,7 @@ interface HookContext extends Pick<HostContext, "home" | "policy" | "ownership">
 const acquireMs = 2_000;
 
 /** For an incoming migration libvirt calls `migrate`, then `prepare`. The owner's consent to the first covers both. */
-export async function judgeHook(
+export async function authorizeHook(
   context: HookContext,
   guest: GuestId,
   operation: string,
@@ -34,12 +34,12 @@ export async function judgeHook(
   const { ownership, home, diskAccess } = context;
   const { arrivals } = context.moves;
   if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
-  const verdict = judgeStart(context, guest, xml);
+  const verdict = checkOwnership(context, guest, xml);
   const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
   const isManual = verdict.kind === "allowed" && ownership.owns(guest) && !context.ownStarts.has(guest);
   if (isManual && (operation === "prepare" || operation === "restore"))
     return diskAccess.use(guest, "start", (acquire) =>
-      judgeData(context, guest, xml, withTimeout(context.replicas.guard(guest, acquire))),
+      checkData(context, guest, xml, withTimeout(context.replicas.guard(guest, acquire))),
     );
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {
@@ -64,7 +64,7 @@ function withTimeout(acquire: AcquireDisks): AcquireDisks {
   return (xml) => Promise.race([acquire(xml), late.then(refuse)]);
 }
 
-async function judgeData(
+async function checkData(
   { startCheck, ownership, policy }: HookContext,
   guest: GuestId,
   xml: string,
@@ -91,7 +91,7 @@ async function judgeData(
 }
 
 /** Also checks the UUID and disks: a domain with a different name may still be a guest that another host owns. */
-function judgeStart(context: HookContext, guest: GuestId, xml: string): HookVerdict {
+function checkOwnership(context: HookContext, guest: GuestId, xml: string): HookVerdict {
   const { home, policy, ownership, ownStarts, moves, promisedBefore } = context;
   const isOwnStart = ownStarts.has(guest);
   const verdict = hookVerdict({

@@ -16,7 +16,7 @@ const guestDeadlineMs = 10_000;
  * Storage pools let libvirt know each file and set its owner. Steps run one at a time, because libvirt refuses to
  * refresh a pool while it creates a volume there.
  */
-export class VolumePerformer {
+export class VolumeExecutor {
   readonly #connection: Connection;
   readonly #mutex = new Semaphore(1);
 

@@ -35,7 +35,7 @@ const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
 ]);
 
 /** A step that libvirt rejects because it has already taken effect succeeds, so it can be repeated after a crash. */
-export class DomainPerformer {
+export class DomainExecutor {
   readonly #connection: Connection;
   readonly #stops: DomainStops;
 

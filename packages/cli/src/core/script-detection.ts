@@ -7,7 +7,7 @@ type CommandLine = readonly string[];
 const shells = /^-?(busybox|(ba|da|z|k|mk|a|fi|t?c)?sh)$/;
 const unattended = /^(node(js)?|deno|bun|php[\d.]*|python[\d.]*|perl[\d.]*|ruby[\d.]*|g?make|expect|timeout)$/;
 
-export function isAskedByScript(): boolean {
+export function isRunByScript(): boolean {
   try {
     return includesScript(ancestorsOnTerminal());
   } catch {

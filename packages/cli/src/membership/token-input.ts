@@ -7,7 +7,7 @@ export const tokenSources =
   "`-` reads it from stdin; if omitted, it is read from BERTH_TOKEN or a prompt. All three keep it out of process lists";
 
 /** @throws CliError USAGE if there is no token */
-export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
+export async function readToken(typed: string | undefined, { terminal }: Session): Promise<string> {
   const provided =
     typed === "-"
       ? decodeSecret(readBytes("/dev/stdin", "secret", { allowPipe: true }))
