@@ -6,9 +6,9 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { diskHost, inspectDisks } from "@berth/storage";
-import { guestPromise } from "../../packages/agent/test/drivers/guest-promise.ts";
 import { readinessHost } from "../../packages/agent/test/readiness/readiness-host.ts";
 import { disk, record } from "../../packages/agent/test/storage/records/records.ts";
+import { guestPromise } from "../support/guest-promise.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
 import type { Figure, Target } from "./figures.ts";
 

@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { startApi } from "../../packages/agent/src/api/start-api.ts";
 import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
-import { fakeAgent } from "../../packages/agent/test/api/fake-agent.ts";
-import { buildSnapshot, guestAdvertEntry } from "../../packages/agent/test/api/snapshot-builder.ts";
+import { fakeAgent } from "../support/fake-agent.ts";
+import { buildSnapshot, guestAdvertEntry } from "../support/snapshot-builder.ts";
 
 const [directory = "", condition] = process.argv.slice(2);
 const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);

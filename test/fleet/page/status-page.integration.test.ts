@@ -3,13 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApi } from "@berth/agent/api/start-api";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { fakeAgent, recordingLog } from "../../../packages/agent/test/api/fake-agent.ts";
-import {
-  buildSnapshot,
-  type FleetLayout,
-  guestAdvertEntry,
-} from "../../../packages/agent/test/api/snapshot-builder.ts";
 import { Browser } from "../../support/browser/browser.ts";
+import { fakeAgent, recordingLog } from "../../support/fake-agent.ts";
+import { buildSnapshot, type FleetLayout, guestAdvertEntry } from "../../support/snapshot-builder.ts";
 import { startLiveFleet } from "./live-fleet.ts";
 import { servePage } from "./page-server.ts";
 

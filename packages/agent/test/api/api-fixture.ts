@@ -4,9 +4,9 @@ import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
+import { fakeAgent, recordingLog } from "../../../../test/support/fake-agent.ts";
 import { agentClient } from "../../src/api/client.ts";
 import { type RunningApi, startApi } from "../../src/api/start-api.ts";
-import { fakeAgent, recordingLog } from "./fake-agent.ts";
 
 /** Create one per test; it cleans up when the test ends. */
 export class ApiFixture {

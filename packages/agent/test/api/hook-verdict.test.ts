@@ -1,7 +1,7 @@
 import type { GuestView } from "@berth/claims";
 import { describe, expect, test } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type HookInput, hookVerdict } from "../../src/api/hook/hook-verdict.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const claim = (owner: string | null) => ({ owner, inc: 1, epoch: 3, runId: "r" });
 const view = (differences: Partial<GuestView>): GuestView => ({

@@ -1,8 +1,8 @@
 /** Tests that no request to the local API is expensive or can crash the agent. */
 import { connect } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { fakeAgent } from "./fake-agent.ts";
 
 let fixture: ApiFixture;
 beforeEach(() => {

@@ -3,9 +3,10 @@ import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { isServedName, parseHttpAddress } from "../../src/api/http-address.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 let fixture: ApiFixture;
 beforeEach(() => {
@@ -33,7 +34,7 @@ describe("the HTTP listener", () => {
     const address = api.httpAddress ?? "";
     expect(await get(address, "/healthz")).toEqual({ status: 200, text: "ok\n" });
     expect(await get(address, "/readyz")).toEqual({ status: 200, text: "ready\n" });
-    expect((await get(address, "/metrics")).text).toContain('berth_claim_held{domain="web1",uuid="5e1d"} 1');
+    expect((await get(address, "/metrics")).text).toContain('berth_claim_held{domain="web1",uuid="uuid-web1"} 1');
     expect((await get(address, "/v1/status")).status).toBe(404);
     expect((await get(address, "/v1/operate", {}, "POST")).status).toBe(405);
   });

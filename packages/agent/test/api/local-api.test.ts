@@ -2,9 +2,10 @@ import { chmodSync, existsSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { agentClient } from "../../src/api/client.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 let fixture: ApiFixture;
 beforeEach(() => {

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { withKnownNames } from "../../src/api/request-names.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 const [stored, typed] = ["l\u00e4den", "la\u0308den"];
 

@@ -6,8 +6,8 @@ import { StateStore } from "@berth/drivers/embedded/index";
 import type { PromisePlan, Step } from "@berth/planner";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { performPlan } from "../../src/converge/plan-execution.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 let directory: string;
 let hypervisor: EmbeddedHypervisor;

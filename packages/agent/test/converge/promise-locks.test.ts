@@ -4,8 +4,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { PromiseLocks } from "../../src/converge/promise-locks.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 let directory: string;
 let path: string;

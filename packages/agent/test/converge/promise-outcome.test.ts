@@ -1,8 +1,8 @@
 import type { PromisePlan, Step } from "@berth/planner";
 import { expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { outcomeClasses, reportItem } from "../../src/converge/promise-outcome.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const steps = [
   stepOf({ kind: "resume-domain", domain: "a" }),

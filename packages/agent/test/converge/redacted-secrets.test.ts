@@ -8,9 +8,9 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { ConnectionCaches } from "../../src/converge/connection-caches.ts";
 import { Pass } from "../../src/converge/pass.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 let stateDir = "";
 beforeEach(() => {

@@ -11,9 +11,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { recordingLog } from "../../../../test/support/fake-agent.ts";
 import { EventFile, type StoredEvent } from "../../src/core/events/event-file.ts";
 import { EventLog, type EventLogInit } from "../../src/core/events/event-log.ts";
-import { recordingLog } from "../api/fake-agent.ts";
 
 let directory = "";
 let path = "";

@@ -6,11 +6,11 @@ import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { examine } from "../../src/doctor/examine.ts";
 import type { CheckedHost } from "../../src/doctor/host-check.ts";
 import { storageOf } from "../../src/doctor/protection.ts";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 type Change = Partial<Pick<CheckedHost, "hostname" | "isMember">> & {
   readonly listen?: string;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { fleetFindingCodes, fleetFindings } from "../../src/membership/fleet-findings.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const fix = { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } as const;
 const down = { notOwnedState: "down" } as const;

@@ -1,4 +1,6 @@
 import { expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { buildSnapshot, type FleetLayout } from "../../../../test/support/snapshot-builder.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
 import { failoverOf } from "../../src/status/views/failover.ts";
@@ -6,8 +8,6 @@ import { isBlocked } from "../../src/status/views/failover-text.ts";
 import { knownGuests } from "../../src/status/views/fleet-guests.ts";
 import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const cordoned = { draining: true, matches: ["~cordoned", "any"] };
 const fleet = (advert: FleetLayout["advert"] = {}, silent = {}) =>

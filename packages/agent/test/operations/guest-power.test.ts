@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
+import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
-import { buildSnapshot } from "../api/snapshot-builder.ts";
 
 const operator = "ann";
 const fleet = (silent = {}) => buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent });

@@ -1,11 +1,11 @@
 /** Tests of hold refusals and warnings, in states that real agents take long to reach. */
 import { type HoldOrder, holdsMax } from "@berth/claims";
 import { expect, it } from "vitest";
+import { buildSnapshot, type FleetLayout } from "../../../../test/support/snapshot-builder.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import type { HoldRequest } from "../../src/status/items/hold-items.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
 
 function heldFleet(orders: readonly HoldOrder[], more: Partial<FleetLayout> = {}) {
   const base = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });

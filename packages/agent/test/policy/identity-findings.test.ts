@@ -1,8 +1,8 @@
 import type { GuestPromise } from "@berth/model";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { identityFindings } from "../../src/policy/identity-findings.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const uuids = ["11111111-2222-4333-8444-555555555555", "11111111-2222-4333-8444-666666666666"] as const;
 const host = { ...fakeHost(["/ /nas rw - nfs4 nas:/vm rw"]), fileId: () => undefined };

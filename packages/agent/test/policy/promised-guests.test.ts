@@ -2,8 +2,8 @@ import type { PromisedGuest } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { describe, expect, test } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { promisedGuests, type RuleSources } from "../../src/policy/promised-guests.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const fix = { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } as const;
 const resources = { reachable: true, definable: true, uuid: "u", memoryKib: 1024, disks: [] };

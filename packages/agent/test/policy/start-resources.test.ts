@@ -1,8 +1,8 @@
 import type { ObservedDomain } from "@berth/model";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type StartResourcesContext, startResources } from "../../src/policy/start-resources.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const domain = (name: string, persistent: boolean): ObservedDomain => ({
   name,

@@ -3,10 +3,10 @@ import { parseConfigFile } from "@berth/runtime/config/config-file";
 import { FenceCoverage } from "@berth/storage";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { fencedDisks } from "../../src/policy/fenced-disks.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
 import { describeProtection } from "../../src/policy/write-protection.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const host = {
   ...fakeHost(["/ /nfs4 rw - nfs4 nas:/vm rw", "/ /nfs3 rw - nfs nas:/vm rw", "/ /gfs rw - gfs2 /dev/mapper/san rw"]),

@@ -1,9 +1,9 @@
 import { libvirtHostFit } from "@berth/drivers/libvirt/libvirt-host-fit";
 import type { GuestPromise } from "@berth/model";
 import { expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { guestRequirements, type StartBasis } from "../../src/readiness/guest-requirements.ts";
 import { obstacleOf } from "../../src/readiness/verdict.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 import { disk, record } from "../storage/records/records.ts";
 
 const xml = (image: string, iso?: string) =>

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { EnvironmentPromise, GuestPromise } from "@berth/model";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 import { readinessHost } from "./readiness-host.ts";
 
 const secret = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";

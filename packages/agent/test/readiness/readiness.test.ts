@@ -2,8 +2,8 @@ import type { StartObstacle } from "@berth/claims";
 import { maxNoticeLength } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { deliver, peer } from "../core/host-context.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 import { readinessHost } from "./readiness-host.ts";
 
 beforeEach(() => void vi.useFakeTimers());

@@ -1,12 +1,12 @@
 import type { StartObstacle } from "@berth/claims";
 import { expect, it } from "vitest";
+import { buildSnapshot, type FleetLayout } from "../../../../test/support/snapshot-builder.ts";
 import { readinessResults } from "../../src/doctor/readiness-check.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { failoverText } from "../../src/status/views/failover-text.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
 
 const why = "its disk /db.img is missing; the data is on h3";
 type Report = Partial<StartObstacle> | "ready" | "older";

@@ -1,12 +1,12 @@
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { buildSnapshot, type FleetLayout, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
 import { fleetKeyWarning } from "../../src/membership/key-copies.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 import { changesElsewhere } from "../../src/status/views/waiting-changes.ts";
-import { buildSnapshot, type FleetLayout, guestAdvertEntry } from "../api/snapshot-builder.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const three = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web2: "h2", web3: "h3" } } as const;
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { DeadManMonitor } from "../../src/status/health/dead-man-monitor.ts";
 import { HealthMonitor } from "../../src/status/health/health-monitor.ts";
 import { lostNameProblem } from "../../src/status/health/host-problems.ts";
-import { oneHost } from "../api/fake-agent.ts";
 import { hostContext, peer } from "../core/host-context.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 function monitored(leaseRemainingMs: number) {
   const context = hostContext("h1");

@@ -1,9 +1,9 @@
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { expect, it } from "vitest";
+import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { ClockSkew } from "../../src/status/peer-status/clock-skew.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot } from "../api/snapshot-builder.ts";
 
 function findings(h2: Partial<MemberStatus>, change: Partial<AgentSnapshot> = {}) {
   const snapshot = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1" }, change });

@@ -1,10 +1,10 @@
 import type { NetworkPromise, ObservedNetwork, Outcome } from "@berth/model";
 import { expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { promiseItems } from "../../src/status/views/promise-items.ts";
-import { oneHost } from "../api/fake-agent.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 /** The state that `berth get promises` shows for a network whose goal in the last convergence run was "active". */
 function shownState(type: NetworkPromise["type"], outcome: Outcome, change: Partial<AgentSnapshot>) {

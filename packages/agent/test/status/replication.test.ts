@@ -1,14 +1,14 @@
 import type { ReplicaReport } from "@berth/p2p/agent-notice";
 import type { ClassifiedDisk } from "@berth/storage";
 import { expect, it } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
+import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import { statusPage } from "../../src/api/page/status-page.ts";
 import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
 import { describeResource } from "../../src/status/views/describe.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { fakeAgent } from "../api/fake-agent.ts";
-import { buildSnapshot } from "../api/snapshot-builder.ts";
 
 /** A snapshot of h1 in which db runs on h2 and is mirrored to h3. */
 function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {

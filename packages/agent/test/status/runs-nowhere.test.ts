@@ -3,14 +3,15 @@ import type { GuestPromise, Outcome } from "@berth/model";
 import type { HostHealth } from "@berth/p2p/agent-notice";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
+import { fakeAgent } from "../../../../test/support/fake-agent.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { promiseItems } from "../../src/status/views/promise-items.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { fakeAgent, oneHost } from "../api/fake-agent.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 
 const gibibyte = 1_048_576;
 const noImage = "Cannot access storage file '/images/db1.img': No such file or directory";

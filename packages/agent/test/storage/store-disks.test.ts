@@ -3,8 +3,8 @@ import type { FenceDevice } from "@berth/runtime/config/fencing";
 import { runTool } from "@berth/storage";
 import { expect, it } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type FencedHost, type StoreBasis, type StoredDisk, storedDisks } from "../../src/storage/store-disks.ts";
-import { guestPromise } from "../drivers/guest-promise.ts";
 import { disk, record } from "./records/records.ts";
 
 const xml = (type: string, source: string) =>

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createAgentMetrics } from "@berth/agent/api/agent-metrics";
-import { fakeAgent } from "../../../../packages/agent/test/api/fake-agent.ts";
-import { buildSnapshot } from "../../../../packages/agent/test/api/snapshot-builder.ts";
+import { fakeAgent } from "../../../support/fake-agent.ts";
+import { buildSnapshot } from "../../../support/snapshot-builder.ts";
 
 export const rulesFile = fileURLToPath(new URL("../../../../deploy/prometheus/berth-alerts.yaml", import.meta.url));
 const dashboardFile = fileURLToPath(new URL("../../../../deploy/grafana/berth.json", import.meta.url));

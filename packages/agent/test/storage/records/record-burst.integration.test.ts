@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
+import { guestPromise } from "../../../../../test/support/guest-promise.ts";
 import { type FleetHost, startFleet } from "../../../../../test/support/peer-fleet.ts";
 import { RecordExchange } from "../../../src/storage/records/record-exchange.ts";
 import { StateRecordStore } from "../../../src/storage/records/state-record-store.ts";
 import { deliver, hostContext } from "../../core/host-context.ts";
-import { guestPromise } from "../../drivers/guest-promise.ts";
 
 const guests = Array.from({ length: 300 }, (_, index) => `db${index}`);
 const promises: ReadonlyMap<string, GuestPromise> = new Map(

@@ -5,10 +5,10 @@ import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice, isNoticeAllowed } from "@berth/p2p/transport/notice-parts";
 import { expect, onTestFinished, test } from "vitest";
+import { guestPromise } from "../../../../../test/support/guest-promise.ts";
 import { RecordExchange } from "../../../src/storage/records/record-exchange.ts";
 import { StateRecordStore, type StoredRecord } from "../../../src/storage/records/state-record-store.ts";
 import { deliver, hostContext, peer } from "../../core/host-context.ts";
-import { guestPromise } from "../../drivers/guest-promise.ts";
 import { disk, record, tpm, uuid } from "./records.ts";
 
 /** h2's policy names db1 without defining it. Its peers are the owner h1, a witness, and a host on an older release. */
