@@ -1,3 +1,4 @@
+import type { SandboxError } from "@berth/sandbox/sandbox-error";
 import { type Command, CommanderError } from "commander";
 import { CliError, type UnknownWord } from "./core/cli-error.ts";
 import { type ExitCode, exitCodes } from "./core/exit-code.ts";
@@ -48,6 +49,7 @@ function nameOf(command: Command | undefined): string {
 async function reportError(error: unknown, session: Session, invoked: Command | undefined): Promise<ExitCode> {
   const command = nameOf(invoked);
   if (error instanceof CommanderError) return reportUsageError(error, session, invoked);
+  if (isSandboxError(error)) return reportError(new CliError(error.code, error.message, error), session, invoked);
   if (error instanceof CliError) {
     printError(session, `${command}: ${error.message}`, error.remedy ?? (await suggestion(error.unknown)));
     if (error.code === "USAGE") session.note(`  See \`${command} --help\`.`);
@@ -92,6 +94,11 @@ const exitCodeOfFailure: Readonly<Record<string, ExitCode>> = {
 /** Expected I/O failures are AgentErrors with a stable code. Any other error is a bug and must surface as one. */
 function isExpectedFailure(error: unknown): error is Error & { code: string; remedy?: string } {
   return error instanceof Error && error.name === "AgentError" && "code" in error;
+}
+
+/** Compares the name, so that other commands need not load the class. */
+function isSandboxError(error: unknown): error is SandboxError {
+  return error instanceof Error && error.name === "SandboxError";
 }
 
 function reportUsageError(error: CommanderError, session: Session, invoked: Command | undefined): ExitCode {

@@ -1,9 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Simulation } from "../../../packages/cli/src/simulation/simulation.ts";
-import { guestsPolicy, hostNames } from "../../../packages/cli/src/simulation/simulation-plan.ts";
-import type { SimulationStatus } from "../../../packages/cli/src/simulation/simulation-status.ts";
+import { Simulation } from "@berth/sandbox/simulation";
+import { guestsPolicy, hostNames } from "@berth/sandbox/simulation-plan";
+import type { SimulationStatus } from "@berth/sandbox/simulation-status";
+import { launcher } from "../../../packages/cli/src/launcher.ts";
 
 /** Allows for a busy machine. The waits usually take seconds. */
 const timeoutMs = 60_000;
@@ -25,7 +26,7 @@ export async function startLiveFleet(guests: number): Promise<LiveFleet> {
     folder: join(directory, "fleet"),
     startMs: 300,
   };
-  const simulation = await Simulation.up(plan);
+  const simulation = await Simulation.up({ ...plan, launcher });
   const allRun = async () => {
     await simulation.until("each guest runs on one host", (now) => everyGuestOnce(now, guests), timeoutMs);
   };

@@ -14,7 +14,8 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
   drivers: ["model", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage"],
   p2p: ["model", "claims", "runtime"],
   agent: ["model", "policy", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage", "drivers", "p2p"],
-  cli: ["model", "policy", "claims", "planner", "runtime", "storage", "drivers", "p2p", "agent"],
+  sandbox: ["claims", "runtime", "drivers", "agent"],
+  cli: ["model", "policy", "claims", "planner", "runtime", "storage", "drivers", "p2p", "agent", "sandbox"],
   sim: ["claims"],
 };
 
@@ -57,7 +58,7 @@ export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
 }
 
 /** Workspaces that must list each exported module in `exports`. */
-const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent"];
+const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent", "sandbox"];
 
 export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>

@@ -39,7 +39,7 @@ async function demonstrate({ stateDir, oneHost, stay }: DemoOptions, session: Se
 async function showFleet(directory: string, stay: boolean, session: Session): Promise<void> {
   const { demonstrateFleet, startDemonstrationFleet } = await import("../simulation/fleet-demonstration.ts");
   const { followSimulation } = await import("../simulation/run-simulation.ts");
-  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
+  const { simulationDirectory } = await import("@berth/sandbox/simulation-directory");
   session.note("");
   session.note("# Three hosts, three guests: real agents over libp2p, on simulated hypervisors", "bold");
   session.note(

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { readFailure, readUtf8 } from "@berth/runtime/state/read-file";
+import type { ControlRequest } from "@berth/sandbox/control";
 import { type Command, Option } from "commander";
 import { CliError } from "../core/cli-error.ts";
 import { choiceOption } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
-import type { ControlRequest } from "../simulation/control.ts";
 
 export function define(command: Command, session: Session): void {
   command.addHelpText("after", help);
@@ -15,7 +15,7 @@ export function define(command: Command, session: Session): void {
     .command("guard", { hidden: true })
     .description("clean up after a simulation; started by the simulation itself")
     .action(async () => {
-      const { runGuardian } = await import("../simulation/guardian.ts");
+      const { runGuardian } = await import("@berth/sandbox/guardian");
       await runGuardian(process.stdin);
     });
 }
@@ -55,10 +55,10 @@ function defineUp(command: Command, session: Session): void {
 }
 
 async function up(options: UpOptions, session: Session): Promise<void> {
-  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
+  const { simulationDirectory } = await import("@berth/sandbox/simulation-directory");
   const { detachSimulation, runSimulation } = await import("../simulation/run-simulation.ts");
-  const { profileOf } = await import("../simulation/host-files.ts");
-  const { guestsPolicy, hostNames } = await import("../simulation/simulation-plan.ts");
+  const { profileOf } = await import("@berth/sandbox/host-files");
+  const { guestsPolicy, hostNames } = await import("@berth/sandbox/simulation-plan");
   const directory = simulationDirectory(options.dir);
   const policy = options.policy === undefined ? guestsPolicy(options.guests) : readPolicyFile(options.policy);
   const { hosts, profile, watchdog = false } = options;
@@ -127,7 +127,7 @@ function defineFaults(command: Command, session: Session): void {
     sendControl({ kind: "thaw", host }, options, session),
   );
   fault("down", "stop the simulation and clean up").action(async (options: DirectoryOption) => {
-    const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
+    const { simulationDirectory } = await import("@berth/sandbox/simulation-directory");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
     await sendControl({ kind: "down" }, options, session);
     await waitForEnd(simulationDirectory(options.dir));
@@ -141,7 +141,7 @@ function defineViews(command: Command, session: Session): void {
     .addOption(choiceOption("-o, --output <format>", "output format", ["table", "json"]).default("table"))
     .option("--lines <count>", "number of recent events to show", (text) => countOf("--lines", text, 2_000), 15)
     .action(async (options: DirectoryOption & { readonly output: "table" | "json"; readonly lines: number }) => {
-      const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
+      const { simulationDirectory } = await import("@berth/sandbox/simulation-directory");
       const { statusOf } = await import("../simulation/run-simulation.ts");
       const { renderSimulation } = await import("../simulation/simulation-view.ts");
       const { simulationJson } = await import("../simulation/simulation-json.ts");
@@ -161,8 +161,9 @@ function defineViews(command: Command, session: Session): void {
 }
 
 async function watch(options: DirectoryOption, session: Session): Promise<void> {
-  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
+  const { simulationDirectory } = await import("@berth/sandbox/simulation-directory");
   const { statusOf } = await import("../simulation/run-simulation.ts");
+  const { SandboxError } = await import("@berth/sandbox/sandbox-error");
   const { openScreen, refreshMs } = await import("../simulation/simulation-screen.ts");
   const directory = simulationDirectory(options.dir);
   let status = await statusOf(directory);
@@ -178,15 +179,15 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
     }
   } catch (error) {
     // The view ends normally when the simulation stops.
-    if (!(error instanceof CliError) || error.code !== "SIMULATION_ABSENT") throw error;
+    if (!(error instanceof SandboxError) || error.code !== "SIMULATION_ABSENT") throw error;
   } finally {
     screen.close();
   }
 }
 
 async function sendControl(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
-  const { requestSimulation } = await import("../simulation/control.ts");
-  const { runningSimulation, simulationDirectory } = await import("../simulation/simulation-directory.ts");
+  const { requestSimulation } = await import("@berth/sandbox/control");
+  const { runningSimulation, simulationDirectory } = await import("@berth/sandbox/simulation-directory");
   const response = await requestSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
   if (response.kind === "done") {
     session.data(`${response.did}\n`);

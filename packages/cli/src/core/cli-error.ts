@@ -1,3 +1,4 @@
+import type { SandboxErrorCode } from "@berth/sandbox/sandbox-error";
 import { type ExitCode, exitCodes } from "./exit-code.ts";
 
 /** Stable codes of {@link CliError}; the messages are free to change. */
@@ -21,17 +22,13 @@ export type CliErrorCode =
   | "CONSOLE_TAKEN"
   | "MOVE_FAILED"
   | "DEMO_FAILED"
-  /** A simulation failed to start, or did not reach the expected state. */
-  | "SIMULATION_FAILED"
-  /** No simulation is running in the given directory, or (SIMULATION_RUNS) one is already running there. */
-  | "SIMULATION_ABSENT"
-  | "SIMULATION_RUNS"
+  | SandboxErrorCode
   /** The simulation rejected the request. */
   | "SIMULATION_REFUSED";
 
 export interface CliErrorInit {
   readonly remedy?: string;
-  /** @default by code: 64 for USAGE, 4 for NOT_FOUND, 6 for REFUSED, 1 otherwise */
+  /** @default by code: 64 for USAGE, 3 for SIMULATION_ABSENT, 4 for NOT_FOUND, 6 for REFUSED, 1 otherwise */
   readonly exitCode?: ExitCode;
   readonly cause?: unknown;
   /** The unrecognized word and the valid candidates, for a "did you mean" suggestion. */
@@ -61,6 +58,7 @@ export class CliError extends Error {
 
 function exitCodeOf(code: CliErrorCode): ExitCode {
   if (code === "USAGE") return exitCodes.usage;
+  if (code === "SIMULATION_ABSENT") return exitCodes.agentUnreachable;
   if (code === "NOT_FOUND") return exitCodes.notFound;
   if (code === "REFUSED") return exitCodes.refusedForSafety;
   return exitCodes.error;

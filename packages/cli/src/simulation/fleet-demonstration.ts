@@ -1,12 +1,18 @@
 import { setTimeout as delay } from "node:timers/promises";
+import type { ControlRequest } from "@berth/sandbox/control";
+import { Simulation } from "@berth/sandbox/simulation";
+import { guestsPolicy, hostNames } from "@berth/sandbox/simulation-plan";
+import {
+  executingOn,
+  executingOnce,
+  type SimulationStatus,
+  type TimelineEntry,
+} from "@berth/sandbox/simulation-status";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
-import type { ControlRequest } from "./control.ts";
+import { launcher } from "../launcher.ts";
 import { renderIncidents } from "./incident-report.ts";
 import { isUp } from "./run-simulation.ts";
-import { Simulation } from "./simulation.ts";
-import { guestsPolicy, hostNames } from "./simulation-plan.ts";
-import { executingOn, executingOnce, type SimulationStatus, type TimelineEntry } from "./simulation-status.ts";
 import { renderSimulation, timelineText } from "./simulation-view.ts";
 
 /** Three voters tolerate the loss of one host. */
@@ -29,10 +35,10 @@ export function startDemonstrationFleet(directory: string, session: Session): Pr
     folder: directory,
     startMs,
   };
-  return Simulation.up({ ...plan, onLine });
+  return Simulation.up({ ...plan, launcher, onLine });
 }
 
-/** @throws CliError SIMULATION_FAILED if the fleet reacts unexpectedly, DEMO_FAILED if a guest ran on two hosts */
+/** @throws SandboxError if the fleet reacts unexpectedly; CliError DEMO_FAILED if a guest ran on two hosts */
 export async function demonstrateFleet(simulation: Simulation, session: Session): Promise<void> {
   const show = (status: SimulationStatus) =>
     session.data(

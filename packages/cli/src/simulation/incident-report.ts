@@ -1,7 +1,8 @@
 /** Reports the effects of each injected fault and their delays, from the hypervisors' execution logs. */
+
+import type { OverlapStatus, TimelineEntry } from "@berth/sandbox/simulation-status";
 import type { Painter } from "../output/color.ts";
 import { type Column, renderTable } from "../output/table.ts";
-import type { OverlapStatus, TimelineEntry } from "./simulation-status.ts";
 
 export interface IncidentRow {
   readonly cause: string;

@@ -4,15 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { readUtf8 } from "@berth/runtime/state/read-file";
+import { requestSimulation } from "@berth/sandbox/control";
+import { Simulation, type SimulationInit } from "@berth/sandbox/simulation";
+import { readMarker, runningSimulation } from "@berth/sandbox/simulation-directory";
+import { executingOn, type SimulationStatus } from "@berth/sandbox/simulation-status";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
 import type { Session } from "../core/session.ts";
 import { launcher } from "../launcher.ts";
-import { requestSimulation } from "./control.ts";
-import { Simulation, type SimulationInit } from "./simulation.ts";
-import { readMarker, runningSimulation } from "./simulation-directory.ts";
 import { openScreen, refreshMs, type SimulationScreen } from "./simulation-screen.ts";
-import { executingOn, type SimulationStatus } from "./simulation-status.ts";
 import { overlapText, renderSimulation } from "./simulation-view.ts";
 
 const footer = "berth sim partition 'h1|h2,h3'  heal  kill h1  start h1  freeze h1  thaw h1  down   (Ctrl-C ends it)";
@@ -20,12 +20,12 @@ const footer = "berth sim partition 'h1|h2,h3'  heal  kill h1  start h1  freeze 
 const startupTimeoutMs = 90_000;
 
 /** Runs until Ctrl-C or `berth sim down`. Sets exit code 1 if a guest ran on two hosts. */
-export async function runSimulation(init: SimulationInit, session: Session): Promise<void> {
+export async function runSimulation(init: Omit<SimulationInit, "launcher">, session: Session): Promise<void> {
   const interrupted = session.terminal.interruptSignal();
   const screen = openScreen(session, footer);
   if (!session.terminal.stdout.isTerminal) session.note(`${init.hosts.length} hosts in ${init.folder}; try: ${footer}`);
   try {
-    const simulation = await Simulation.up({ ...init, onLine: (line) => screen.printEvent(line) });
+    const simulation = await Simulation.up({ ...init, launcher, onLine: (line) => screen.printEvent(line) });
     interrupted.addEventListener("abort", () => void simulation.down());
     if (interrupted.aborted) void simulation.down();
     await follow(simulation, screen);
@@ -98,7 +98,7 @@ async function waitForStartup(directory: string, check: () => void): Promise<Sim
   });
 }
 
-/** @throws CliError SIMULATION_ABSENT */
+/** @throws SandboxError SIMULATION_ABSENT; CliError SIMULATION_REFUSED */
 export async function statusOf(directory: string): Promise<SimulationStatus> {
   const response = await requestSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
   if (response.kind === "status") return response.status;

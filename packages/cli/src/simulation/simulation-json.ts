@@ -1,5 +1,5 @@
+import type { SimulationStatus } from "@berth/sandbox/simulation-status";
 import { apiVersion } from "../output/envelope.ts";
-import type { SimulationStatus } from "./simulation-status.ts";
 
 export function simulationJson(status: SimulationStatus): string {
   const { upMs, profile, folder, hosts, guests, cuts, story, overlap } = status;

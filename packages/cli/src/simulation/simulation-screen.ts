@@ -1,5 +1,5 @@
+import type { SimulationStatus, TimelineEntry } from "@berth/sandbox/simulation-status";
 import type { Session } from "../core/session.ts";
-import type { SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 import { overlapText, renderSimulation, timelineText } from "./simulation-view.ts";
 
 export interface SimulationScreen {

@@ -1,8 +1,14 @@
+import type { ProcessState } from "@berth/sandbox/simulated-host";
+import type {
+  GuestState,
+  HostStatus,
+  OverlapStatus,
+  SimulationStatus,
+  TimelineEntry,
+} from "@berth/sandbox/simulation-status";
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
-import type { ProcessState } from "./simulated-host.ts";
-import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 
 export interface ViewOptions {
   readonly paint: Painter;

@@ -1,7 +1,7 @@
+import type { SimulationStatus, TimelineEntry } from "@berth/sandbox/simulation-status";
 import { describe, expect, it } from "vitest";
 import { Session } from "../../src/core/session.ts";
 import { openScreen } from "../../src/simulation/simulation-screen.ts";
-import type { SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 
 function sessionOn(isTerminal: boolean): { readonly session: Session; readonly output: () => string } {
   let written = "";

@@ -1,7 +1,7 @@
+import type { AgentReport, SimulationStatus, TimelineEntry } from "@berth/sandbox/simulation-status";
 import { describe, expect, it } from "vitest";
 import { painter } from "../../src/output/color.ts";
 import { incidentRows, renderIncidents } from "../../src/simulation/incident-report.ts";
-import type { AgentReport, SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 import { renderSimulation } from "../../src/simulation/simulation-view.ts";
 
 const paint = painter(false);

@@ -5,8 +5,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { readMarker } from "@berth/sandbox/simulation-directory";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { readMarker } from "../../src/simulation/simulation-directory.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-simulation-"));

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { type Route, SimulatedNetwork } from "../../src/simulation/simulated-network.ts";
+import { type Route, SimulatedNetwork } from "../src/simulated-network.ts";
 
 function endOf(multiaddr: string): { host: string; port: number } {
   const [, , host = "", , port = ""] = multiaddr.split("/");

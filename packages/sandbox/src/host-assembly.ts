@@ -24,7 +24,10 @@ export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDepe
   };
   const onWatchdog = () => deps.onWatchdog(name);
   const { watchdogMs } = profileOf(plan);
-  return new SimulatedHost({ guardian, onUnexpectedEnd, onWatchdog }, { name, places: paths, watchdogMs });
+  return new SimulatedHost(
+    { guardian, onUnexpectedEnd, onWatchdog },
+    { name, launcher: plan.launcher, places: paths, watchdogMs },
+  );
 }
 
 function lastLine(log: string): string {

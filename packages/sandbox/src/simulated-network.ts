@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { CliError } from "../core/cli-error.ts";
+import { SandboxError } from "./sandbox-error.ts";
 import { SimulatedLink } from "./simulated-link.ts";
 
 export interface Route {
@@ -46,7 +46,7 @@ export class SimulatedNetwork {
       } catch (cause) {
         await Promise.all(links.map(({ link }) => link.close()));
         if (attempt < attempts && (cause as NodeJS.ErrnoException).code === "EADDRINUSE") continue;
-        throw new CliError("SIMULATION_FAILED", `no addresses on loopback: ${(cause as Error).message}`, { cause });
+        throw new SandboxError("SIMULATION_FAILED", `no addresses on loopback: ${(cause as Error).message}`, { cause });
       }
     }
   }

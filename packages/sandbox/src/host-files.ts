@@ -2,11 +2,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
-import { CliError } from "../core/cli-error.ts";
+import { SandboxError } from "./sandbox-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 
-/** @throws CliError USAGE, and the errors of `makeFleet` */
+/** @throws SandboxError USAGE, and the errors of `makeFleet` */
 export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNetwork): Promise<void> {
   const profile = profileOf(plan);
   for (const host of plan.hosts) {
@@ -26,12 +26,14 @@ export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNet
   );
 }
 
-/** @throws CliError USAGE */
+/** @throws SandboxError USAGE */
 export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "profile" | "watchdog">) {
   const name = watchdog ? `${profile}-watchdog` : profile;
   const found = Object.values(profiles).find((candidate) => candidate.name === name);
   if (found !== undefined) return found;
-  throw new CliError("USAGE", `there is no profile ${name}`, { remedy: "A watchdog device requires --profile lan." });
+  throw new SandboxError("USAGE", `there is no profile ${name}`, {
+    remedy: "A watchdog device requires --profile lan.",
+  });
 }
 
 /** Returns a host's configuration as JSON, which is valid YAML and avoids quoting problems. */

@@ -1,19 +1,8 @@
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Session } from "../../src/core/session.ts";
-import { detachSimulation } from "../../src/simulation/run-simulation.ts";
-import { readMarker, takeDirectory } from "../../src/simulation/simulation-directory.ts";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { readMarker, takeDirectory } from "../src/simulation-directory.ts";
 
 let base: string;
 let directory: string;
@@ -68,18 +57,5 @@ describe("a simulation's directory", () => {
     chmodSync(directory, 0o700);
     take();
     expect(existsSync(precious)).toBe(true);
-  });
-});
-
-describe("the log of a detached simulation", () => {
-  it("is never written through a symbolic link planted in the temporary directory", async () => {
-    const precious = join(base, "precious");
-    writeFileSync(precious, "letter");
-    vi.stubEnv("TMPDIR", base);
-    onTestFinished(() => void vi.unstubAllEnvs());
-    symlinkSync(precious, join(base, `berth-sim-${process.pid}.log`));
-    const session = { data: () => {}, note: () => {} } as unknown as Session;
-    await expect(detachSimulation(directory, ["--hosts", "0"], session)).rejects.toThrow(/number from 1 to/);
-    expect(readFileSync(precious, "utf8")).toBe("letter");
   });
 });

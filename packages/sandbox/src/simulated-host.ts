@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { bootNetworks, cutPower, StateStore } from "@berth/drivers/embedded/index";
-import { launcher } from "../launcher.ts";
 import type { Guardian } from "./guardian.ts";
 import { SimulatedWatchdog } from "./simulated-watchdog.ts";
 import type { HostPaths } from "./simulation-plan.ts";
@@ -32,6 +31,7 @@ export class SimulatedHost {
   readonly #frozen = new Set<Role>();
   readonly #ending = new WeakSet<ChildProcess>();
   readonly #hypervisor: StateStore;
+  readonly #launcher: string;
   readonly #watchdogMs: number;
   #watchdog: SimulatedWatchdog | undefined;
   #powered = false;
@@ -39,8 +39,9 @@ export class SimulatedHost {
   /** @param init `watchdogMs` is the watchdog device's timeout, or 0 if the host has none */
   constructor(
     deps: HostDependencies,
-    init: { readonly name: string; readonly places: HostPaths; readonly watchdogMs: number },
+    init: { readonly name: string; readonly launcher: string; readonly places: HostPaths; readonly watchdogMs: number },
   ) {
+    this.#launcher = init.launcher;
     this.#watchdogMs = init.watchdogMs;
     this.name = init.name;
     this.places = init.places;
@@ -118,7 +119,7 @@ export class SimulatedHost {
 
   #start(role: Role): void {
     const log = openSync(role === "agent" ? this.places.agentLog : this.places.deadManLog, "a", 0o600);
-    const child = spawn(launcher, [role, "--config", this.places.configFile], {
+    const child = spawn(this.#launcher, [role, "--config", this.places.configFile], {
       // Use a separate session, so that Ctrl-C reaches only the simulation, which then stops its hosts gracefully.
       detached: true,
       stdio: ["ignore", log, log],

@@ -1,6 +1,6 @@
-import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
 import type { ControlRequest, ControlResponse } from "./control.ts";
+import { SandboxError } from "./sandbox-error.ts";
 import type { Role, SimulatedHost } from "./simulated-host.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
@@ -45,10 +45,10 @@ export class FaultInjector {
     }
   }
 
-  /** @throws CliError NOT_FOUND */
+  /** @throws SandboxError NOT_FOUND */
   host(name: string): SimulatedHost {
     const found = this.#deps.hosts.find((host) => host.name === name);
-    if (found === undefined) throw new CliError("NOT_FOUND", `no host "${name}" in this simulation`);
+    if (found === undefined) throw new SandboxError("NOT_FOUND", `no host "${name}" in this simulation`);
     return found;
   }
 

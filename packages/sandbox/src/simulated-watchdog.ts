@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
-import { CliError } from "../core/cli-error.ts";
+import { SandboxError } from "./sandbox-error.ts";
 
 export interface WatchdogInit {
   readonly path: string;
@@ -20,13 +20,13 @@ export class SimulatedWatchdog {
   readonly #init: WatchdogInit;
   #fedMs: number | undefined;
 
-  /** Creates the named pipe. @throws CliError SIMULATION_FAILED */
+  /** Creates the named pipe. @throws SandboxError SIMULATION_FAILED */
   constructor(init: WatchdogInit) {
     this.#init = init;
     const made = spawnSync("mkfifo", ["-m", "600", init.path], { encoding: "utf8" });
     if (made.status !== 0) {
       const why = made.error?.message ?? made.stderr.trim();
-      throw new CliError("SIMULATION_FAILED", `cannot create a watchdog device: ${why}`, { cause: made.error });
+      throw new SandboxError("SIMULATION_FAILED", `cannot create a watchdog device: ${why}`, { cause: made.error });
     }
     // Open for writing too, or the pipe would report end of file when the first dead-man exits.
     const fd = openSync(init.path, constants.O_RDWR | constants.O_NONBLOCK);

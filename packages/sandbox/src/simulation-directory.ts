@@ -4,8 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { isAlive, processAt } from "@berth/drivers/libvirt/guest-process";
 import { readUtf8 } from "@berth/runtime/state/read-file";
-import { CliError } from "../core/cli-error.ts";
-import { exitCodes } from "../core/exit-code.ts";
+import { SandboxError } from "./sandbox-error.ts";
 
 /** Stored content of the marker file: the simulation's process, control socket and run directory. */
 export interface SimulationMarker {
@@ -24,13 +23,17 @@ export function simulationDirectory(named: string | undefined): string {
   return named === undefined ? join(tmpdir(), `berth-sim-${userInfo().uid}`) : resolve(named);
 }
 
-/** Removes the leftovers of an earlier simulation. @throws CliError SIMULATION_RUNS, SIMULATION_FAILED */
+/** Removes the leftovers of an earlier simulation. @throws SandboxError SIMULATION_RUNS, SIMULATION_FAILED */
 export function takeDirectory(directory: string): { readonly runFolder: string; readonly controlSocket: string } {
   const before = readMarker(directory);
   if (before !== undefined && runs(before)) {
-    throw new CliError("SIMULATION_RUNS", `a simulation is already running in ${directory} (process ${before.pid})`, {
-      remedy: "`berth sim down` ends it; `--dir` starts another one beside it.",
-    });
+    throw new SandboxError(
+      "SIMULATION_RUNS",
+      `a simulation is already running in ${directory} (process ${before.pid})`,
+      {
+        remedy: "`berth sim down` ends it; `--dir` starts another one beside it.",
+      },
+    );
   }
   if (before !== undefined) {
     if (isRunDirectory(before.runFolder, directory)) rmSync(before.runFolder, { recursive: true, force: true });
@@ -50,12 +53,11 @@ export function takeDirectory(directory: string): { readonly runFolder: string; 
   return { runFolder: runDirectory, controlSocket };
 }
 
-/** @throws CliError SIMULATION_ABSENT */
+/** @throws SandboxError SIMULATION_ABSENT */
 export function runningSimulation(directory: string): SimulationMarker {
   const marker = readMarker(directory);
   if (marker !== undefined && runs(marker)) return marker;
-  throw new CliError("SIMULATION_ABSENT", `no simulation is running in ${directory}`, {
-    exitCode: exitCodes.agentUnreachable,
+  throw new SandboxError("SIMULATION_ABSENT", `no simulation is running in ${directory}`, {
     remedy: "Start one with `berth sim up`.",
   });
 }
@@ -78,12 +80,12 @@ function runs({ pid, startTicks }: SimulationMarker): boolean {
 function makeOwnDirectory(directory: string): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!isOwn(directory)) {
-    throw new CliError("SIMULATION_FAILED", `${directory} is not a directory that only you can write to`, {
+    throw new SandboxError("SIMULATION_FAILED", `${directory} is not a directory that only you can write to`, {
       remedy: "Specify another one with --dir.",
     });
   }
   if (readdirSync(directory).length > 0) {
-    throw new CliError("SIMULATION_FAILED", `${directory} is not empty, and was not created by a simulation`, {
+    throw new SandboxError("SIMULATION_FAILED", `${directory} is not empty, and was not created by a simulation`, {
       remedy: "Specify an empty or new directory with --dir.",
     });
   }

@@ -8,7 +8,6 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
-import { launcher } from "../launcher.ts";
 
 /** One line sent through the pipe. The start time guards against pid reuse. */
 type GuardedResource =
@@ -18,7 +17,7 @@ type GuardedResource =
 export class Guardian {
   readonly #process: ChildProcess;
 
-  constructor() {
+  constructor(launcher: string) {
     // In its own session, the guardian survives the closing of the simulation's terminal.
     this.#process = spawn(launcher, ["sim", "guard"], {
       stdio: ["pipe", "ignore", "ignore"],

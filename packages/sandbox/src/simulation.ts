@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { CliError } from "../core/cli-error.ts";
 import { type ControlRequest, type ControlResponse, ControlServer } from "./control.ts";
 import { FaultInjector, type FaultInjectorDependencies } from "./fault-injector.ts";
 import { Guardian } from "./guardian.ts";
 import { agentWatch, simulatedHost } from "./host-assembly.ts";
 import { profileOf, writeHostFiles } from "./host-files.ts";
 import { Recorder } from "./recorder.ts";
+import { SandboxError } from "./sandbox-error.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { takeDirectory } from "./simulation-directory.ts";
@@ -50,7 +50,7 @@ export class Simulation {
     const { runFolder, controlSocket } = takeDirectory(init.folder);
     const plan: SimulationPlan = { ...rest, runFolder };
     const story = new Timeline({ onLine });
-    const guardian = new Guardian();
+    const guardian = new Guardian(plan.launcher);
     guardian.watchDirectory(runFolder);
     const network = await SimulatedNetwork.open(plan.hosts);
     await writeHostFiles(plan, network);
@@ -112,7 +112,7 @@ export class Simulation {
     await this.#faults.powerOn(host);
   }
 
-  /** @throws CliError SIMULATION_FAILED on timeout, naming `what` */
+  /** @throws SandboxError SIMULATION_FAILED on timeout, naming `what` */
   async until(
     what: string,
     wanted: (status: SimulationStatus) => boolean,
@@ -122,9 +122,9 @@ export class Simulation {
     for (;;) {
       const status = this.status();
       if (wanted(status)) return status;
-      if (this.#ending !== undefined) throw new CliError("SIMULATION_FAILED", "the simulation was ended");
+      if (this.#ending !== undefined) throw new SandboxError("SIMULATION_FAILED", "the simulation was ended");
       if (performance.now() >= end) {
-        throw new CliError("SIMULATION_FAILED", `timed out after ${timeoutMs / 1000} s waiting until ${what}`, {
+        throw new SandboxError("SIMULATION_FAILED", `timed out after ${timeoutMs / 1000} s waiting until ${what}`, {
           remedy: `The logs of the agents are in ${this.#deps.plan.folder}.`,
         });
       }

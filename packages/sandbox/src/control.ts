@@ -5,8 +5,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { CliError } from "../core/cli-error.ts";
-import { exitCodes } from "../core/exit-code.ts";
+import { SandboxError } from "./sandbox-error.ts";
 import type { SimulationStatus } from "./simulation-status.ts";
 
 export type ControlRequest =
@@ -65,7 +64,7 @@ function requestIn(line: string): ControlRequest | undefined {
   }
 }
 
-/** @throws CliError SIMULATION_ABSENT, SIMULATION_REFUSED */
+/** @throws SandboxError SIMULATION_ABSENT */
 export async function requestSimulation(socketPath: string, request: ControlRequest): Promise<ControlResponse> {
   const socket = connect(socketPath);
   try {
@@ -75,9 +74,8 @@ export async function requestSimulation(socketPath: string, request: ControlRequ
     for await (const chunk of socket.setEncoding("utf8")) text += chunk;
     return JSON.parse(text) as ControlResponse;
   } catch (cause) {
-    throw new CliError("SIMULATION_ABSENT", "the simulation is not responding", {
+    throw new SandboxError("SIMULATION_ABSENT", "the simulation is not responding", {
       cause,
-      exitCode: exitCodes.agentUnreachable,
       remedy: "It may just have ended; `berth sim up` starts one.",
     });
   }

@@ -1,4 +1,6 @@
 export interface SimulationPlan {
+  /** Path of the `berth` command, which runs the daemons and the guardian. */
+  readonly launcher: string;
   readonly hosts: readonly string[];
   readonly profile: string;
   readonly policy: string;
