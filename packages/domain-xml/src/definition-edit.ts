@@ -5,7 +5,8 @@
  * the definition to edit (`onto`). Whatever is equal in the first two is left alone in the third. Defaults that libvirt
  * filled in and additions by the operator are therefore never compared with policy.
  */
-import { copyDevice, sameShape } from "./device-copy.ts";
+
+import { hiddenSecret } from "@berth/model";
 import {
   type DefinitionEdit,
   type Difference,
@@ -20,8 +21,8 @@ import {
 import { labelOf, type Pairing, pairChildren, pairViaPrevious } from "./element-identity.ts";
 import { type ElementKind, formOf, isNumbered, kindOf, type LiveCall, sameText } from "./element-kinds.ts";
 import { isEqual } from "./element-outline.ts";
-import { displayAttribute, displayText, summaryOf } from "./element-summary.ts";
 import { type Insertion, nextOfKind, withInsertions, withNamespaces } from "./new-elements.ts";
+import { isSecretAttribute, isSecretElement } from "./secrets.ts";
 import {
   attributeOf,
   childNamed,
@@ -34,6 +35,12 @@ import {
   type XmlElement,
   type XmlNode,
 } from "./xml-tree.ts";
+
+const shape = [
+  ["target", ["bus", "type"]],
+  ["model", ["type", "name"]],
+  ["source", ["protocol"]],
+] as const;
 
 /** Applies the merge to `onto`, a complete definition. The scopes `stated` and `owned` ignore `from`. */
 export function editDefinition(versions: EditVersions, scope: EditScope): DefinitionEdit {
@@ -272,4 +279,43 @@ const isExempt = ({ unit }: ElementKind) => unit === "identity" || unit === "lis
 
 function join(label: string, child: string): string {
   return label === "" ? child : `${label}/${child}`;
+}
+
+function sameShape(left: XmlElement, right: XmlElement): boolean {
+  const parts = ([part, names]: readonly [string, readonly string[]]) => {
+    const [one, other] = [childNamed(left, part), childNamed(right, part)];
+    return one === undefined || other === undefined || names.every((name) => agreeOn(name, one, other));
+  };
+  return ["type", "device", "model", "bus", "mode"].every((name) => agreeOn(name, left, right)) && shape.every(parts);
+}
+
+function agreeOn(name: string, left: XmlElement, right: XmlElement): boolean {
+  const [one, other] = [attributeOf(left, name), attributeOf(right, name)];
+  return one === undefined || other === undefined || one === other;
+}
+
+/** Removes the device's address, so that libvirt picks a free one, unless policy states the address. */
+function copyDevice(device: XmlElement, stated: XmlElement | undefined): XmlElement {
+  const states = stated !== undefined && childNamed(stated, "address") !== undefined;
+  return states ? device : withoutChildren(device, "address");
+}
+
+function displayAttribute(name: string, value: string | undefined, hidden = hiddenSecret): string | undefined {
+  return value !== undefined && isSecretAttribute(name) ? hidden : value;
+}
+
+function displayText(element: XmlElement, hidden = hiddenSecret): string {
+  if (isSecretElement(element.name)) return hidden;
+  const unit = attributeOf(element, "unit") ?? (formOf(element.name) === "size" ? "KiB" : undefined);
+  return unit === undefined || textOf(element) === "" ? textOf(element) : `${textOf(element)} ${unit}`;
+}
+
+function summaryOf(element: XmlElement): string {
+  const text = isSecretElement(element.name) ? hiddenSecret : textOf(element);
+  if (text !== "") return text;
+  const source = childNamed(element, "source");
+  const shown = [...((source?.attributes.size ?? 0) > 0 ? (source ?? element) : element).attributes];
+  if (shown.length > 0) return shown.map(([name, value]) => `${name}=${displayAttribute(name, value)}`).join(" ");
+  const children = elementsOf(element).map((child) => child.name);
+  return children.length > 0 ? `<${children.join(">, <")}>` : "stated";
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 
 import { type DrbdResource, parseDrbdConfig } from "../src/drbd/config.ts";
-import { hasLiveUser } from "../src/drbd/device-users.ts";
+import { hasLiveUser } from "../src/drbd/replica.ts";
 import { parseRunningOptions, unsafeSettings, unwiseSettings } from "../src/drbd/settings.ts";
 import { parseDrbdStatus, parseProcDrbd, replicationState } from "../src/drbd/status.ts";
 

@@ -3,8 +3,10 @@ import type { HypervisorConnections } from "@berth/drivers/hypervisor-connection
 import { type EnvironmentPromise, type GuestType, hypervisorOf, type Ownership } from "@berth/model";
 import {
   checkPlan,
+  defaultPlannerSettings,
   neededXml,
   type OwnershipMap,
+  type PlannerSettings,
   type PromisePlan,
   planIncrementally,
   type XmlTexts,
@@ -18,7 +20,6 @@ import type { ConnectionCaches } from "./connection-caches.ts";
 import type { PassEvent } from "./pass-event.ts";
 import type { FailureReport, HypervisorReport, PromiseReport } from "./pass-report.ts";
 import { type ExecutionInit, failureOf, type ItemResult, performPlan } from "./plan-execution.ts";
-import { plannerSettings } from "./planner-settings.ts";
 import { reportItem, reportUnplanned } from "./promise-outcome.ts";
 
 export interface PassDependencies {
@@ -234,4 +235,17 @@ function failIfRedacted(item: PromisePlan, redacted: ReadonlySet<string>): Promi
   if (!redacted.has(name) || item.steps.every(({ kind }) => kind !== "define-domain")) return item;
   const message = `The passwords in the definition of ${name} could not be read, so it was not defined. The next convergence run tries again.`;
   return { ...item, steps: [], failure: { code: "XML_NOT_FETCHED", message }, outcomeWithoutSteps: "failed" };
+}
+
+function plannerSettings(config: BerthConfig): PlannerSettings {
+  const { shutdownTimeoutMs, notOwnedState, identitySeed, uris } = config;
+  const [, datastore] = /[?&]datastore=([^&]+)/.exec(uris.esx ?? "") ?? [];
+  return {
+    ...defaultPlannerSettings,
+    shutdownTimeoutMs,
+    notOwnedState,
+    identitySeed,
+    volumeDirectory: config.volumeDir,
+    ...(datastore === undefined ? {} : { datastore: decodeURIComponent(datastore) }),
+  };
 }

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { type HostKey, loadHostKey, prepareNextHostKey } from "@berth/p2p/identity/host-key";
+import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import type { FleetHome, FleetMember } from "@berth/p2p/member-document";
 import type { MemberRole } from "@berth/p2p/peer-network";
 import {
@@ -15,6 +16,8 @@ import {
 } from "@berth/p2p/schemas/join-schema";
 import { callHost, type JsonStream, type Received } from "@berth/p2p/transport/json-exchange";
 import { AgentError } from "@berth/runtime/agent-error";
+import { defaultPorts, diagnosePort, openingAdvice } from "../core/host-facts/port-diagnosis.ts";
+import { isAnswer, isLoopback, probePort } from "../core/host-facts/port-probe.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
 import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
 import {
@@ -26,7 +29,6 @@ import {
   writeMembership,
 } from "./fleet-home.ts";
 import { fleetKeyHash } from "./fleet-key.ts";
-import { diagnoseJoin } from "./join-diagnosis.ts";
 import { hasMember } from "./member-changes.ts";
 import { verifyMembers } from "./member-signing.ts";
 import { admittedRole } from "./token-store.ts";
@@ -190,4 +192,22 @@ function refused(why: string): AgentError {
   const create = "create a new token with `berth token create` on a host of the fleet";
   const remedy = role === undefined ? create : `use it with \`berth fleet join --${role}\`, or ${create}`;
   return new AgentError("TOKEN_REFUSED", why, { remedy });
+}
+
+/** Returns undefined if the token's addresses are reachable or the cause is unknown. */
+async function diagnoseJoin(addresses: readonly string[]): Promise<string | undefined> {
+  const endpoints = (await Promise.all(addresses.map(endpointsOf))).flat();
+  const [first] = endpoints;
+  if (first === undefined) return undefined;
+  // Probe the peer port only beside the default join port. Another port may be forwarded, and its neighbor may belong
+  // to another program.
+  const peerEndpoints = endpoints
+    .filter((endpoint) => endpoint.port === defaultPorts.join && !isLoopback(endpoint))
+    .map(({ ip }) => ({ ip, port: defaultPorts.peers }));
+  const [outcome, ofPeerPort] = await Promise.all([probePort(endpoints), probePort(peerEndpoints)]);
+  const isHostUp = outcome === "refused" ? ofPeerPort === "open" : isAnswer(ofPeerPort);
+  const host = [...new Set(endpoints.map(({ ip }) => ip))].join(" and ");
+  const port = { purpose: "join", port: first.port } as const;
+  const text = diagnosePort(host, port, { outcome, isHostUp, isListening: false })?.text;
+  return text === undefined || outcome === "absent" ? text : `${text}; ${openingAdvice("that host", port)}`;
 }

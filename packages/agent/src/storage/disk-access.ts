@@ -4,9 +4,12 @@
  * agent was running at the time.
  */
 
-import type { GuestId } from "@berth/claims";
+import { isIP } from "node:net";
+import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import { isActive, type Observation } from "@berth/model";
+import type { Member } from "@berth/p2p/peer-network";
+import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import {
@@ -27,7 +30,6 @@ import type { HostContext } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
-import { formerAddresses } from "./former-addresses.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ScsiFence } from "./scsi-fence.ts";
 
@@ -279,4 +281,24 @@ function isAcquirable(disk: GuestDisk): boolean {
 function acquirableDisks(xml: string): readonly GuestDisk[] {
   const parse = xml.includes("<disk") ? parseXml(xml) : undefined;
   return parse?.ok === true ? guestDisks(parse.root).filter(isAcquirable) : [];
+}
+
+/**
+ * Returns the IP addresses of a guest's former owners. The member list has only their peer network addresses; the state
+ * record adds those of the storage network.
+ * @param own this host's addresses, which are excluded: a shared one, such as that of libvirt's default bridge,
+ * identifies neither host
+ */
+export function formerAddresses(
+  formerOwners: readonly HostId[],
+  members: readonly Pick<Member, "hostId" | "addresses">[],
+  record: Pick<StateRecord, "host" | "addresses"> | undefined,
+  own: readonly string[],
+): readonly string[] {
+  const listed = members
+    .filter(({ hostId }) => formerOwners.includes(hostId))
+    .flatMap(({ addresses }) => addresses.map((multiaddr) => multiaddr.split("/")[2] ?? ""));
+  const isTheirs = formerOwners.some((host) => versionHost(host) === record?.host);
+  const all = new Set([...listed, ...((isTheirs && record?.addresses) || [])]);
+  return [...all].filter((address) => isIP(address) !== 0 && !own.includes(address));
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { expect, it } from "vitest";
-import { createReadThrottle } from "../../src/api/read-throttle.ts";
+import { createReadThrottle } from "../../src/api/start-api.ts";
 
 it("yields to the event loop between read requests, and serves POST requests first", async () => {
   const throttle = createReadThrottle();

@@ -1,10 +1,9 @@
 import { hostname } from "node:os";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { expect, test } from "vitest";
-import { readHostFacts } from "../../src/core/host-facts/host-facts.ts";
+import { parseOsRelease, readHostFacts } from "../../src/core/host-facts/host-facts.ts";
 import { ownNames, parseHostsFile, qualifiedName } from "../../src/core/host-facts/hosts-file.ts";
 import { defaultGateway } from "../../src/core/host-facts/network-facts.ts";
-import { parseOsRelease } from "../../src/core/host-facts/os-release.ts";
 
 const hosts = parseHostsFile(`# addresses
 127.0.0.1\tlocalhost

@@ -6,9 +6,9 @@ import type { DeadManFeed, Now } from "@berth/claims";
 import { pollGuests } from "@berth/drivers/libvirt/guest-poll";
 import { guestProcess, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
 import { afterAll, describe, expect, it } from "vitest";
-import { boundedLog } from "../../src/dead-man/bounded-log.ts";
 import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths, openDeadManLink } from "../../src/dead-man/file-link.ts";
+import { boundedLog } from "../../src/dead-man/run-dead-man.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 import { WatchdogDevice, watchdogTimeoutMs } from "../../src/dead-man/watchdog-device.ts";
 

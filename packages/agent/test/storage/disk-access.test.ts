@@ -5,8 +5,7 @@ import { type GuestView, type HostSummary, type Mode, versionHost } from "@berth
 import type { GuestPromise, ObservedDomain } from "@berth/model";
 import { type Acquisition, DiskAccessError, runTool, type StorageBackend } from "@berth/storage";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { DiskAccess } from "../../src/storage/disk-access.ts";
-import { formerAddresses } from "../../src/storage/former-addresses.ts";
+import { DiskAccess, formerAddresses } from "../../src/storage/disk-access.ts";
 import type { StoredRecord } from "../../src/storage/records/state-record-store.ts";
 
 const diskXml = (name: string, more = "") => `<disk type='block'><source dev='/dev/${name}'/>${more}</disk>`;

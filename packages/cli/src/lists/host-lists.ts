@@ -1,4 +1,5 @@
 import { nameFinder } from "@berth/agent/api/typed-name";
+import type { ObservedNetwork } from "@berth/model";
 import { unreachableText } from "../converge/pass-notes.ts";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
@@ -8,9 +9,34 @@ import type { Unreachable } from "../output/envelope.ts";
 import type { ListView } from "../output/list-view.ts";
 import { readPolicy } from "../policy/policy-source.ts";
 import { guestView } from "../views/guest-view.ts";
-import { networkView } from "../views/network-view.ts";
+import { ageColumn, commonJson, promisedCell, stateOf, uriColumn, yesNo } from "../views/host-columns.ts";
 import { promiseView } from "../views/promise-view.ts";
-import { readHostView } from "./host-view.ts";
+import { type NetworkRow, readHostView } from "./host-view.ts";
+
+const networkView: ListView<NetworkRow> = {
+  kind: "NetworkList",
+  columns: [
+    { title: "NAME", cell: (row) => row.name },
+    { title: "TYPE", cell: (row) => row.promise?.type ?? `${row.type}_net` },
+    { title: "STATE", cell: (row) => stateOf(row, activity), colored: true },
+    { title: "PROMISED", cell: promisedCell },
+    { title: "AUTOSTART", cell: ({ observed }) => yesNo(observed?.autostart) },
+    { title: "PERSISTENT", cell: ({ observed }) => yesNo(observed?.persistent), wide: true },
+    { title: "UUID", cell: ({ observed }) => observed?.uuid ?? "-", wide: true },
+    uriColumn,
+    ageColumn,
+  ],
+  name: (row) => `network/${row.name}`,
+  json: (row) => ({
+    name: row.name,
+    type: row.promise?.type ?? `${row.type}_net`,
+    state: stateOf(row, activity),
+    ...(row.observed === undefined
+      ? {}
+      : { uuid: row.observed.uuid, autostart: row.observed.autostart, persistent: row.observed.persistent }),
+    ...commonJson(row),
+  }),
+};
 
 export const hostKinds = ["guests", "networks", "promises"] as const;
 export type HostKind = (typeof hostKinds)[number];
@@ -68,4 +94,8 @@ export function refuseMissing(noun: string, where: string, names: readonly strin
   throw new CliError("NOT_FOUND", `no ${noun} ${missing.map((name) => `"${name}"`).join(", ")} ${where}`, {
     unknown: { word: first, known: [...known] },
   });
+}
+
+function activity({ active }: ObservedNetwork): string {
+  return active ? "active" : "inactive";
 }

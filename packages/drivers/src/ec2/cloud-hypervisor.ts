@@ -1,3 +1,4 @@
+import type { Instance } from "@aws-sdk/client-ec2";
 import { guestUuid } from "@berth/domain-xml";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { type InstanceRequest, parseRequest, type Step } from "@berth/planner";
@@ -5,7 +6,6 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { CloudSettings } from "@berth/runtime/config/berth-config";
 import type { Hypervisor, LifecycleEvent, PollOptions, ReadDefinition, XmlResults } from "../hypervisor.ts";
 import type { CloudClient } from "./cloud-client.ts";
-import { describeInstance } from "./instance-description.ts";
 import { InstanceList, type KnownInstance, listLagMs } from "./instance-list.ts";
 import { stateOf, whyStateUnknown } from "./instance-state.ts";
 import { InstanceSteps } from "./instance-steps.ts";
@@ -181,3 +181,24 @@ const changes: Readonly<Partial<Record<Step["kind"], LifecycleEvent["change"]>>>
   "destroy-domain": "stopped",
   "undefine-domain": "undefined",
 };
+
+/** Returns RunInstances parameters, plus `ElasticIps`, which the plan mentions when it deletes the instance. */
+function describeInstance(instance: Instance): InstanceRequest {
+  const { SecurityGroups: groups, IamInstanceProfile: profile, Monitoring, Licenses, Tags, ...sameNames } = instance;
+  // An Elastic IP address belongs to the account, and outlives the instance.
+  const elastic = (instance.NetworkInterfaces ?? []).flatMap(({ Association: address }) =>
+    address?.PublicIp === undefined || address.IpOwnerId === "amazon" ? [] : [address.PublicIp],
+  );
+  const primary = instance.NetworkInterfaces?.find(({ Attachment }) => Attachment?.DeviceIndex === 0);
+  return {
+    ...sameNames,
+    SecurityGroupIds: groups?.map(({ GroupId }) => GroupId),
+    SecurityGroups: groups?.map(({ GroupName }) => GroupName),
+    IamInstanceProfile: profile && { Arn: profile.Arn, Name: profile.Arn?.split("/").at(-1) },
+    Monitoring: Monitoring && { Enabled: Monitoring.State === "enabled" || Monitoring.State === "pending" },
+    LicenseSpecifications: Licenses,
+    Ipv6Addresses: primary?.Ipv6Addresses,
+    TagSpecifications: [{ ResourceType: "instance", Tags }],
+    ...(elastic.length > 0 && { ElasticIps: elastic }),
+  };
+}

@@ -3,6 +3,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   machineElement,
   newElement,
+  parseXml,
+  readMachine,
+  readSwitch,
   switchElement,
   textOf,
   uuidElement,
@@ -16,7 +19,6 @@ import type { Hypervisor, PollOptions, ReadDefinition, XmlResults, XmlView } fro
 import { AutostartList } from "./autostart-list.ts";
 import type { ListedGuest } from "./guest-listing.ts";
 import { VirtualSwitches } from "./virtual-switches.ts";
-import { capabilities, parseMachine, parseSwitch, readRoot } from "./vsphere-definition.ts";
 import { VsphereDisks } from "./vsphere-disks.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import { VsphereGuests } from "./vsphere-guests.ts";
@@ -24,6 +26,10 @@ import { VsphereLocations } from "./vsphere-locations.ts";
 import { type SessionOptions, VsphereSession } from "./vsphere-session.ts";
 import { readTarget } from "./vsphere-target.ts";
 import { runTask } from "./vsphere-tasks.ts";
+
+/** Fixed capabilities in libvirt's format, which vSphere does not provide. */
+const capabilities = `<capabilities><host><cpu><arch>x86_64</arch></cpu></host>
+<guest><os_type>hvm</os_type><arch name='x86_64'><domain type='vmware'/></arch></guest></capabilities>`;
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
@@ -292,3 +298,27 @@ const succeedIfAbsent: ReadonlySet<Step["kind"]> = new Set([
 
 const invalidState = ({ name }: ListedGuest, why: string) => new AgentError("OPERATION_INVALID", `'${name}' ${why}`);
 const unsupported = (what: string) => new AgentError("OPERATION_FAILED", `${what}: change it in vSphere`);
+
+/** @throws AgentError XML_INVALID */
+function readRoot(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (parse.ok) return parse.root;
+  throw new AgentError("XML_INVALID", `the XML cannot be read: ${parse.problem.message}`);
+}
+
+/** @throws AgentError XML_INVALID listing everything that vSphere cannot represent */
+function parseMachine(root: XmlElement, name?: string) {
+  const { machine, errors } = readMachine(root);
+  const problems = errors.map(({ message }) => message);
+  if (machine.name === "" || machine.name.includes("/")) problems.push(`a guest cannot be called '${machine.name}'`);
+  if (name !== undefined && machine.name !== name) problems.push(`the XML is of '${machine.name}', not of '${name}'`);
+  if (problems.length === 0) return machine;
+  throw new AgentError("XML_INVALID", problems.join(" "));
+}
+
+/** Parses a network definition into a virtual switch. @throws AgentError XML_INVALID */
+function parseSwitch(root: XmlElement) {
+  const read = readSwitch(root);
+  if (read.errors.length === 0) return read;
+  throw new AgentError("XML_INVALID", read.errors.map(({ message }) => message).join(" "));
+}

@@ -12,11 +12,26 @@ import {
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import { guardedLogin } from "./login-guard.ts";
-import { defaultDeadlines, type VsphereDeadlines } from "./vsphere-deadlines.ts";
 import { faultOfResponse, isGone, VsphereFault } from "./vsphere-faults.ts";
 import { type ManagedObject, type ObjectProperties, objectIn, propertiesIn, reference } from "./vsphere-objects.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
+
+interface VsphereDeadlines {
+  readonly requestMs: number;
+  readonly queryMs: number;
+  readonly taskMs: number;
+  /** Timeout of tasks that write a whole disk or a guest's memory. */
+  readonly bulkTaskMs: number;
+}
+
+const defaultDeadlines: VsphereDeadlines = {
+  // A busy vCenter may need half of this time to list its guests.
+  requestMs: 60_000,
+  queryMs: 300_000,
+  taskMs: 120_000,
+  bulkTaskMs: 3_600_000,
+};
 
 /** The server's root objects and managers by their API names, such as `rootFolder` and `propertyCollector`. */
 export type ServiceContent = Readonly<Record<string, ManagedObject>>;

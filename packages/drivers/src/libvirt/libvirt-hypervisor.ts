@@ -1,6 +1,6 @@
+import { watch } from "node:fs";
 import { availableParallelism } from "node:os";
-import type { Observation, ObservedDomain, ObservedNetwork } from "@berth/model";
-import { isDoctorDomain } from "@berth/model";
+import { isDoctorDomain, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { diskHost, statPaths } from "@berth/storage";
 import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
@@ -15,11 +15,8 @@ import type {
   XmlResults,
   XmlView,
 } from "../hypervisor.ts";
-import { watchDefinitionFiles } from "./definition-files.ts";
 import { DefinitionXmlReader } from "./definition-xml-reader.ts";
-import { rebootDomain } from "./domain-reboot.ts";
 import { DomainStops } from "./domain-stops.ts";
-import { failedDisks } from "./failed-disks.ts";
 import { GuestClocks } from "./guest-clocks.ts";
 import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
@@ -30,6 +27,11 @@ import { observeConnection, observeStates, withSizes } from "./libvirt-observati
 import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-executor.ts";
 import { XmlCache } from "./xml-cache.ts";
+
+const disksMax = 16;
+
+/** Where the QEMU driver saves each domain's running and inactive definition. */
+const directories = ["/run/libvirt/qemu", "/etc/libvirt/qemu"];
 
 /** Full polls after which all XML is reread, for changes that raised no event: every six minutes by default. */
 const passesUntilRefresh = 12;
@@ -285,5 +287,49 @@ class LibvirtHypervisor implements Hypervisor {
       if (isLibvirtCode(error, "CONNECTION_LOST", "CONNECTION_CLOSED")) this.#alive = false;
       throw libvirtFailure(error);
     }
+  }
+}
+
+/**
+ * Watches libvirt's definition files. libvirt sends no event for an external snapshot, but rewrites these files on
+ * every change. Only the file names are used. If the files cannot be watched, changes are found when the XML cache
+ * expires.
+ * @returns a function that stops watching
+ */
+function watchDefinitionFiles(uri: string, listener: (domain: string) => void): () => void {
+  const changed = (_event: string, file: string | null) => {
+    if (file?.endsWith(".xml")) listener(file.slice(0, -".xml".length));
+  };
+  const watchers = (uri.startsWith("qemu") ? directories : []).flatMap((directory) => {
+    try {
+      return [watch(directory, { persistent: false }, changed).on("error", () => {})];
+    } catch {
+      return [];
+    }
+  });
+  return () => {
+    for (const watcher of watchers) watcher.close();
+  };
+}
+
+/** Uses a dedicated connection, because libvirt first tries the guest agent, which may take a minute to respond. */
+async function rebootDomain(uri: string, name: string, force: boolean): Promise<void> {
+  const connection = await connect(uri);
+  try {
+    const domain = await connection.domains.lookupByName(name);
+    await (force ? connection.domains.reset(domain) : connection.domains.reboot(domain));
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Uses a dedicated connection, because the call queries the guest's process, which may hang with its storage. */
+async function failedDisks(uri: string, name: string): Promise<readonly string[]> {
+  const connection = await connect(uri, { readOnly: true });
+  try {
+    const { errors } = await connection.domains.diskErrors(await connection.domains.lookupByName(name), disksMax);
+    return errors.map(({ disk, error }) => (error === "no-space" ? `${disk} (no space)` : disk));
+  } finally {
+    await connection.close();
   }
 }

@@ -3,8 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { Hypervisor } from "../../src/hypervisor.ts";
 import { openContainerFenceDriver } from "../../src/lxc/container-fence-driver.ts";
 import { XenFenceDriver } from "../../src/xen/xen-fence-driver.ts";
-import { XenHypervisor } from "../../src/xen/xen-hypervisor.ts";
-import { guestMemory } from "../../src/xen/xen-memory.ts";
+import { guestMemory, XenHypervisor } from "../../src/xen/xen-hypervisor.ts";
 import { type RunXl, readDomainList, Xl } from "../../src/xen/xl.ts";
 
 const uuid = "d9d04c94-23a8-44c3-8381-d1aa4ffafae1";

@@ -6,7 +6,29 @@ import { publicKeyOf } from "../identity/ed25519.ts";
 import type { HostKey } from "../identity/host-key.ts";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
-import { RecentMap } from "./recent-map.ts";
+
+export class RecentMap<Key, Value> {
+  readonly #entries = new Map<Key, Value>();
+  readonly #capacity: number;
+
+  constructor(capacity: number) {
+    this.#capacity = capacity;
+  }
+
+  get(key: Key): Value | undefined {
+    return this.#entries.get(key);
+  }
+
+  delete(key: Key): void {
+    this.#entries.delete(key);
+  }
+
+  set(key: Key, value: Value): void {
+    if (this.#entries.size >= this.#capacity && !this.#entries.has(key))
+      this.#entries.delete(this.#entries.keys().next().value as Key);
+    this.#entries.set(key, value);
+  }
+}
 
 /** Size of the cache of verified entries. After a reconnect, every peer sends the same entries again. */
 const verifiedMax = 16_384;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RecentMap } from "../../src/gossip/recent-map.ts";
+import { RecentMap } from "../../src/gossip/entry-proofs.ts";
 
 test("evicts the oldest key for a new key, and nothing when a key is updated", () => {
   const map = new RecentMap<string, number>(3);

@@ -1,3 +1,4 @@
+import { compilePattern } from "../functions/pattern.ts";
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
 import type { Attribute, Bundle, Section } from "../syntax/ast.ts";
 import { checkAbortClasses } from "./abort-classes.ts";
@@ -15,13 +16,14 @@ import type { PolicyValue } from "./policy-value.ts";
 import { defineOutcome } from "./promise-outcome.ts";
 import { propagateUncertainty } from "./propagate-uncertainty.ts";
 import { runClass } from "./run-classes.ts";
-import { runDefault } from "./run-defaults.ts";
 import { runMethod } from "./run-methods.ts";
 import { type PromiseIteration, runPromise } from "./run-promise.ts";
 import { runReport } from "./run-reports.ts";
 import { runService } from "./run-services.ts";
 import { runUnhandled } from "./run-unhandled.ts";
 import { runVariable } from "./run-vars.ts";
+import { hasReference } from "./text-template.ts";
+import { parseVariableName } from "./variable-name.ts";
 
 /**
  * Runs a bundle in three passes. Each pass follows CFEngine's normal order: variables, classes, variables again because
@@ -244,4 +246,21 @@ function dependenciesKept(iteration: PromiseIteration, sink: RunSink): boolean {
   for (const handle of handles)
     iteration.context.state.uncertainties.record(iteration.context.state.uncertainties.handles.get(handle));
   return handles.every((handle) => sink.handles.has(handle) || sink.environmentHandles.has(handle));
+}
+
+/** Sets a variable if it has no value, or if its value or an item fully matches `if_match_regex`. */
+function runDefault(iteration: PromiseIteration, scope: string): void {
+  const { context, promiser, attributes } = iteration;
+  if (hasReference(promiser)) return;
+  const present = context.state.variables.find(parseVariableName(promiser), scope);
+  const attribute = attributes.get("if_match_regex");
+  const source = attribute === undefined ? undefined : evaluateValue(attribute.value, context);
+  const texts = present?.kind === "scalar" ? [present.text] : present?.kind === "list" ? present.items : [];
+  const isUnset = present === undefined || (present.kind === "list" && texts.length === 0);
+  if (isUnset || (source?.kind === "scalar" && isMatch(source.text))) runVariable(iteration, scope);
+
+  function isMatch(pattern: string): boolean {
+    const compiled = compilePattern(pattern, () => void context.state.budget.takeSteps(1));
+    return compiled.ok && texts.some((text) => compiled.pattern.matchesWhole(text) === true);
+  }
 }

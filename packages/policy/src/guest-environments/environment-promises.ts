@@ -2,6 +2,7 @@ import {
   type EnvironmentInterface,
   type EnvironmentPromise,
   type EnvironmentState,
+  type GuestType,
   guestAttribute,
   isGuestType,
   isNetworkType,
@@ -25,8 +26,6 @@ import { classOfHostName } from "./host-name.ts";
 import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
-import { warnOfUnsupportedAttributes } from "./unsupported-attributes.ts";
-
 
 export interface EnvironmentSink {
   readonly environments: Map<string, EnvironmentPromise>;
@@ -237,4 +236,23 @@ function warnOfLookalike(
   const message = `${promise.name} looks like another guest's name and is not the same: they differ in Unicode normalization`;
   const related = [{ position: other.position, message: "the similar name" }];
   reader.fail("GUEST_NAMES_ALIKE", promise.position, message, { severity: "warning", related });
+}
+
+/** These are only warnings: the rest of the promise still applies. docs/policy.md has the table for all types. */
+function warnOfUnsupportedAttributes(type: GuestType, state: EnvironmentState, reader: AttributeReader): void {
+  const warn = (place: "environment_resources" | "environment_interface", name: string, why: string) => {
+    const position = reader.raw(place, name)?.attribute.value.position;
+    if (position !== undefined) reader.fail("GUEST_ATTRIBUTE_LACKING", position, why, { severity: "warning" });
+  };
+  if (type === "esx") {
+    for (const name of ["env_addresses", "env_name"])
+      warn("environment_interface", name, `${name} has no effect for type esx: configure it inside the guest`);
+  }
+  if ((type !== "zone" && type !== "vbox") || state !== "create") return;
+  const isSpecified = ["env_spec", "env_spec_file"].some((name) => reader.raw("environment_resources", name));
+  if (isSpecified) return;
+  const why = `cannot create a ${type === "zone" ? "container" : "VirtualBox guest"}: a new one needs env_spec`;
+  for (const name of ["env_network", "env_addresses"]) warn("environment_interface", name, `${name} ${why}`);
+  for (const name of ["env_cpus", "env_memory", "env_disk", "env_baseline"])
+    warn("environment_resources", name, `${name} ${why}`);
 }

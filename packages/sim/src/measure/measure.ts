@@ -1,11 +1,15 @@
+import { World } from "../world/world.ts";
 import { reportFailover } from "./failover.ts";
 import { reportGrowth } from "./growth.ts";
 import { reportIdle } from "./idle.ts";
+import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 import { reportMessages } from "./messages.ts";
 import { reportOutages } from "./outages.ts";
 import { reportOutside } from "./outside.ts";
-import { reportSpeed } from "./speed.ts";
 import { reportStart } from "./start.ts";
+
+/** Target speed for an idle fleet of five hosts and six guests, in virtual seconds per real second on one core. */
+const targetSpeed = 300;
 
 const measurements: Readonly<Record<string, (print: (line: string) => void) => boolean>> = {
   failover: (print) => reportFailover(print),
@@ -37,4 +41,21 @@ export function measure(name: string, print: (line: string) => void): number {
     print("");
   }
   return code;
+}
+
+function measureSpeed(virtualMs: number): { readonly speed: number; readonly events: number } {
+  const world = new World(measuredFleet("lan", 1, sixGuests));
+  const before = process.cpuUsage();
+  world.runUntil(virtualMs);
+  const { user, system } = process.cpuUsage(before);
+  return { speed: virtualMs / ((user + system) / 1000), events: world.queue.scheduled };
+}
+
+function reportSpeed(print: (line: string) => void): boolean {
+  measureSpeed(60_000);
+  const { speed, events } = measureSpeed(600_000);
+  print(
+    `Speed: ${Math.round(speed)} virtual seconds per real second on one core (5 hosts, 6 guests, ${events} events in 600 s; wanted ${targetSpeed})`,
+  );
+  return speed >= targetSpeed;
 }

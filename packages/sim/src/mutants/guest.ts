@@ -1,5 +1,4 @@
-import { productionBuilds } from "../host/builds.ts";
-import { inertDeadMan } from "../host/inert-dead-man.ts";
+import { type DeadManCore, productionBuilds } from "../host/builds.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
 export const guestMutants: readonly Mutant[] = [
@@ -72,3 +71,15 @@ export const guestMutants: readonly Mutant[] = [
     {},
   ),
 ];
+
+/** A dead-man that sends heartbeats and does nothing else, for the mutant that shows why the dead-man is needed. */
+function inertDeadMan(): DeadManCore {
+  let nextWakeMs = 0;
+  return {
+    frozen: [],
+    step: (_event, now) => {
+      nextWakeMs = now.bootMs + 100;
+    },
+    takeReady: () => ({ act: [], feedWatchdog: true, notes: [], nextWakeMs }),
+  };
+}

@@ -1,18 +1,14 @@
 import { grantMs, profiles } from "@berth/claims";
 import { withData } from "../faults/data.ts";
-import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
-import { withFinalFailure } from "../faults/final-failure.ts";
+import { endOf, type Fault, type FaultBody, type FaultKind, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
-import { withLostHost } from "../faults/lost-host.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
 import { withManualActions } from "../faults/manual-actions.ts";
-import { withModeChange } from "../faults/mode-change.ts";
-import { generateFaults } from "../faults/plan.ts";
+import { type FaultTimes, generateFaults, randomDuration, withoutCollisions } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withReplicas } from "../faults/replicas.ts";
-import { withStalls } from "../faults/stalls.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -197,4 +193,79 @@ function randomAlreadyOn(random: Prng, hosts: number): number[] {
   const first = random.below(hosts);
   if (hosts > 1 && random.chance(0.25)) return [first, (first + 1) % hosts];
   return [first];
+}
+
+/** In half of all fleets, one host is lost for good after all other faults. Its guests must fail over promptly. */
+function withFinalFailure(spec: FleetSpec): FleetSpec {
+  const random = Prng.stream(spec.seed, "last blow");
+  if (spec.hosts < 2 || !random.chance(0.5)) return spec;
+  const host = random.below(spec.hosts);
+  const forMs = forEverMs;
+  const partitioned: FaultBody = { kind: "partition", side: [host], forMs };
+  const noStorage: FaultBody = { kind: "storage-cut", hosts: [host], forMs };
+  const failures: readonly (readonly FaultBody[])[] = [
+    [partitioned],
+    [partitioned, noStorage],
+    [noStorage, partitioned],
+    [{ kind: "agent-stop", host, forMs }],
+    [{ kind: "agent-crash", host, forMs }],
+    [{ kind: "power-loss", host, forMs }],
+  ];
+  const laterMs = Math.round(random.unit() * 1_000);
+  const last = random.pick(failures).map((body, index): Fault => ({ ...body, atMs: index * laterMs }));
+  return { ...spec, last };
+}
+
+/**
+ * Adds a host that loses power permanently. Other faults end before liveness is checked; this one tests that the fleet
+ * recovers without the host, and without any information that only that host has.
+ *
+ * Uses a separate random stream, so the other faults are unchanged. Fleets of fewer than three members are returned as
+ * they are.
+ */
+function withLostHost(spec: FleetSpec, fromMs: number, forMs: number): FleetSpec {
+  const members = spec.hosts + spec.witnesses;
+  if (members < 3) return spec;
+  const random = Prng.stream(spec.seed, "lasting");
+  const atMs = Math.round(fromMs + random.unit() * forMs);
+  const lost: Fault = { kind: "power-loss", host: random.below(members), atMs, forMs: forEverMs };
+  return { ...spec, faults: [...spec.faults, lost].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** In one fleet of six, a guest switches between gossip and quorum mode during a fault. Half of them switch back. */
+function withModeChange(spec: FleetSpec, times: FaultTimes): FleetSpec {
+  const random = Prng.stream(spec.seed, "mode");
+  const changed = random.below(spec.guests.length);
+  const concurrent = spec.faults.length === 0 ? undefined : random.pick(spec.faults);
+  const before = spec.guests[changed];
+  if (!random.chance(1 / 6) || concurrent === undefined || before === undefined || before.runsAlreadyOn.length > 1)
+    return spec;
+  const forMs = "forMs" in concurrent ? (concurrent.forMs ?? 0) : times.fenceMs;
+  const atMs = Math.round(concurrent.atMs - 4_000 + random.unit() * (4_000 + forMs));
+  const other = before.mode === "gossip" ? "quorum" : "gossip";
+  const faults: Fault[] = [{ atMs, kind: "mode", guest: changed, mode: other }];
+  const laterMs = randomDuration(random, times) + 1_000;
+  if (random.chance(0.5)) faults.push({ atMs: atMs + laterMs, kind: "mode", guest: changed, mode: before.mode });
+  const guests = spec.guests.map((guest, index) => (index === changed ? { ...guest, changesMode: true } : guest));
+  return { ...spec, guests, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** Blocks UDP in a quarter of all fleets, and gives half of them faults that only the lease threads can survive. */
+function withStalls(spec: FleetSpec, window: { times: FaultTimes; fromMs: number; forMs: number }): FleetSpec {
+  const random = Prng.stream(spec.seed, "stalls");
+  const blocked = random.chance(0.25) ? { ...spec, blocksDatagrams: true } : spec;
+  if (random.chance(0.5)) return blocked;
+  const stalls = Array.from({ length: 1 + random.below(3) }, (): Fault => {
+    // Half of the stalls start just before another fault, so that a fence or a seal hits a lease being extended.
+    const other = spec.faults.length > 0 && random.chance(0.5) ? random.pick(spec.faults).atMs : undefined;
+    const anyMs = window.fromMs + random.unit() * window.forMs;
+    const atMs = other === undefined ? anyMs : Math.max(window.fromMs, other - random.unit() * window.times.fenceMs);
+    return {
+      kind: random.chance(0.7) ? "agent-stall" : "streams-lost",
+      atMs: Math.round(atMs),
+      host: random.below(spec.hosts + spec.witnesses),
+      forMs: randomDuration(random, window.times),
+    };
+  });
+  return { ...blocked, faults: withoutCollisions([...spec.faults, ...stalls].sort((a, b) => a.atMs - b.atMs)) };
 }

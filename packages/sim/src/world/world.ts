@@ -13,12 +13,13 @@ import { isNotice, type Notice, replicasText } from "../data/state-record.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
 import { type Builds, type LoopFlaws, productionBuilds } from "../host/builds.ts";
-import type { DiskWrite } from "../host/disk.ts";
+import type { Disk, DiskWrite } from "../host/disk.ts";
 import type { EndedBy, GuestProcess } from "../host/guest-process.ts";
 import type { HostPorts } from "../host/host-ports.ts";
 import { Machine } from "../host/machine.ts";
 import { guestFacts, oracleTimes } from "../oracle/facts.ts";
 import { type GuestFacts, Oracle } from "../oracle/oracle.ts";
+import { voterOf } from "../oracle/stored-identity.ts";
 import { createMirrors } from "../replicas/fleet-mirrors.ts";
 import type { Mirror } from "../replicas/mirror.ts";
 import { GuestDisk, plainDisk } from "../storage/guest-disk.ts";
@@ -27,10 +28,8 @@ import { entryOf } from "../time/map-entry.ts";
 import { Prng } from "../time/prng.ts";
 import type { SimulationLog } from "../time/simulation-log.ts";
 import { TraceHash } from "../time/trace-hash.ts";
-import { createVoters, firstConfig, startPreexistingGuests } from "./bootstrap.ts";
-import { asRenewal, isExtension } from "./datagrams.ts";
 import type { DesiredGuest, Fleet } from "./fleet.ts";
-import { type FleetSpec, nodeCount } from "./fleet-spec.ts";
+import { type FleetSpec, nodeCount, nodeName } from "./fleet-spec.ts";
 import { machineDependencies } from "./machine-dependencies.ts";
 import { Migration } from "./migration.ts";
 import { type Envelope, healthyLink, Network } from "./network.ts";
@@ -379,4 +378,43 @@ export class World implements Fleet {
       desired: (index) => this.desiredGuests[index],
     });
   }
+}
+
+function firstConfig(spec: FleetSpec, profile: Profile): Configuration {
+  const voters = spec.voters.map((node) => {
+    const host = nodeName(spec, node);
+    return { voter: `${host}-disk1`, host };
+  });
+  return { number: 1, voters, profile };
+}
+
+/** Writes what `berth fleet init` writes: each initial voter's disk gets its voter id and is marked active. */
+function createVoters(config: Configuration, diskOf: (host: string) => Disk | undefined): void {
+  for (const { voter, host } of config.voters) {
+    const disk = diskOf(host);
+    disk?.records.set("voter-disk", { kind: "voter-disk", value: { voter } });
+    disk?.records.set("voter-active", { kind: "voter-active", value: { cfg: config.number } });
+  }
+}
+
+/** Each further copy of a guest is a minute younger than the previous one. */
+function startPreexistingGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
+  for (const { name, runsAlreadyOn } of spec.guests) {
+    for (const [index, node] of runsAlreadyOn.entries()) {
+      const machine = machineAt(node);
+      machine.hypervisor.addRunning(name, -60_000 * (runsAlreadyOn.length - index));
+      machine.autostart.add(name);
+    }
+  }
+}
+
+function isExtension(message: { readonly kind: string }): message is Extension {
+  return message.kind === "extend" || message.kind === "extended";
+}
+
+/** Lets the oracle apply its renewal rules to a lease extension. Negative attempt numbers keep the two apart. */
+function asRenewal(from: Machine, { kind, cfg, life, inc, nonce, attempt }: Extension): Message {
+  const head = { fleet: "sim", cfg, life, inc, attempt: -attempt };
+  if (kind === "extend") return { ...head, kind: "renew", nonce };
+  return { ...head, kind: "renew-reply", voter: voterOf(from) ?? "", verdict: { kind: "ack" }, late: [] };
 }

@@ -4,7 +4,13 @@ import type { HostFacts, UserFacts } from "@berth/policy";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { ownNames, parseHostsFile, qualifiedName } from "./hosts-file.ts";
 import { defaultGateway, interfaceFacts } from "./network-facts.ts";
-import { parseOsRelease } from "./os-release.ts";
+
+interface Distribution {
+  readonly id: string;
+  readonly versionId?: string;
+  readonly codename?: string;
+  readonly values: ReadonlyMap<string, string>;
+}
 
 export interface HypervisorFacts {
   /** Version reported by the first libvirt connection that responded, such as `9.0.0`. */
@@ -73,4 +79,17 @@ function clockFacts(now: Date): Pick<HostFacts, "localTime" | "gmtTime" | "epoch
     },
     epochSeconds: Math.floor(now.getTime() / 1000),
   };
+}
+
+export function parseOsRelease(text: string): Distribution | undefined {
+  const values = new Map<string, string>();
+  for (const line of text.split("\n")) {
+    const match = /^([A-Z0-9_]+)=(?:"(.*)"|'(.*)'|(.*))$/.exec(line.trim());
+    if (match?.[1] !== undefined) values.set(match[1], match[2] ?? match[3] ?? match[4] ?? "");
+  }
+  const id = values.get("ID");
+  const versionId = values.get("VERSION_ID");
+  const codename = values.get("VERSION_CODENAME");
+  if (id === undefined || id === "") return undefined;
+  return { id, ...(versionId && { versionId }), ...(codename && { codename }), values };
 }

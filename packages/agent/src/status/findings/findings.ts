@@ -7,19 +7,15 @@
  */
 
 import type { FindingItem } from "../items/status-items.ts";
-import { noFailover } from "./failover-findings.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
-import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
 import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
-import { stoppedGuests } from "./stop-findings.ts";
-import * as stores from "./store-findings.ts";
 
 export const findingRules = {
   GUEST_TWICE: {
@@ -81,7 +77,7 @@ export const findingRules = {
     title: "Guests without their storage",
     whatToDo:
       "Restore the host's path to the storage. Each line says whether the guest fails over by itself, or why it stays.",
-    find: stores.guestsWithoutStore,
+    find: guests.guestsWithoutStore,
   },
   GUEST_IO_ERROR: {
     level: "now",
@@ -143,7 +139,7 @@ export const findingRules = {
     title: "Storage that a host cannot reach",
     whatToDo:
       "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage.",
-    find: stores.unreachedStores,
+    find: guests.unreachedStores,
   },
   ONE_REPLICA: {
     level: "today",
@@ -166,7 +162,7 @@ export const findingRules = {
     title: "Guests without a failover host",
     whatToDo:
       "Provide what each line names, and put local disks on shared storage. Or restrict the guest to its host with `environment_host`, or allow a fresh image with meta `data=disposable`.",
-    find: noFailover,
+    find: guests.noFailover,
   },
   NO_SPARE_ROOM: {
     level: "today",
@@ -316,13 +312,13 @@ export const findingRules = {
     level: "note",
     title: "Stopped",
     whatToDo: "No action needed: `berth start GUEST` lifts the stop.",
-    find: stoppedGuests,
+    find: holds.stoppedGuests,
   },
   LEASE_CHANNEL_BLOCKED: {
     level: "note",
     title: "The lease thread cannot reach the voters",
     whatToDo: "Allow UDP between all hosts on the agent's port (7946 unless configured otherwise), as for TCP.",
-    find: leaseChannelBlocked,
+    find: network.leaseChannelBlocked,
   },
   RECENT_ALARMS: {
     level: "note",

@@ -1,6 +1,6 @@
 import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../items/status-items.ts";
-import { isBlocked } from "../views/failover-text.ts";
+import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 
@@ -195,5 +195,55 @@ export function runsMisplaced({ status }: FindingInput): FindingResult | undefin
     ),
     guests: names,
     command: `berth explain ${shellWord(`guest/${names[0]}`)}`,
+  };
+}
+
+/** Guests that policy confines to one host are excluded, because no failover is expected. */
+export function noFailover({ guests }: FindingInput): FindingResult | undefined {
+  const blocked = [...Map.groupBy(guests, ({ name }) => name)].flatMap(([name, copies]) => {
+    const failover = copies[0]?.failover;
+    const host = copies.find(({ state }) => state === "running" || state === "paused")?.host ?? null;
+    return isBlocked(failover) ? [{ name, host, failover }] : [];
+  });
+  const [first] = blocked;
+  if (first === undefined) return undefined;
+  const names = blocked.map(({ name }) => name);
+  const lines = blocked.map(
+    ({ name, host, failover }) =>
+      `${name} ${host === null ? "cannot start" : `cannot leave ${host}`}; ${blockedText(failover)}`,
+  );
+  return {
+    headline: `${listed(names)} ${verb(names, "has", "have")} no failover host`,
+    lines: atMost(lines),
+    guests: names,
+    command: `berth explain guest/${shellWord(first.name)} --on ${first.failover.obstacles[0]?.host}`,
+  };
+}
+
+export function guestsWithoutStore({ guests }: FindingInput): FindingResult | undefined {
+  const copies = guests.filter(({ condition }) => condition === "storage-lost");
+  if (copies.length === 0) return undefined;
+  const names = copies.map(({ name }) => name);
+  return {
+    headline: `${listed(names)} ${verb(names, "has lost its", "have lost their")} storage`,
+    lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
+    guests: names,
+    command: `berth events ${shellWord(`guest/${names[0]}`)}`,
+  };
+}
+
+export function unreachedStores({ status }: FindingInput): FindingResult | undefined {
+  const failing = status.hosts.flatMap(({ name: host, stores = [] }) =>
+    stores.flatMap((store) => (store.state === "hangs" || store.state === "lacks" ? { host, ...store } : [])),
+  );
+  const [first] = failing;
+  if (first === undefined) return undefined;
+  const hosts = [...new Set(failing.map(({ host }) => host))];
+  const stores = new Set(failing.map(({ name }) => name));
+  return {
+    headline: `${listed(hosts)} cannot reach ${stores.size === 1 ? first.name : `${stores.size} stores`}`,
+    lines: atMost(failing.map(({ host, name, reason }) => `${host}: ${name}: ${reason}`)),
+    on: first.host,
+    command: "berth doctor",
   };
 }

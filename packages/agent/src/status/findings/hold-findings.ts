@@ -1,4 +1,5 @@
 import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
+import { startCommand, stoppedText } from "../../membership/stops.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
@@ -69,4 +70,20 @@ export function waitsForHeldHost(input: FindingInput): FindingResult | undefined
   });
   const headline = `Guests of ${listed(hosts.map(({ name }) => name))} may be down, and the hold prevents failover`;
   return { headline, lines: atMost(lines), guests: [...waiting.keys()] };
+}
+
+/** Lists the guests that an operator has stopped. That is intentional, so the fleet still counts as healthy. */
+export function stoppedGuests({ status }: FindingInput): FindingResult | undefined {
+  const { stopped = [] } = status.guests;
+  const [first] = stopped;
+  if (first === undefined) return undefined;
+  const names = stopped.map(({ name }) => name);
+  return {
+    headline: stopped.length === 1 ? `${first.name} is ${stoppedText(first)}` : `Stopped: ${listed(names)}`,
+    lines: atMost(
+      stopped.map((guest) => `${guest.name}: ${stoppedText(guest)}; \`${startCommand(guest.name)}\` starts it`),
+    ),
+    guests: names,
+    isQuiet: true,
+  };
 }

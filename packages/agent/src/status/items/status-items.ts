@@ -8,7 +8,6 @@ import type { HostItem, ReplicationItem } from "./fleet-items.ts";
 import type { HoldItem } from "./hold-items.ts";
 import type { PeerNetworkItem } from "./peer-items.ts";
 
-export type { ExplainStep, ExplanationItem, Obstacle } from "./explanation.ts";
 export type {
   ClaimItem,
   Failover,
@@ -21,6 +20,31 @@ export type {
   StoreItem,
 } from "./fleet-items.ts";
 export type { PeerAddressItem, PeerItem, PeerNetworkItem, PortFaultItem } from "./peer-items.ts";
+
+export interface ExplainStep {
+  readonly check: string;
+  readonly verdict: "yes" | "no" | "unknown";
+  readonly text: string;
+}
+
+/** What keeps a guest that runs nowhere from running on `hosts`. */
+export interface Obstacle {
+  readonly hosts: readonly string[];
+  readonly why: string;
+}
+
+export interface ExplanationItem {
+  readonly guest: string;
+  readonly host: string;
+  readonly runs: "yes" | "no" | "unknown";
+  readonly conclusion: string;
+  /** The first check whose verdict is `no`. Null if the guest runs there. */
+  readonly decided_by: string | null;
+  readonly steps: readonly ExplainStep[];
+  /** For a guest that runs on no host: the obstacle on each host. */
+  readonly nowhere?: readonly Obstacle[];
+  readonly blind_spots: readonly string[];
+}
 
 export interface EventItem {
   readonly id: number;

@@ -1,7 +1,8 @@
 import { availableParallelism, totalmem } from "node:os";
-import { whyUnknown } from "@berth/model";
-import type { HostHealth } from "@berth/p2p/agent-notice";
+import { isManagedType, whyUnknown } from "@berth/model";
+import { driftTag, type HostHealth } from "@berth/p2p/agent-notice";
 import { diskOwnerProblem } from "@berth/storage";
+import { failedPromises, type PassReport } from "../../converge/pass-report.ts";
 import type { Reconciler } from "../../converge/reconciler.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import { policyProblem } from "../../core/policy-in-force.ts";
@@ -16,8 +17,11 @@ import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import type { GuestHealth } from "../health/guest-health.ts";
 import type { HealthMonitor } from "../health/health-monitor.ts";
 import { clonedHosts, lostNameProblem } from "../health/host-problems.ts";
-import { summaryOf } from "./pass-summary.ts";
 import type { RollbackDetector } from "./rollback-detector.ts";
+
+type PassSummary = ReturnType<typeof summarize>;
+
+const summaries = new WeakMap<PassReport["promises"], PassSummary>();
 
 export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
   readonly store: Pick<RecordStore, "diskId" | "commit">;
@@ -144,4 +148,27 @@ export class OwnStatus {
       .slice(0, limits.changes)
       .map(({ name, what, why, tag }) => ({ name, what: short(what), why: short(why), tag }));
   }
+}
+
+/** Cached per report, because status notices are built every second. */
+function summaryOf(report: PassReport | undefined): PassSummary {
+  if (report === undefined) return summarize(undefined);
+  const summary = summaries.get(report.promises) ?? summarize(report);
+  summaries.set(report.promises, summary);
+  return summary;
+}
+
+function summarize(report: PassReport | undefined) {
+  const promises = report?.promises ?? [];
+  const guests = promises.filter(({ kind }) => kind === "guest");
+  const drifted = guests.flatMap(({ name, drift = [] }) =>
+    drift.map(({ what, remedy }) => ({ name, what, why: remedy, tag: driftTag })),
+  );
+  return {
+    failed: failedPromises(report),
+    pending: [...drifted, ...guests.flatMap(({ name, pending }) => pending.map((change) => ({ name, ...change })))],
+    unknownManaged: promises.flatMap(({ name, type, failure }) =>
+      failure?.code === "STATE_UNKNOWN" && isManagedType(type) ? [{ guest: name, why: failure.message }] : [],
+    ),
+  };
 }

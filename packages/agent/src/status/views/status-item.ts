@@ -6,13 +6,12 @@ import type { PolicyInForce } from "../../core/policy-in-force.ts";
 import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { findingsOf } from "../findings/findings.ts";
-import type { PolicyItem, StatusItem } from "../items/status-items.ts";
+import type { PeerNetworkItem, PolicyItem, StatusItem } from "../items/status-items.ts";
 import { copyText, guestItems, guestItemsByName } from "./fleet-guests.ts";
 import { hostItems } from "./fleet-hosts.ts";
 import { holdItems } from "./holds.ts";
 import { passAgeSeconds } from "./host-views.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
-import { peerNetworkItem } from "./network-status.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
@@ -195,4 +194,22 @@ function alarms(events: readonly AgentEvent[]): StatusItem["alarms"] {
   return [...groups.values()]
     .slice(0, alarmsMax)
     .flatMap(([newest, ...older]) => (newest === undefined ? [] : [{ ...newest, times: older.length + 1 }]));
+}
+
+function peerNetworkItem({ peers, clockSkew = [], portFaults = [] }: AgentSnapshot): PeerNetworkItem {
+  const named = peers.map((status) => ({ ...status, peer: status.member.hostId }));
+  return {
+    paths: named.flatMap(({ peer, paths = [] }) => paths.map((path) => ({ peer, ...path }))),
+    black_holes: named.flatMap(({ peer, blackHoles = [] }) => blackHoles.map((hole) => ({ peer, ...hole }))),
+    flapping: named.flatMap(({ peer, flapping = [] }) =>
+      flapping.map(({ address, count, withinMs }) => ({ peer, address, count, within_seconds: withinMs / 1_000 })),
+    ),
+    clock_skew: named.flatMap(({ peer, state }) => {
+      const offsetMs = clockSkew.find(({ host }) => host === peer)?.offsetMs;
+      return offsetMs === undefined || state !== "up" ? [] : [{ peer, offset_seconds: Math.round(offsetMs / 1_000) }];
+    }),
+    ...(portFaults.length > 0 && {
+      ports: portFaults.map(({ isFirewall, ...fault }) => ({ ...fault, firewall: isFirewall })),
+    }),
+  };
 }
