@@ -2,6 +2,7 @@ import { scenarioDirectory } from "../scenario/directories.ts";
 import { runScenario } from "../scenario/scenario.ts";
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
+import { catchingSeeds } from "./catching-seeds.ts";
 import { clockMutants } from "./clock.ts";
 import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
@@ -70,7 +71,8 @@ export function runMutant(mutant: Mutant): MutantOutcome {
     const { violation } = runFleet(spec, mutant.world);
     if (violation !== undefined) return { caught: true, text: `directed schedule ${index + 1}: ${violation.code}` };
   }
-  for (let seed = 1; seed <= mutant.seeds; seed++) {
+  const seeds = Array.from({ length: mutant.seeds }, (_, index) => index + 1);
+  for (const seed of new Set([catchingSeeds[mutant.name] ?? [], seeds].flat())) {
     const { violation } = runFleet(generateFleet(seed, mutant.generatorOptions), mutant.world);
     if (violation !== undefined) return { caught: true, text: `seed ${seed} of ${mutant.seeds}: ${violation.code}` };
   }
