@@ -15,7 +15,7 @@ export interface FakeAgent extends RunningAgent {
   /** Sets the outcome of subsequent remote commands. */
   setRemoteOutcome(outcome: RecordedOperations["peers"]["outcome"]): void;
   /** Sets the handler for migration calls. Until then, the agent does not support live migration. */
-  setMoveHandler(handler: (host: string) => object): void;
+  setMoveHandler(handler: RecordedOperations["migration"]["handle"]): void;
 }
 
 /** @param stateDir receives the audit trail. By default none is written, as no file can be created under /dev/null. */
@@ -24,7 +24,7 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
   const snapshot = () => replacement ?? initial();
   const events: AgentEvent[] = [];
   const listeners = new Set<(event: AgentEvent) => void>();
-  const { operate, operated, ordered, peers } = recordedOperations(snapshot, stateDir);
+  const { operate, operated, ordered, peers, migration } = recordedOperations(snapshot, stateDir);
   const agent: FakeAgent = {
     snapshot,
     operated,
@@ -55,7 +55,10 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
     setRemoteOutcome: (outcome) => {
       peers.outcome = outcome;
     },
-    setMoveHandler: (handler) => void Object.assign(agent, { moves: { ask: async (host: string) => handler(host) } }),
+    setMoveHandler: (handler) => {
+      migration.handle = handler;
+      Object.assign(agent, { moves: { ask: async (...call: Parameters<typeof handler>) => handler(...call) } });
+    },
   };
   return agent;
 }

@@ -11,6 +11,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
   const noMigration = () => {
     throw new AgentError("NOT_FOUND", "this agent does not support live migration");
   };
+  const migration: { handle(host: string, call: string, body: object): unknown } = { handle: noMigration };
   const operations = new Operations(
     {
       home: {
@@ -28,8 +29,14 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
       protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },
       moves: {
         handleCommands: () => {},
-        exchange: { ask: noMigration },
-        departures: { requests: { start: noMigration, cancel: noMigration, cancelDrain: () => {} } },
+        exchange: { ask: async (host, call, body) => migration.handle(host, call, body) as never },
+        departures: {
+          requests: {
+            start: (body) => void migration.handle(snapshot().self, "start", body),
+            cancel: noMigration,
+            cancelDrain: () => {},
+          },
+        },
       },
     },
     { snapshot },
@@ -39,7 +46,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
     ordered.push(sent);
     return peers.outcome;
   };
-  return { operate: (request: OperationRequest) => operations.submit(request), operated, ordered, peers };
+  return { operate: (request: OperationRequest) => operations.submit(request), operated, ordered, peers, migration };
 }
 
 export type RecordedOperations = ReturnType<typeof recordedOperations>;

@@ -1,5 +1,6 @@
 import type * as z from "zod";
 import { acceptData } from "./commands/accept-data.ts";
+import { balance, planBalance } from "./commands/balance.ts";
 import { changeProfile } from "./commands/change-profile.ts";
 import { claim } from "./commands/claim.ts";
 import { confirmDead } from "./commands/confirm-dead.ts";
@@ -7,7 +8,7 @@ import { cordon, uncordon } from "./commands/cordon.ts";
 import { drain, undrain } from "./commands/drain.ts";
 import { hold } from "./commands/hold.ts";
 import { changeMembers, changeVoters } from "./commands/membership.ts";
-import { cancelMove, move, planBalance, planMove } from "./commands/move.ts";
+import { cancelMove, move, planMove } from "./commands/move.ts";
 import { reboot } from "./commands/reboot.ts";
 import { release } from "./commands/release.ts";
 import { resetQuorum } from "./commands/reset-quorum.ts";
@@ -19,6 +20,7 @@ import type { Operation } from "./operation.ts";
 
 export const commandTable = {
   "accept-data": acceptData,
+  balance,
   "cancel-move": cancelMove,
   "change-members": changeMembers,
   "change-profile": changeProfile,

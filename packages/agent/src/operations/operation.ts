@@ -1,6 +1,7 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import * as z from "zod";
+import { type MovePlan, operatorCalls } from "../migration/calls.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 
@@ -10,6 +11,12 @@ export const voters = z
   .array(z.strictObject({ voter: name, host: name }))
   .min(1)
   .max(7);
+
+export const migrationOptions = {
+  tuning: operatorCalls.start[0].shape.tuning,
+  /** The `moves` of a dry run, which are then executed as they were shown. */
+  confirmed: z.array(operatorCalls.plan[1]).readonly().optional(),
+};
 
 export interface Context {
   readonly snapshot: AgentSnapshot;
@@ -27,6 +34,11 @@ export interface Effect {
   readonly unchanged?: boolean;
   /** Guests that may start elsewhere as a result. */
   readonly guests?: readonly GuestId[];
+  /** `balance`, and `drain` with `migrate`: how each guest moves. */
+  readonly moves?: readonly MovePlan[];
+  /** `balance`: the guests that should move but cannot, and why each source host gives up guests. */
+  readonly staying?: readonly MovePlan[];
+  readonly reasons?: readonly string[];
   /** `accept-data`: the next start of this guest here is exempt from the check against its state record. */
   readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
   /** `reboot`: the request for the hypervisor of the executing host. */

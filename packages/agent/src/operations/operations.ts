@@ -13,12 +13,13 @@ import type { MigrationService } from "../migration/migration-service.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { StartCheck } from "../storage/records/start-check.ts";
-import { checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
+import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
 import { RemoteCommands } from "./remote-commands.ts";
 import { remoteFailure } from "./remote-failure.ts";
 import { stepEvent } from "./step-event.ts";
+import { runWorkflow, type WorkflowPort } from "./workflows.ts";
 
 export interface OperationsDependencies extends GuestPowerDependencies {
   readonly home: Pick<FleetHome, "self" | "stateDir">;
@@ -50,6 +51,18 @@ export class Operations implements Service {
   draining = false;
   readonly #deps: OperationsDependencies;
   readonly #source: SnapshotSource;
+  readonly #port: WorkflowPort = {
+    check: async (request) => this.#check(request, this.#deps.home.self),
+    operate: (request) => this.submit(request),
+    snapshot: async () => this.#source.snapshot(),
+    books: async () => this.#source.snapshot().books?.() ?? { hosts: [], guests: [] },
+    move: async (host, call, body) => {
+      authoriseCallTo(host, this.#source.snapshot());
+      if (call === "plan") return this.#deps.moves.exchange.ask(host, call, body);
+      await this.submit({ host, command: { ...(body as CallRequest<"start">), kind: "move" } });
+      return {} as never;
+    },
+  };
 
   constructor(deps: OperationsDependencies, source: SnapshotSource) {
     const { home, network, eventLog, moves } = deps;
@@ -78,6 +91,8 @@ export class Operations implements Service {
   /** Resolves once the command is accepted, which may be before it completes. @throws AgentError */
   async submit(request: OperationRequest): Promise<Plan> {
     const { self } = this.#deps.home;
+    const workflow = runWorkflow(this.#port, { ...request, operator: auditEntry(request, self).operator });
+    if (workflow !== undefined) return workflow;
     const plan = this.#check(request, self);
     if (request.dry_run === true || plan.unchanged === true) return plan;
     if (plan.host !== self) {

@@ -1,6 +1,3 @@
-import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan } from "@berth/agent/migration/calls";
-import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
@@ -9,7 +6,7 @@ import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
-import { planMoves, showPlans, startMoves } from "../migration/plan-moves.ts";
+import { showPlans } from "../migration/plan-moves.ts";
 import {
   addOutcomeOption,
   type CommandOutcome,
@@ -39,8 +36,9 @@ async function rebalance(options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { operator = requesterName(session), progress } = options;
   const client = await connect(options, session);
-  const { asSeenBy } = (await prepare(client, { command: { kind: "plan-balance" }, operator })).plan;
-  const { plans, staying, reasons } = await chooseMoves(client, options);
+  const command = { kind: "balance", boot: options.boot, tuning } as const;
+  const { plan, send } = await prepare(client, { command, operator });
+  const { asSeenBy, moves: plans = [], staying = [], reasons = [] } = plan;
   for (const reason of reasons) session.note(`${reason}.`);
   for (const [why, same] of Map.groupBy(
     staying,
@@ -53,7 +51,7 @@ async function rebalance(options: Options, session: Session): Promise<void> {
   if (options.dryRun === true) return;
   if (plans.length > 0) {
     await confirmAction([], options, session);
-    await startMoves(client, plans, { tuning, operator });
+    await send({ ...command, confirmed: plans });
     if (options.wait) await followMoves(client, plans, { progress, timeoutSeconds }, session);
   }
   const outcome = options.wait ? "done" : "asked";
@@ -66,28 +64,6 @@ async function rebalance(options: Options, session: Session): Promise<void> {
     }),
   );
   await printOutcomes(outcomes, options, session, asSeenBy);
-}
-
-/** A guest that cannot move is pinned and the plan is recomputed, so that other guests move instead. */
-async function chooseMoves(client: AgentClient, { boot }: Options) {
-  const books = await client.books();
-  const staying: MovePlan[] = [];
-  for (;;) {
-    const pinned = new Set(staying.map(({ guest }) => guest));
-    const moves = balance({
-      ...books,
-      guests: books.guests.map((one) => (pinned.has(one.guest) ? { ...one, isPinned: true } : one)),
-    });
-    const plans = await planMoves(client, moves);
-    const unable = plans.filter(({ how }) => how === "stay" || (how === "boot" && boot !== true));
-    if (unable.length === 0)
-      return {
-        plans,
-        staying,
-        reasons: [...Map.groupBy(moves, ({ from }) => from).values()].map(([first]) => first?.why),
-      };
-    staying.push(...unable);
-  }
 }
 
 const help = `

@@ -1,11 +1,9 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan } from "@berth/agent/migration/calls";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { CliError } from "../core/cli-error.ts";
-import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
@@ -13,7 +11,7 @@ import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { MoveProgress } from "../migration/move-progress.ts";
-import { bootPlan, planMoves, showPlans, startMoves } from "../migration/plan-moves.ts";
+import { showPlans } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { formatCount } from "../output/units.ts";
 
@@ -47,16 +45,17 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
   const { anyway, dryRun, operator: requester = requesterName(session) } = options;
-  // A dry run allows stranded guests, so that its table can list them.
-  const command = { kind: "drain", allow_stranded: anyway ?? dryRun, skip_held: anyway } as const;
-  const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: requester });
-  const { host, guests: names = [] } = plan;
+  const migrate = { tuning, boot_after: bootAfter };
+  const command = { kind: "drain", allow_stranded: anyway, skip_held: anyway, migrate } as const;
+  const request = { host: named, operator: requester };
+  // Stranded guests are allowed at first, so that the table can list them.
+  const { plan } = await prepare(client, { ...request, command: { ...command, allow_stranded: true } });
+  const { host, guests: names = [], moves: plans = [] } = plan;
   if (plan.unchanged) {
     session.note(`${host} is a witness: it has no guests to move.`);
     return printOutcomes([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
   }
-  const isUp = (await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up");
-  if (!isUp && dryRun === true)
+  if (dryRun && !(await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up"))
     throw new AgentError(
       "AGENT_UNREACHABLE",
       `${host} cannot be reached from ${plan.asSeenBy}, so no drain can be planned`,
@@ -64,19 +63,17 @@ async function drain(named: string | undefined, options: Options, session: Sessi
         remedy: `see \`berth peers\`, or run the command on ${host} itself`,
       },
     );
-  const plans = isUp ? await planDrain(client, host, names, bootAfter) : [];
   await showPlans(plans, options, session);
   if (options.dryRun === true) return;
-  if (options.anyway !== true) refuseStaying(plans);
+  const confirmed = { ...command, migrate: { ...migrate, confirmed: plans } };
+  const { send, remoteOperator: operator } = await prepare(client, { ...request, command: confirmed });
   const idle = names.length === 0 ? " It owns no guest now." : "";
   await confirmAction(
     [`${host}${host === plan.asSeenBy ? ", this host," : ""} will move all its guests away and accept none.${idle}`],
     options,
     session,
   );
-  await startMoves(client, plans, { tuning, drain: true, anyway, bootAfter, operator: requester });
-  // Skip the checks this time: the migrating guests already count against their destinations' memory.
-  await send({ kind: "drain", allow_stranded: true, skip_held: true });
+  await send();
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
   if (options.wait !== true) return printOutcomes([drained(host, "asked", operator)], options, session, plan.asSeenBy);
@@ -102,28 +99,6 @@ async function bootAfterOf(options: Options, session: Session): Promise<number |
     ({ agent }) => agent.moves.atShutdown,
     () => 0,
   );
-}
-
-async function planDrain(
-  client: AgentClient,
-  from: string,
-  guests: readonly string[],
-  bootAfter: number | undefined,
-): Promise<readonly MovePlan[]> {
-  if (bootAfter === 0)
-    return guests.map((guest) => bootPlan({ guest, from }, "no time is allowed for live migration", null));
-  return planMoves(
-    client,
-    guests.map((guest) => ({ guest, from })),
-  );
-}
-
-function refuseStaying(plans: readonly MovePlan[]): void {
-  const names = plans.filter(({ how }) => how === "stay").map(({ guest }) => guest);
-  if (names.length === 0) return;
-  throw new CliError("REFUSED", `${abbreviateList(names)} would run on no other host`, {
-    remedy: "The table shows why; --anyway drains regardless.",
-  });
 }
 
 function drained(host: string, outcome: CommandOutcome["outcome"], operator: string | null): CommandOutcome {

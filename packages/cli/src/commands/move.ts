@@ -1,5 +1,6 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
+import { ifSupported, planMoves, startMoves } from "@berth/agent/operations/plan-moves";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
@@ -11,7 +12,7 @@ import type { Session } from "../core/session.ts";
 import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
-import { ifSupported, listMoves, planMoves, showPlans, startMoves } from "../migration/plan-moves.ts";
+import { listMoves, showPlans } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {

@@ -29,34 +29,43 @@ export async function prepare(
 ): Promise<Prepared> {
   const request = { command, host, operator, strict: true };
   const current = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
-    // An agent up to 0.2.0+500fbbe, still running during an upgrade, rejects the options as unknown.
+    // An older agent, still running during an upgrade, rejects workflows, and up to 0.2.0+500fbbe also the options.
     if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
     if (!unknownToOldAgents.includes(command.kind)) return undefined;
     throw /Unrecognized key|Invalid discriminator/.test(error.message)
       ? oldAgentError(`\`berth ${command.kind}\``)
       : error;
   });
-  const plan = current ?? (await checkForOldAgent(client, request));
+  const plan = current ?? (await operateOldAgent(client, { ...request, dry_run: true }));
   return {
     plan,
     remoteOperator: plan.host === plan.asSeenBy ? null : operator,
     async send(final = command) {
-      if (current === undefined) return sendToOldAgent(client, { ...request, command: final });
-      await client.operate({ ...request, command: final });
+      if (current === undefined) await operateOldAgent(client, { ...request, command: final });
+      else await client.operate({ ...request, command: final });
     },
   };
 }
 
-/** Runs the agent's own checks here, on the old agent's snapshot. */
-async function checkForOldAgent(client: AgentClient, request: OperationRequest): Promise<Plan> {
+/** Runs the agent's own checks and workflows here, on the old agent's snapshot, and sends it the resulting steps. */
+async function operateOldAgent(
+  client: AgentClient,
+  request: OperationRequest & { readonly operator: string },
+): Promise<Plan> {
   const { checkRequest } = await import("@berth/agent/operations/check-request");
-  return checkRequest({ ...request, dry_run: true }, await client.snapshot());
-}
-
-async function sendToOldAgent(client: AgentClient, request: OperationRequest): Promise<void> {
-  const { steps, host, asSeenBy } = await checkForOldAgent(client, request);
-  const remote = host === asSeenBy ? {} : { host, operator: request.operator };
-  for (const step of steps) await client.operate({ command: step as AgentCommand, ...remote });
+  const { runWorkflow } = await import("@berth/agent/operations/workflows");
+  const { operator } = request;
+  const check = async (checked: OperationRequest) =>
+    checkRequest({ ...checked, dry_run: true }, await client.snapshot());
+  const operate = async (step: OperationRequest) =>
+    step.strict ? (await prepare(client, { ...step, operator })).send() : client.operate(step);
+  const workflow = runWorkflow({ ...client, check, operate }, request);
+  if (workflow !== undefined) return workflow;
+  const plan = await check(request);
+  if (request.dry_run === true) return plan;
+  const remote = plan.host === plan.asSeenBy ? {} : { host: plan.host, operator };
+  for (const step of plan.steps) await client.operate({ command: step as AgentCommand, ...remote });
+  return plan;
 }
 
 export function addOperatorOption(command: Command): Command {

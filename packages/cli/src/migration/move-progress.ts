@@ -1,11 +1,11 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import { ifSupported } from "@berth/agent/operations/plan-moves";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
 import type { MoveOptions } from "./move-options.ts";
 import { isTransferring, moveDetails } from "./move-views.ts";
-import { ifSupported } from "./plan-moves.ts";
 
 /** Interval between progress lines when stderr is not a terminal. */
 const logMs = 5_000;

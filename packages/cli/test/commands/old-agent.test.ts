@@ -1,22 +1,26 @@
 /** During an upgrade, the new CLI talks to a 0.2.0+500fbbe agent, which executes commands without safety checks. */
+import { mkdtempSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { startFakeFleet } from "../support/fake-agent.ts";
+import { type FakeFleet, startFakeFleet } from "../support/fake-agent.ts";
+import { startMigratingFleet } from "../support/migrating-fleet.ts";
 import { run } from "../support/terminal-double.ts";
 
-const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;
+const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover|migrate|balance)"/;
+const unknownToE1c7737 = /"(migrate|balance)"/;
 
-/** Runs a command through a proxy that handles operator commands as 0.2.0+500fbbe does and forwards the rest. */
-async function withOldAgent(line: string) {
-  const { agent, directory: folder } = await startFakeFleet();
+/** Runs a command through a proxy that handles operator commands as the release does and forwards the rest. */
+async function withOldAgent(line: string, fleet?: FakeFleet, release: "500fbbe" | "e1c7737" = "500fbbe") {
+  const { agent, directory: folder } = fleet ?? (await startFakeFleet());
   const executed: unknown[] = [];
   const server = createServer(async (incoming, response) => {
     const { url: path, method } = incoming;
     const body = (await incoming.toArray()).join("");
+    const isCommand = path === "/v1/operate" || path === "/v1/orders";
     if (path === "/v1/consoles") {
       response.writeHead(404).end('{"error":{"code":"NOT_FOUND","message":"this agent has nothing at /v1/consoles"}}');
-    } else if (path !== "/v1/operate" && path !== "/v1/orders") {
+    } else if (!isCommand || (release === "e1c7737" && !unknownToE1c7737.test(body))) {
       request({ socketPath: agent.socketPath, path, method, agent: false }, (reply) =>
         reply.pipe(response.writeHead(reply.statusCode ?? 500)),
       ).end(body);
@@ -27,7 +31,7 @@ async function withOldAgent(line: string) {
       response.writeHead(202).end("{}");
     }
   });
-  const socketPath = join(folder, "old.sock");
+  const socketPath = join(mkdtempSync(join(folder, "old-")), "agent.sock");
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
   onTestFinished(() => void server.close());
   const { exitCode } = await run([...line.split(" "), "--socket", socketPath], { environment: { USER: "ann" } });
@@ -64,3 +68,16 @@ it.each(["reboot web1", "stop web1", "start web1", "console web1", "cordon --any
     expect(await withOldAgent(line)).toEqual({ exitCode: 1, executed: [] });
   },
 );
+
+it.each(["500fbbe", "e1c7737"] as const)("plans, refuses, drains and balances for an agent of %s", async (release) => {
+  const fleet = await startMigratingFleet();
+  fleet.how.db1 = "stay";
+  expect(await withOldAgent("drain", fleet, release)).toEqual({ exitCode: 6, executed: [] });
+  expect([fleet.started, fleet.agent.operated]).toEqual([[], []]);
+  delete fleet.how.db1;
+  expect((await withOldAgent("balance --no-wait", fleet, release)).exitCode).toBe(0);
+  const { exitCode, executed } = await withOldAgent("drain", fleet, release);
+  expect([exitCode, ...executed, ...fleet.agent.operated]).toEqual([0, { kind: "drain" }]);
+  const move = { to: "h2", boots: false };
+  expect(fleet.started).toMatchObject([{ moves: [move] }, { moves: [move, move], drain: true, operator: "ann" }]);
+});

@@ -4,7 +4,7 @@ import { failoverOf } from "../../status/views/failover.ts";
 import { blockedText, isBlocked } from "../../status/views/failover-text.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
 import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
-import { operation } from "../operation.ts";
+import { migrationOptions, operation } from "../operation.ts";
 
 export const drain = operation({
   schema: z.strictObject({
@@ -12,10 +12,12 @@ export const drain = operation({
     // Each option disables one of the strict checks.
     allow_stranded: z.boolean().optional(),
     skip_held: z.boolean().optional(),
+    /** Also plans and starts the migrations; see `workflows.ts`. `boot_after` is in seconds. */
+    migrate: z.strictObject({ ...migrationOptions, boot_after: z.number().nonnegative().optional() }).optional(),
   }),
   access: "remote",
   describe: () => "drain",
-  validate({ kind, allow_stranded, skip_held }, context) {
+  validate({ kind, allow_stranded, skip_held, migrate }, context) {
     const { snapshot, host, strict } = context;
     if (isForWitness(context)) return { steps: [], unchanged: true };
     const owned = guestsOwnedBy(host, snapshot);
@@ -23,14 +25,21 @@ export const drain = operation({
       requireNotHeld(snapshot, [`host/${host}`, ...(skip_held ? [] : owned.map(({ guest }) => `guest/${guest}`))]);
     const leaving = owned.filter(({ guest }) => guestHold(snapshot.claims, guest) === undefined);
     if (strict && !allow_stranded && requireHost(host, snapshot).isReachable) {
-      const stranded = leaving
+      const staying = new Map(
+        migrate?.confirmed?.filter(({ how }) => how === "stay").map((move) => [move.guest, move]),
+      );
+      const stranded = leaving.filter((known) => {
+        if (staying.has(known.guest)) return true;
         // Skip guests that only other hosts' policies name: they may have a destination that this host cannot see.
-        .filter(({ promise, view }) => promise !== undefined || view !== undefined)
-        .filter((known) => whyStranded(known, host, snapshot, "live") !== undefined);
+        if (known.promise === undefined && known.view === undefined) return false;
+        return whyStranded(known, host, snapshot, "live") !== undefined;
+      });
       const names = stranded.map(({ guest }) => guest).join(", ");
       const [blocked] = stranded.flatMap((known) => {
         const failover = failoverOf(known, snapshot);
-        return isBlocked(failover) ? ` (${known.guest} ${blockedText(failover)})` : [];
+        if (isBlocked(failover)) return ` (${known.guest} ${blockedText(failover)})`;
+        const reason = staying.get(known.guest)?.reason;
+        return reason ? ` (${known.guest}: ${reason})` : [];
       });
       if (stranded.length > 0)
         throw refusal(

@@ -1,9 +1,8 @@
-import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { holdAgainst, refuseHeld } from "../../membership/holds.ts";
 import { operatorCalls } from "../../migration/calls.ts";
 import { requireDestination, requireOwnedHere, requireOwner } from "../guest-checks.ts";
-import { requireNotHeld, requireReachable } from "../host-checks.ts";
+import { requireReachable } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
 export const move = operation({
@@ -43,20 +42,6 @@ export const planMove = operation({
   validate({ guest, to }, { snapshot, host }) {
     requireReachable(host, snapshot);
     if (to !== undefined) requireDestination(guest, host, to, snapshot, "plan");
-    return { steps: [] };
-  },
-});
-
-export const planBalance = operation({
-  schema: z.strictObject({ kind: z.literal("plan-balance") }),
-  access: "dry-run",
-  describe: () => "balance",
-  validate(_command, { snapshot, host }) {
-    requireNotHeld(snapshot, []);
-    if (snapshot.policy.generation === 0)
-      throw new AgentError("ELSEWHERE", `${host} has no policy, so it does not know where guests may run`, {
-        remedy: "Run it on a host with guests.",
-      });
     return { steps: [] };
   },
 });

@@ -10,8 +10,6 @@ import type { GuestItem } from "../items/status-items.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
-export { balance } from "@berth/claims";
-
 export interface PlannedGuest {
   readonly guest: GuestId;
   readonly now: string;

@@ -1,0 +1,64 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import { Semaphore } from "@berth/runtime/process/semaphore";
+import type { CallRequest, CallResponse, MovePlan } from "../migration/calls.ts";
+import type { OperationRequest } from "./check-request.ts";
+
+/** Implemented by the agent itself and by its API client. */
+export interface MovePort {
+  operate(request: OperationRequest): Promise<unknown>;
+  move<Name extends "plan" | "start">(host: string, call: Name, body: CallRequest<Name>): Promise<CallResponse<Name>>;
+}
+
+/** A requested move. If `to` is absent, the guest's owner chooses the destination. */
+export interface WantedMove {
+  readonly guest: string;
+  readonly from: string;
+  readonly to?: string | undefined;
+}
+
+/** Limits concurrent planning requests, because each one queries libvirtd on two hosts. */
+const concurrentPlansMax = 4;
+
+/** Returns undefined if the local or the remote agent runs a release without live migration. */
+export async function ifSupported<Result>(call: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    if (error instanceof AgentError && error.code === "NOT_FOUND") return undefined;
+    throw error;
+  }
+}
+
+/** Asks each guest's owner how the guest would move, without changing anything. */
+export function planMoves(port: MovePort, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
+  const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
+  const limiter = new Semaphore(concurrentPlansMax);
+  const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
+    (await ifSupported(port.move(from, "plan", { guest, to, among }))) ??
+    bootPlan({ guest, from, to }, `the release on ${from} does not support live migration`, `upgrade Berth on ${from}`);
+  return Promise.all(wanted.map((move) => limiter.run(() => plan(move))));
+}
+
+export function bootPlan({ guest, from, to }: WantedMove, reason: string, remedy: string | null): MovePlan {
+  return { guest, from, to: to ?? null, how: "boot", reason, remedy, memory_bytes: 0, disk_bytes: 0 };
+}
+
+/** Returns once the owners have accepted the moves. A guest planned for live migration is never restarted instead. */
+export async function startMoves(
+  port: MovePort,
+  plans: readonly MovePlan[],
+  terms: Omit<CallRequest<"start">, "moves">,
+): Promise<void> {
+  for (const [from, own] of Map.groupBy(plans, (plan) => plan.from)) {
+    const moves = own.map(({ guest, to, how }) => ({
+      guest,
+      ...(to !== null && how !== "stay" && { to }),
+      boots: how !== "live",
+    }));
+    const started = port.move(from, "start", { ...terms, moves });
+    const taken = await (moves.every(({ boots }) => boots) ? ifSupported(started) : started);
+    if (taken !== undefined || terms.drain === true) continue;
+    for (const { boots: _, ...move } of moves)
+      await port.operate({ host: from, command: { kind: "release", ...move }, operator: terms.operator });
+  }
+}
