@@ -4,7 +4,7 @@ import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "./la
 import { Lab } from "./lab/lab.ts";
 import { mountNfs, startNfsServer } from "./lab/nfs.ts";
 
-it("lab machines share storage, can have a single port cut, and keep their disks across a power cut", {
+it("the storage lab's machines share storage, can have a single port cut, and keep their disks across a power cut", {
   timeout: 400_000,
 }, async () => {
   await using lab = await Lab.start();

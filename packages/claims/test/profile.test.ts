@@ -9,7 +9,7 @@ test.each([
   ["lan-watchdog", 10_200],
   ["standard", 18_200],
   ["wan", 45_300],
-] as const)("D_A of %s is computed and close to the %i ms of the table", (name, tableMs) => {
+] as const)("the voters' lease length of profile %s is close to the expected %i ms", (name, tableMs) => {
   expect(checkProfile(profiles[name])).toEqual([]);
   expect(Math.abs(grantMs(profiles[name]) - tableMs)).toBeLessThanOrEqual(100);
 });
@@ -23,7 +23,7 @@ const times = fc.record({
   voterRate: fc.double({ min: -1, max: 1, noNaN: true }),
 });
 
-test("the slowest host has stopped its guests before the fastest voter admits another owner, for all clock rates within rho", () => {
+test("the slowest host has stopped its guests before the fastest voter admits another owner, for all clock rates within the drift bound", () => {
   fc.assert(
     fc.property(times, ({ fenceMs, stopMs, watchdogMs, rho, hostRate, voterRate }) => {
       const p: Profile = { ...profiles.lan, fenceMs, stopMs, watchdogMs, rho };
@@ -34,7 +34,7 @@ test("the slowest host has stopped its guests before the fastest voter admits an
   );
 });
 
-test("a D_A that violates the safety inequality is refused", () => {
+test("a lease length at the voters that violates the safety inequality is refused", () => {
   expect(checkProfile(profiles.lan, profiles.lan.fenceMs).map((f) => f.code)).toEqual(["PROFILE_GRANT_TOO_SHORT"]);
 });
 

@@ -36,7 +36,7 @@ function fencedByRelease(runId: string): string[] {
   return hosts.filter(({ inc }) => !(confirmedOffInc >= inc)).map(({ host }) => host);
 }
 
-test("a release without state records does not mistake the state version for a host to fence", () => {
+test("a Berth version without state records does not mistake the state version for a host to fence", () => {
   expect(fencedByRelease(withStateVersion("h1/5/1", { ...version, host: "odd@9" }))).toEqual([]);
   expect(fencedByRelease(withStateVersion(withUnfenced("h1/5/1", unfenced), version))).toEqual(["h2"]);
 });

@@ -62,7 +62,7 @@ withAndWithoutRule(
   },
 );
 
-test("a voter clock that is 40 % fast, with D_A computed for 0.1 %, allows a fence before the host has stopped its guests", () => {
+test("a voter clock that is 40 % fast, with timings computed for 0.1 %, allows a fence before the host has stopped its guests", () => {
   const { lan } = profiles;
   const deadMs = lan.fenceMs + lan.stopMs;
   const fenceAtMs = (voterRate: number) => grantMs(lan) / voterRate;

@@ -96,7 +96,7 @@ describe("cf-promises and berth", () => {
     expect(verdicts.filter((verdict) => verdict.accepted).length).toBeGreaterThan(100);
   });
 
-  it("agree on the seed policies, except for the documented differences", async () => {
+  it("agree on the example policies in test/fixtures/seed, except for the documented differences", async () => {
     const names = (await readdir(seedPolicies)).sort();
     await compare("seed", await Promise.all(names.map((name) => readFile(new URL(name, seedPolicies), "utf8"))));
   });

@@ -9,7 +9,7 @@ function cases(directory: string): readonly { readonly name: string; readonly te
   return names.sort().map((name) => ({ name, text: readFileSync(new URL(name, url), "utf8") }));
 }
 
-describe("seed policies", () => {
+describe("the example policies in test/fixtures/seed", () => {
   it.each(cases("../../../test/fixtures/seed"))(
     "the diagnostics for $name match its golden file",
     async ({ name, text }) => {

@@ -13,7 +13,7 @@ function evaluateSeed(name: string, files: Readonly<Record<string, string>> = {}
 const renamedWarning = (place: string) => `warning GUEST_RENAMED_ATTRIBUTE ${place}`;
 const path = "/srv/xen/centos5-libvirt-create.xml";
 
-describe("seed policies", () => {
+describe("the example policies in test/fixtures/seed", () => {
   test("accepts example1, which cf-promises rejects for env_spec_file, with a warning that suggests env_spec", () => {
     const { promises, diagnostics } = evaluateSeed("example1", { [path]: xenFile });
     expect(brief(diagnostics)).toEqual([renamedWarning("15:1")]);

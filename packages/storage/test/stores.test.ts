@@ -29,7 +29,7 @@ it.each([
   expect(mountStore.store(onMount(point, type, source))).toBe(name);
 });
 
-it("a mount responds while it is in the mount table, and is reported as lacking otherwise", async () => {
+it("a mount responds while it is in the mount table, and is reported as missing otherwise", async () => {
   const mount = readMounts().find(({ point }) => point === "/proc") ?? expect.fail();
   const probe = (source: string) => mountStore.probe(onMount("/proc", "nfs4", source), host);
   expect(await probe(mount.source)).toEqual({ is: "responds" });

@@ -39,7 +39,7 @@ function heartbeatOf(more: Partial<DeadManHeartbeat>): DeadManHeartbeat {
   return { ...base, watchdog: "absent", degraded: [], ...more };
 }
 
-describe("the dead-man's feed", () => {
+describe("the feed file, in which the agent gives the dead-man its deadline and guests", () => {
   it("is read back unchanged, but only within the same boot", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");

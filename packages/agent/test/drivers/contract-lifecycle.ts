@@ -93,7 +93,7 @@ export function testLifecycle(fixture: ContractGround, traits: ContractTraits): 
       });
     }
 
-    test("a brief poll reports current states, including those of new domains", async () => {
+    test("a state-only poll reports current states, including those of new domains", async () => {
       const stateNow = async (name: string) => {
         const { domains } = await fixture.hypervisor.observe({ brief: true });
         return domains.find((domain) => domain.name === name)?.state ?? "absent";
@@ -109,7 +109,7 @@ export function testLifecycle(fixture: ContractGround, traits: ContractTraits): 
     });
 
     if (traits.inCloud !== true) {
-      test("a brief poll after a step reports the step's changes, including autostart", async () => {
+      test("a state-only poll after a step reports the step's changes, including autostart", async () => {
         const domain = "brief-flags";
         const autostartNow = async () => {
           const { domains } = await fixture.hypervisor.observe({ brief: true });

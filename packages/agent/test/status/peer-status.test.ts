@@ -50,7 +50,7 @@ describe("a host's status", () => {
     ["a lost peer", (h: Host) => h.peers.fill(peer("h1", { state: "down" })), [0, 3, 13], [0, 9, 99]],
     ["a new policy", (h: Host) => Object.assign(h.policy.inForce, { digest: "b" }), [0, 3, 13], [0, 3, 99]],
   ])(
-    "is published at the expected intervals in fleets of 2 and 30 hosts, when second 3 brings %s",
+    "is published at the expected intervals in fleets of 2 and 30 hosts, with %s after 3 s",
     (_what, change, small, large) => {
       const published = [host(2), host(30)].map((h) => h.run(200, "facts", (second) => second === 3 && change(h)));
       expect(published.map((seconds) => seconds.slice(0, 3))).toEqual([small, large]);

@@ -27,7 +27,7 @@ function first(on: FencedHost, change: Partial<StoreBasis> = {}, before: readonl
 const probe = (stored: StoredDisk | undefined) =>
   stored?.store?.probe({ self: "h1", run: runTool, secret: async () => undefined }, 10_000);
 
-it("maps a volume to its pool's store, and reports a missing pool as lacking", async () => {
+it("maps a volume to its pool's store, and reports a pool that this host does not have", async () => {
   const volume = { promise: stating(xml("volume", "pool='tank' volume='db.img'")), record: undefined };
   const resolved = { ...host("nfs4"), resolveVolume: () => ({ type: "file", place: "/nas/db.img", servers: [] }) };
   expect(first(resolved, volume)?.store?.name).toBe("share nas:/vms");
@@ -36,7 +36,7 @@ it("maps a volume to its pool's store, and reports a missing pool as lacking", a
   expect(first(host("nfs4"), volume)?.store).toBeUndefined();
 });
 
-it("reports an unmounted share as lacking, unless the guest may start from other data", async () => {
+it("reports an unmounted share as missing on this host, unless the guest may start from other data", async () => {
   expect(await probe(first(host()))).toEqual({ is: "lacks", why: "no share is mounted there" });
   expect(first(host(), { isWaived: true })?.store).toBeUndefined();
 });

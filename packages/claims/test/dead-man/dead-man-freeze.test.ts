@@ -13,13 +13,13 @@ describe("an owned guest whose suspend does not return", () => {
     return fixture;
   }
 
-  test("is frozen at +K1, has its connections destroyed again once the freeze is confirmed, and is then left alone", () => {
+  test("is frozen at the freeze deadline, has its connections destroyed again once the freeze is confirmed, and is then left alone", () => {
     const fixture = hung();
     expect(fixture.advance(5_000, 60_000)).toBe(true);
     expect(fixture.log.slice(-3)).toEqual(["5500 freeze a", "5500 sever a", "5550 sever a"]);
   });
 
-  test("is killed at +K1 if its driver cannot freeze it, or an agent of an earlier release lists it", () => {
+  test("is killed at the freeze deadline if its driver cannot freeze it, or an agent of an earlier release lists it", () => {
     const refused = hung();
     refused.frozen = undefined;
     for (const fixture of [refused, hung(guest("a"))]) {
@@ -28,7 +28,7 @@ describe("an owned guest whose suspend does not return", () => {
     }
   });
 
-  test("is killed before +K if the freeze has no effect, and the watchdog is not fed while it survives", () => {
+  test("is killed before the watchdog deadline if the freeze has no effect, and the watchdog is not fed while it survives", () => {
     const fixture = hung();
     fixture.frozen = { kind: "executing" };
     fixture.advance(5_000, 5_950);
@@ -160,7 +160,7 @@ test("a resume in flight cannot wake a frozen guest, so it is not killed", () =>
   expect(fixture.log.join()).not.toContain("kill");
 });
 
-describe("a guest that its agent surrenders because its store is lost", () => {
+describe("a guest that its agent surrenders for failover because its storage is lost", () => {
   const owned = guest("a", { owned: true });
   const requested = { ...owned, surrender: true } as const;
   const responds: FrozenState = { kind: "frozen", storage: "responds", holdsLocks: false };

@@ -23,7 +23,7 @@ test("the deadline has passed when either the monotonic or the boot-time clock r
   expect(boot.log[0]).toBe("5000 suspend a");
 });
 
-test("a suspended guest that has released its disks is left alone, even past K", () => {
+test("a suspended guest that has released its disks is left alone, even past the watchdog deadline", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);
   expect(fixture.advance(5_000, 8_000)).toBe(true);
   expect(fixture.log).toEqual(["5000 suspend a", "5000 let-go a"]);
@@ -48,7 +48,7 @@ test("destroys the storage connections of a guest whose suspend hangs, and kills
   expect(fixture.log.slice(2)).toEqual(["5250 let-go a"]);
 });
 
-test("at +K1 a paused guest whose suspend has not returned is killed, and its remaining connections are destroyed", () => {
+test("at the freeze deadline a paused guest whose suspend has not returned is killed, and its remaining connections are destroyed", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);
   fixture.hanging.add("suspend");
   fixture.states.set("a", "paused");
@@ -57,7 +57,7 @@ test("at +K1 a paused guest whose suspend has not returned is killed, and its re
   expect(fixture.log.findIndex((line) => line.includes("kill"))).toBe(fixture.log.indexOf("5500 kill a"));
 });
 
-test("at +K the watchdog is no longer fed while a guest is alive, and is fed again once the guest is gone", () => {
+test("after its deadline the watchdog is no longer fed while a guest is alive, and is fed again once the guest is gone", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);
   fixture.hanging.add("suspend");
   expect(fixture.advance(5_000, 5_950)).toBe(true);
@@ -79,7 +79,7 @@ test("the watchdog is not fed after a guest is killed with requests pending in t
   expect(fixture.advance(6_050, 9_000)).toBe(false);
 });
 
-test("a guest that cannot release its disks is killed at +K1, so that it can start elsewhere", () => {
+test("a guest that cannot release its disks is killed at the freeze deadline, so that it can start elsewhere", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);
   fixture.cannotReleaseLocks = true;
   fixture.advance(5_000, 5_500);
@@ -113,7 +113,7 @@ test("a paused guest with a resume in flight does not count as stopped, and is k
   expect(fixture.log.at(-1)).toBe("5500 kill a");
 });
 
-test("a guest that the hypervisor paused for a job and will resume is killed at +K1", () => {
+test("a guest that the hypervisor paused for a job and will resume is killed at the freeze deadline", () => {
   const fixture = new DeadManFixture(feed(5_000, [guest("a")]), 1_000);
   fixture.states.set("a", "unknown");
   fixture.advance(5_000, 5_500);

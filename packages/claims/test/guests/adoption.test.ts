@@ -20,7 +20,7 @@ test("claims a guest found running at start-up without pausing it", () => {
   expect(fleet.machine("h2").actions).toEqual([]);
 });
 
-test("lists an adopted guest for the dead-man once it is claimed, but not during the bid window", () => {
+test("lists an adopted guest for the dead-man once it is claimed, but not while other hosts may still report a copy", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts });
   fleet.place("h2", "g", "running", 5);
   for (const h of hosts) fleet.powerOn(h);

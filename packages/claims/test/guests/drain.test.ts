@@ -147,7 +147,7 @@ test("a drain stored by an older release leaves no guest down", () => {
   expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
 });
 
-test("drain terms that no drain followed do not apply to a later drain", () => {
+test("drain options that arrived without a drain do not apply to a later drain", () => {
   const { fleet, machine, command } = settled({ movable: true });
   command({ kind: "drain-terms", terms: anyway });
   fleet.advance(61_000);

@@ -50,7 +50,7 @@ test.each(["quorum", "gossip"] as const)("a drain in %s mode stops the guest onl
   expect(fleet.running("g")).toEqual([b]);
 });
 
-test("a drain leaves the guest off if the rule stopsDespite is weakened", () => {
+test("a drain leaves the guest off if the readiness check before a stop is removed", () => {
   const { fleet, a, b, command } = settled({}, { stopsDespite: () => true });
   for (const host of [a, b]) report(fleet, host, {});
   command({ kind: "drain" });

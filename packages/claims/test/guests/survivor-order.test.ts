@@ -12,7 +12,7 @@ const copy: fc.Arbitrary<Copy> = fc.record({
 });
 const keep = fc.constantFrom("longest_running" as const, "newest_epoch" as const);
 
-test("the survivor order is total: every host that sees the same copies keeps the same one", () => {
+test("the order that picks the surviving copy is total: every host that sees the same copies keeps the same one", () => {
   fc.assert(
     fc.property(keep, fc.uniqueArray(copy, { selector: (c) => c.host, minLength: 1 }), fc.nat(), (k, copies, seed) => {
       const rotated = copies

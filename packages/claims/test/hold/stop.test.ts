@@ -117,7 +117,7 @@ function staysOffAfter(
   return { runs: fleet.running("g").length === 1, by: fleet.view("h1")?.guests[0]?.stoppedBy };
 }
 
-test("only an unrequested shutdown from inside a guest with staysOff counts as a stop", () => {
+test("only an unrequested shutdown from inside a guest with on_shutdown=stop counts as a stop", () => {
   const restarted = { runs: true, by: undefined };
   expect(staysOffAfter("shutdown")).toEqual({ runs: false, by: "the guest itself" });
   expect(staysOffAfter("shutdown", { isTagged: false })).toEqual(restarted);
@@ -133,7 +133,7 @@ test("isOwnShutdown needs both its check of the cause and its check for a reques
   expect(staysOffAfter("crashed", {}, ignoresCause).runs).toBe(false);
 });
 
-test("at the limit of stop orders, a staysOff guest that shuts down is restarted, and no other stop is dropped", () => {
+test("at the limit of stopped guests, a guest with on_shutdown=stop that shuts down is restarted, and no other stop is dropped", () => {
   expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: true, by: undefined });
 });
 

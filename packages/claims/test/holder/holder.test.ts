@@ -67,7 +67,7 @@ test("a lease from the former voters stays valid, but does not count as granted 
   expect(h.holder.isGrantedByCurrent(h.now)).toBe(false);
 });
 
-test("a lease is steady once it has been held for T_fence, and not right after it was regained", () => {
+test("a lease counts as steady once it has been held for its full length, and not right after it was regained", () => {
   const h = new OneHolder();
   const renewedAfter = (ms: number) => {
     const attempt = h.advance(ms).send();
@@ -177,7 +177,7 @@ test("a voter that lists an older incarnation counts toward a fence only once a 
   expect(h.holder.late.fenceableFromMs(voters, "h9", 2)).toBe(10_900);
 });
 
-test("a wake-up with look-ahead sends a renewal that is nearly due, but none right after the last", () => {
+test("an early wake-up sends a renewal that is nearly due, but none right after the previous one", () => {
   const h = new OneHolder();
   h.send();
   const renewals = (aheadMs: number) => {
@@ -195,7 +195,7 @@ test("a wake-up with look-ahead sends a renewal that is nearly due, but none rig
   expect(renewals(0)).toBe(3);
 });
 
-test("a host is strained from when a renewal is a whole period overdue until its lease ends", () => {
+test("isStrained is true from when a renewal is a whole period overdue until the lease ends", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.reply("disk-v1", attempt);

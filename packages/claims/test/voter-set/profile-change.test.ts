@@ -34,17 +34,20 @@ function restart(fleet: SmallFleet, host: string): void {
 
 const pairs = [fast, lan, wan].flatMap((from) => [fast, lan, wan].flatMap((to) => (to === from ? [] : [{ from, to }])));
 
-test.each(pairs)("$from.name changes to $to.name without a pause, and voters wait the longer D_A", ({ from, to }) => {
-  const fleet = running(from);
-  change(fleet, to);
-  expect(quarantineMs(fleet)).toBeGreaterThan(Math.max(grantMs(from), grantMs(to)) - 50);
-  fleet.advance(from.fenceMs + to.fenceMs);
-  expect(hosts.map((host) => profileOn(fleet, host))).toEqual(hosts.map(() => to.name));
-  expect(suspends(fleet)).toEqual([]);
-  expect(fleet.machine("h4").feed).toMatchObject({ killMs: to.killMs, stopMs: to.stopMs });
-  expect(fleet.view("h4")?.leaseRemainingMs).toBeLessThanOrEqual(to.fenceMs);
-  expect(fleet.view("h4")?.leaseRemainingMs).toBeGreaterThan(to.fenceMs - to.renewMs - 50);
-});
+test.each(pairs)(
+  "$from.name changes to $to.name without a pause, and voters wait for the longer of the two leases",
+  ({ from, to }) => {
+    const fleet = running(from);
+    change(fleet, to);
+    expect(quarantineMs(fleet)).toBeGreaterThan(Math.max(grantMs(from), grantMs(to)) - 50);
+    fleet.advance(from.fenceMs + to.fenceMs);
+    expect(hosts.map((host) => profileOn(fleet, host))).toEqual(hosts.map(() => to.name));
+    expect(suspends(fleet)).toEqual([]);
+    expect(fleet.machine("h4").feed).toMatchObject({ killMs: to.killMs, stopMs: to.stopMs });
+    expect(fleet.view("h4")?.leaseRemainingMs).toBeLessThanOrEqual(to.fenceMs);
+    expect(fleet.view("h4")?.leaseRemainingMs).toBeGreaterThan(to.fenceMs - to.renewMs - 50);
+  },
+);
 
 test("a host whose first renewal under a longer profile precedes the activation retries within its old lease", () => {
   const fleet = running(fast);

@@ -91,7 +91,7 @@ test("a voter that is in both sets does not rewrite registers that it already ha
   expect(jobsOn(fleet, "h4")).toBe(500);
 });
 
-test("old voters of a release without baselines are copied after the seal", () => {
+test("old voters whose Berth version cannot serve an advance copy are copied after the seal", () => {
   const fleet = aged(500);
   fleet.drop = (_from, to, { kind }) => kind === "snapshot" && fleet.view(to)?.voter?.sealed !== true;
   change(fleet, ["h4"]);
@@ -132,7 +132,7 @@ test.each([
   ["production rules", {}, true],
   ["a voter that ends a snapshot before its seal", { endsSnapshot: () => true }, false],
   ["a voter that overlooks changes", { changedSinceBaseline: () => false }, false],
-])("a promise between baseline and seal is in the snapshot: %s", (_name, rules, holds) => {
+])("a ballot promised between the advance copy and the seal is in the snapshot: %s", (_name, rules, holds) => {
   const fleet = aged(200, rules);
   const { cursor } = read(fleet, "base");
   promise(fleet, "job7", 9);
@@ -143,7 +143,7 @@ test.each([
 test.each([
   ["production rules", {}, true],
   ["a voter that mixes baselines", { isSameBaseline: () => true }, false],
-])("a reader whose baseline was lost in a restart misses nothing: %s", (_name, rules, holds) => {
+])("a copy misses nothing if its source restarts and loses the baseline: %s", (_name, rules, holds) => {
   const fleet = aged(200, rules);
   const { cursor = "" } = read(fleet, "base");
   promise(fleet, "job7", 9);
@@ -157,14 +157,17 @@ test.each([
 test.each([
   ["production rules", {}, true],
   ["a voter that merges before the activation", { mergesBeforeActivation: () => true }, false],
-])("a copy does not make a serving voter accept below its promise: %s", (_name, rules, holds) => {
-  const fleet = aged(0, rules);
-  promise(fleet, "x", 9);
-  const page = { hosts: [], registers: [{ guest: "x", register: released(5) }] };
-  const next = successor(fleet, ["h1"]);
-  send(fleet, { kind: "install", next, copy: "c", pageNumber: 0, pageCount: 1, page });
-  const reply = promise(fleet, "x", 10);
-  expect(reply?.kind === "prepare-reply" && reply.results[0]?.value === undefined).toBe(holds);
-  send(fleet, { kind: "activate", next, copy: "c", pageCount: 1 });
-  expect(fleet.machine("h1").store.get("voter-register/x")).toMatchObject({ value: { value: { epoch: 5 } } });
-});
+])(
+  "copying registers does not make an active voter accept a ballot below the promised one: %s",
+  (_name, rules, holds) => {
+    const fleet = aged(0, rules);
+    promise(fleet, "x", 9);
+    const page = { hosts: [], registers: [{ guest: "x", register: released(5) }] };
+    const next = successor(fleet, ["h1"]);
+    send(fleet, { kind: "install", next, copy: "c", pageNumber: 0, pageCount: 1, page });
+    const reply = promise(fleet, "x", 10);
+    expect(reply?.kind === "prepare-reply" && reply.results[0]?.value === undefined).toBe(holds);
+    send(fleet, { kind: "activate", next, copy: "c", pageCount: 1 });
+    expect(fleet.machine("h1").store.get("voter-register/x")).toMatchObject({ value: { value: { epoch: 5 } } });
+  },
+);

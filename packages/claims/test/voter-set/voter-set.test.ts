@@ -39,7 +39,7 @@ test("the voter set changes by seal, copy and activation without pausing the gue
   expect(fleet.machine("h4").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
 });
 
-test("new voters begin with a full quarantine of D_A", () => {
+test("new voters begin with a quarantine of a full lease length", () => {
   const { fleet } = settled();
   fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
   fleet.advanceUntil(() => fleet.view("h4")?.voter?.active === true, 3_000);

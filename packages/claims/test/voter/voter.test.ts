@@ -116,7 +116,7 @@ test("RENEW of a fenced incarnation is answered with fenced, also after a restar
   expect(v.renew("h1")?.verdict).toEqual({ kind: "fenced", fenced: 1 });
 });
 
-test("RENEW of the same incarnation with another nonce is a clone", () => {
+test("RENEW of the same incarnation with another nonce is refused as coming from a clone", () => {
   const v = settled();
   v.renew("h1", 1, "original");
   expect(v.renew("h1", 1, "copy")?.verdict).toEqual({ kind: "clone" });
@@ -146,7 +146,7 @@ test("a newer incarnation is on the disk before it is acknowledged", () => {
   expect(persisted).toEqual([{ kind: "voter-host", host: "h1", value: { inc: 4, nonce: "n", fenced: 0 } }]);
 });
 
-test("FENCE is refused while the lease is live here, and granted when D_A has run out", () => {
+test("FENCE is refused while the lease is live here, and granted once it has expired at the voter", () => {
   const v = settled();
   v.renew("h1");
   v.advance(lan - 10);
@@ -164,7 +164,7 @@ test("FENCE is refused until both clocks of the voter have reached the end of th
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("FENCE is refused by a voter in quarantine: D_A from its start", () => {
+test("FENCE is refused during a voter's quarantine, the first lease length after its start", () => {
   const v = settled();
   v.restart();
   v.advance(lan - 10);
@@ -209,7 +209,7 @@ test("confirm-dead fences a host whose lease is still valid", () => {
   expect(v.renew("h1")?.verdict.kind).toBe("fenced");
 });
 
-test("PREPARE promises, returns what was accepted, and rejects lower ballots with the one promised", () => {
+test("PREPARE promises its ballot and returns the accepted value, and a lower ballot is rejected with the promised one", () => {
   const v = settled();
   expect(v.prepare(ballot(2))).toEqual({ guest: "g" });
   expect(v.accept(ballot(2), value("h1"))).toEqual({ guest: "g" });
@@ -217,7 +217,7 @@ test("PREPARE promises, returns what was accepted, and rejects lower ballots wit
   expect(v.prepare(ballot(2))).toEqual({ guest: "g", rejectedBy: ballot(3, "h2") });
 });
 
-test("ACCEPT below the promise is rejected", () => {
+test("ACCEPT with a ballot below the promised one is rejected", () => {
   const v = settled();
   v.prepare(ballot(5, "h2"));
   expect(v.accept(ballot(4), value("h1"))).toEqual({ guest: "g", rejectedBy: ballot(5, "h2") });
@@ -282,7 +282,7 @@ test("under a long profile a host is listed as late only in the last 10 s of its
   expect(v.advance(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
 });
 
-test("a voter that lost contact with most hosts for T_fence fences nobody for 5 s after contact returns", () => {
+test("a voter that lost contact with most hosts for one lease length fences nobody for 5 s after contact returns", () => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
   v.advance(30_000);
@@ -294,7 +294,7 @@ test("a voter that lost contact with most hosts for T_fence fences nobody for 5 
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("one host that dies while the others keep renewing starts no hold-down", () => {
+test("fencing is not delayed if one host dies while the others keep renewing", () => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
   for (let i = 0; i < 10; i += 1) {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { SpentTokens } from "../../src/ec2/spent-tokens.ts";
 
-test("a token counts as spent for a day, after which it may belong to a new instance", async () => {
+test("a client token counts as used for a day, after which it may belong to a new instance", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-tokens-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const [old, recent] = ["a".repeat(64), "b".repeat(64)];

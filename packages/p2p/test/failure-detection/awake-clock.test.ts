@@ -34,21 +34,24 @@ describe("AwakeClock", () => {
   });
 });
 
-describe("timeouts derived from T_fence", () => {
-  it.each([2_000, 4_000, 10_000, 30_000])("time out an unanswered SYN early (T_fence %i ms)", (fenceMs) => {
+describe("timeouts derived from the lease length", () => {
+  it.each([2_000, 4_000, 10_000, 30_000])("time out an unanswered SYN early (lease of %i ms)", (fenceMs) => {
     const { connectMs } = peerTiming(fenceMs);
     expect(connectMs).toBeGreaterThanOrEqual(400);
     // The kernel retransmits a lost SYN after a second. With a short T_fence, the redial must come sooner.
     if (fenceMs <= 4_000) expect(connectMs).toBeLessThan(1_000);
   });
 
-  it.each([2_000, 4_000, 10_000, 30_000])("detect an unresponsive peer within half of T_fence (%i ms)", (fenceMs) => {
-    const { suspectMs, confirmMs, tickMs } = peerTiming(fenceMs);
-    expect(suspectMs + confirmMs + 2 * tickMs).toBeLessThanOrEqual(fenceMs / 2);
-  });
+  it.each([2_000, 4_000, 10_000, 30_000])(
+    "detect an unresponsive peer within half a lease (lease of %i ms)",
+    (fenceMs) => {
+      const { suspectMs, confirmMs, tickMs } = peerTiming(fenceMs);
+      expect(suspectMs + confirmMs + 2 * tickMs).toBeLessThanOrEqual(fenceMs / 2);
+    },
+  );
 
   it.each([2_000, 4_000, 10_000, 30_000])(
-    "do not suspect a peer whose heartbeat is one tick late (T_fence %i ms)",
+    "do not suspect a peer whose heartbeat is one tick late (lease of %i ms)",
     (fenceMs) => {
       const timing = peerTiming(fenceMs);
       expect(suspicionMs(timing, timing.beatMs)).toBe(timing.suspectMs);

@@ -35,7 +35,7 @@ async function untilNext(recorded: readonly unknown[], action: () => void): Prom
 }
 
 describe("a peer", () => {
-  it("is reported down well within half of T_fence when it is killed", async () => {
+  it("is reported down well within half a lease when it is killed", async () => {
     await using fleet = new Fleet({ fenceMs });
     const { child, told: recorded } = await startPair(fleet);
     await using _ = child;
@@ -43,7 +43,7 @@ describe("a peer", () => {
     expect(recorded[1]).toMatchObject({ kind: "down", host: "child", reason: "closed" });
   });
 
-  it("is reported down within half of T_fence when it is stopped, and up again when it continues", async () => {
+  it("is reported down within half a lease when it is stopped, and up again when it continues", async () => {
     await using fleet = new Fleet({ fenceMs });
     const { host, child, told: recorded } = await startPair(fleet);
     await using _ = child;
@@ -54,7 +54,7 @@ describe("a peer", () => {
     expect(recorded[2]).toMatchObject({ kind: "up", host: "child", isSameLink: true });
   });
 
-  it("is reported down within half of T_fence when partitioned, and is redialed after the partition heals", async () => {
+  it("is reported down within half a lease when partitioned, and is redialed after the partition heals", async () => {
     await using fleet = new Fleet({ fenceMs });
     await fleet.add();
     await fleet.add();

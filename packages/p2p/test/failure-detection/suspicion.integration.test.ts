@@ -31,7 +31,7 @@ describe("an unresponsive peer", () => {
     expect(statusOf(fleet.host(0), "h1")?.heardBy).toEqual([]);
   });
 
-  it("is reported down within half of T_fence when no other host reaches it either", async () => {
+  it("is reported down within half a lease when no other host reaches it either", async () => {
     await using fleet = new Fleet({ fenceMs });
     for (let index = 0; index < 2; index += 1) await fleet.add();
     await using child = await startPeerChild("child", fenceMs);
@@ -51,7 +51,7 @@ describe("an unresponsive peer", () => {
 });
 
 describe("with staggered heartbeats", () => {
-  it("a live peer stays up, and all hosts detect a stopped peer within half of T_fence", async () => {
+  it("a live peer stays up, and all hosts detect a stopped peer within half a lease", async () => {
     const fenceMs = 4_000;
     await using fleet = new Fleet({ fenceMs, internals: () => ({ beatPeersMax: 2 }) });
     for (let index = 0; index < 5; index += 1) await fleet.add();

@@ -51,7 +51,7 @@ it("defers items while the host lags, and drops the oldest when the queue is ful
   expect(delivered[0]).toBe(88);
 });
 
-it("a stopped lane delivers nothing more", async () => {
+it("delivers nothing more once it is stopped", async () => {
   const { lane: gossip, delivered } = lane(() => false);
   gossip.take(1);
   gossip.stop();

@@ -180,7 +180,7 @@ describe("functions that return a Boolean", () => {
     expect(evaluate(text, files).reports).toEqual(expected ? ["yes"] : []);
   });
 
-  test("hostinnetgroup passes the host's fully qualified name to the world", () => {
+  test("hostinnetgroup looks up the host's fully qualified name", () => {
     const world = worldOf(
       {},
       { hostInNetgroup: (host, group) => host === "kvm-01.dc1.example.com" && group === "staff" },

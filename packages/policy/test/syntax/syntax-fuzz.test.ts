@@ -158,11 +158,11 @@ describe("parser fuzzing", () => {
     );
   });
 
-  it("returns a tree and valid diagnostic positions for mutated seed policies", () => {
+  it("returns a tree and valid diagnostic positions for mutated example policies", () => {
     fc.assert(fc.property(mutatedSeed, examine), { numRuns: 2000 });
   });
 
-  it("handles prefixes and suffixes of the seed policies", () => {
+  it("handles prefixes and suffixes of the example policies", () => {
     for (const seed of seeds) {
       for (let cut = 0; cut <= seed.length; cut += 7) {
         examine(seed.slice(0, cut));

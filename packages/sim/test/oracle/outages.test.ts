@@ -5,7 +5,7 @@ import { livenessViolation } from "../../src/oracle/liveness.ts";
 import { endOfRun } from "../../src/seeds/generate-fleet.ts";
 import { World } from "../../src/world/world.ts";
 
-test.each(outageMutants)("only the third guarantee's oracle catches $name", ({ directed, world: options }) => {
+test.each(outageMutants)("only the check for outages without a cause catches $name", ({ directed, world: options }) => {
   for (const spec of directed) {
     const world = new World(spec, options);
     while (world.queue.runNext(endOfRun(spec)));

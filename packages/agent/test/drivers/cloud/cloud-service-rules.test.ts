@@ -144,7 +144,7 @@ describe("a client token that was used with other parameters", () => {
     expect(states()).toEqual(["terminated", "running"]);
   });
 
-  test("is skipped after the list lag if someone else terminated its instance", async () => {
+  test("is skipped once EC2's lists must have caught up, if someone else terminated its instance", async () => {
     await promise("create");
     Object.assign(instance(), { state: "terminated", unlisted: true });
     lagMs = 50;
@@ -213,7 +213,7 @@ describe("a launch in another zone, where the client token does not apply,", () 
     expect(await promise("create", there)).toMatchObject({ outcome: "repaired" });
   });
 
-  test("starts immediately after a rejection that followed a spent token", async () => {
+  test("starts immediately after a rejection that followed an already used client token", async () => {
     cloud.fates.set("RunInstances", [
       new Refusal("IdempotentInstanceTerminated", "no"),
       new Refusal("InvalidParameterValue", "no"),
