@@ -4,21 +4,10 @@
  * dead-man whose host loses its lease during startup would try to kill them forever. Only one host therefore runs a
  * real dead-man, to measure its cost, and the others run a fake heartbeat.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import {
-  closeSync,
-  copyFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { HostDaemons, type Role, roles } from "@berth/sandbox/host-daemons";
 import { type Connection, connect } from "node-libvirt";
 import { DeadManDouble } from "../../packages/agent/test/daemon/dead-man-double.ts";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
@@ -52,14 +41,13 @@ export interface IdleHostInit {
 
 export class IdleHost {
   readonly socketPath: string;
+  readonly daemons: HostDaemons;
   readonly #stateDir: string;
   readonly #policy: string;
   readonly #libvirtd: PrivateLibvirtd;
   /** The test driver's state lasts while one connection is open. */
   readonly #connection: Connection;
-  readonly #daemons = new Map<string, ChildProcess>();
   readonly #heartbeat: DeadManDouble;
-  readonly #launcher: string;
 
   private constructor(
     { stateDir, deadMan }: IdleHostInit,
@@ -68,9 +56,15 @@ export class IdleHost {
     connection: Connection,
   ) {
     this.#stateDir = stateDir;
-    this.#launcher = deadMan
+    const launcher = deadMan
       ? installPrivateCopy(join(stateDir, "installed"))
       : join(checkout, "packages/cli/bin/berth.js");
+    this.daemons = new HostDaemons({
+      // The parent-death signal kills the daemon however the benchmark exits.
+      command: ["setpriv", "--pdeathsig", "KILL", launcher],
+      directory: stateDir,
+      configFile: join(stateDir, "config.yaml"),
+    });
     this.#policy = join(stateDir, "promises.cf");
     this.socketPath = join(runDir, "agent.sock");
     this.#heartbeat = new DeadManDouble(runDir);
@@ -102,18 +96,10 @@ export class IdleHost {
       power_up_wait: 0,
     };
     writeFileSync(join(stateDir, "config.yaml"), JSON.stringify(config), { mode: 0o600 });
-    if (deadMan) host.#start("dead-man");
+    if (deadMan) host.daemons.start("dead-man");
     else host.#heartbeat.start();
-    host.#start("agent");
+    host.daemons.start("agent");
     return host;
-  }
-
-  #start(daemon: string): void {
-    const log = openSync(join(this.#stateDir, `${daemon}.log`), "a");
-    // The parent-death signal kills the daemon however the benchmark exits.
-    const command = ["--pdeathsig", "KILL", this.#launcher, daemon, "--config", join(this.#stateDir, "config.yaml")];
-    this.#daemons.set(daemon, spawn("setpriv", command, { stdio: ["ignore", log, log] }));
-    closeSync(log);
   }
 
   putPolicy(text: string): void {
@@ -148,41 +134,25 @@ export class IdleHost {
     return existsSync(eventLog) ? readFileSync(eventLog, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
-  usage(daemon: "agent" | "dead-man"): ProcessUsage | undefined {
-    const pid = this.#daemons.get(daemon)?.pid;
+  usage(daemon: Role): ProcessUsage | undefined {
+    this.daemons.requireAlive();
+    const pid = this.daemons.running(daemon)?.pid;
     return pid === undefined ? undefined : { cpuSeconds: cpuSeconds(pid), memoryMib: memoryMib(pid) };
   }
 
   /** Combined memory (PSS) of the host's daemons in MiB. Shared pages count once. */
   get combinedMemoryMib(): number {
-    const pids = [...this.#daemons.values()].flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
+    this.daemons.requireAlive();
+    const pids = roles.flatMap((role) => this.daemons.running(role)?.pid ?? []);
     return pids.reduce((sum, pid) => sum + mibIn(`/proc/${pid}/smaps_rollup`, "Pss"), 0);
-  }
-
-  get exitReport(): string | undefined {
-    for (const [name, { exitCode }] of this.#daemons) {
-      if (exitCode === null) continue;
-      const lines = readFileSync(join(this.#stateDir, `${name}.log`), "utf8")
-        .trim()
-        .split("\n");
-      return `${name} of ${basename(this.#stateDir)} ended: ${lines.slice(-3).join("\n")}`;
-    }
-    return undefined;
   }
 
   async stop(): Promise<void> {
     this.#heartbeat.stop();
-    await Promise.all([...this.#daemons.values()].map(killAndWait));
+    await this.daemons.kill();
     await this.#connection.close();
     await this.#libvirtd.stop();
   }
-}
-
-async function killAndWait(daemon: ChildProcess): Promise<void> {
-  if (daemon.exitCode !== null || daemon.signalCode !== null) return;
-  const gone = new Promise((resolve) => daemon.once("exit", resolve));
-  daemon.kill("SIGKILL");
-  await gone;
 }
 
 function cpuSeconds(pid: number): number {

@@ -191,7 +191,7 @@ class IdleFleet {
   ): Promise<void> {
     const endMs = performance.now() + withinMs;
     while (!(await holds())) {
-      for (const { exitReport: lastWords } of this.#hosts) if (lastWords !== undefined) throw new Error(lastWords);
+      for (const { daemons } of this.#hosts) daemons.requireAlive();
       if (performance.now() > endMs) throw new Error(`not within ${withinMs / 1000} s: ${what}: ${describe()}`);
       await delay(everyMs);
     }

@@ -50,9 +50,11 @@ export class Churn {
   async until(what: string, holds: () => boolean | Promise<boolean>, pollMs = 20): Promise<void> {
     const { hosts } = this.#fleet;
     for (const beganMs = performance.now(); !(await holds()); await delay(pollMs)) {
-      for (const host of hosts) host.requireAlive();
+      for (const host of hosts) host.daemons.requireAlive();
       if (performance.now() - beganMs > timeoutMs)
-        throw new Error(`waited in vain for ${what}\n${hosts.map((host) => host.logTail()).join("\n\n")}`);
+        throw new Error(
+          `waited in vain for ${what}\n${hosts.map((host) => host.daemons.logTail("agent")).join("\n\n")}`,
+        );
     }
   }
 

@@ -1,41 +1,29 @@
 /** Each host runs real agent and dead-man processes, with the embedded hypervisor and a short retention period. */
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { profiles } from "@berth/claims";
 import { embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
+import { HostDaemons, type Role } from "@berth/sandbox/host-daemons";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
 import { appendAudit } from "../../packages/agent/src/membership/audit-trail.ts";
 import { makeFleet } from "../../packages/agent/src/membership/make-fleet.ts";
 import { readFollowed } from "../../packages/agent/src/policy/rollout/followed-policy.ts";
 import { packPolicy } from "../../packages/agent/src/policy/rollout/policy-bundle.ts";
 import { pushPolicy } from "../../packages/agent/src/policy/rollout/policy-push.ts";
+import { launcher } from "../../packages/cli/src/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
 
-const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 const probe = new URL("./soak-probe.ts", import.meta.url).href;
 const retentionSeconds = 2;
-
-type Role = "agent" | "dead-man";
 
 export class SoakHost {
   readonly name: string;
   readonly stateDir: string;
   readonly hypervisor: StateStore;
+  /** A daemon that exits is not restarted, because that would hide a leak. */
+  readonly daemons: HostDaemons;
   readonly #directory: string;
-  readonly #processes = new Map<Role, ChildProcess>();
 
   constructor(parent: string, name: string) {
     this.name = name;
@@ -45,52 +33,30 @@ export class SoakHost {
     mkdirSync(join(this.#directory, "run"), { mode: 0o700 });
     this.hypervisor = new StateStore(join(this.stateDir, "embedded.json"));
     writeFileSync(embeddedOptionsPath(this.hypervisor.path), JSON.stringify({ startMs: 0 }));
+    this.daemons = new HostDaemons({
+      command: [launcher],
+      directory: this.#directory,
+      configFile: join(this.#directory, "config.yaml"),
+      env: { BERTH_TEST_RETENTION: String(retentionSeconds), NODE_OPTIONS: `--expose-gc --import=${probe}` },
+      ipc: true,
+    });
   }
 
   start(policy: string): void {
     const config = join(this.#directory, "config.yaml");
     const paths = { state_dir: this.stateDir, run_dir: join(this.#directory, "run"), policy };
     writeFileSync(config, JSON.stringify({ ...paths, embedded: true, http_listen: "", mdns: false, pass_period: 5 }));
-    const env = {
-      ...process.env,
-      BERTH_TEST_RETENTION: String(retentionSeconds),
-      NODE_OPTIONS: `--expose-gc --import=${probe}`,
-    };
-    for (const role of ["dead-man", "agent"] as const) {
-      const log = openSync(this.#logOf(role), "a");
-      this.#processes.set(
-        role,
-        spawn(launcher, [role, "--config", config], { stdio: ["ignore", log, log, "ipc"], env }),
-      );
-      closeSync(log);
-    }
-  }
-
-  /** @throws Error if a daemon has exited; restarting it would hide a leak */
-  requireAlive(): void {
-    for (const [role, { exitCode, signalCode }] of this.#processes)
-      if (exitCode !== null || signalCode !== null)
-        throw new Error(`the ${role} of ${this.name} has ended:\n${this.logTail(role)}`);
-  }
-
-  log(role: Role): readonly string[] {
-    return readFileSync(this.#logOf(role), "utf8").split("\n");
-  }
-
-  logTail(role: Role = "agent"): string {
-    return this.log(role).slice(-15).join("\n");
+    this.daemons.start("dead-man");
+    this.daemons.start("agent");
   }
 
   get policyNumber(): number {
     return readFollowed(this.stateDir)?.number ?? 0;
   }
 
-  reload(): void {
-    this.#processes.get("agent")?.kill("SIGHUP");
-  }
-
   async heapBytes(role: Role, { withCode = true } = {}): Promise<number> {
-    const child = this.#processes.get(role) as ChildProcess;
+    const child = this.daemons.running(role);
+    if (child === undefined) throw new Error(`the ${role} of ${this.name} has exited`);
     child.send("heap");
     const [heap] = await once(child, "message", { signal: AbortSignal.timeout(60_000) });
     const { all, code } = heap as { all: number; code: number };
@@ -117,15 +83,6 @@ export class SoakHost {
     };
     walk("");
     return files;
-  }
-
-  async stop(): Promise<void> {
-    for (const child of this.#processes.values())
-      if (child.exitCode === null && child.signalCode === null && child.kill("SIGKILL")) await once(child, "exit");
-  }
-
-  #logOf(role: Role): string {
-    return join(this.#directory, `${role}.log`);
   }
 }
 
@@ -162,12 +119,12 @@ export class SoakFleet {
       act: `policy push ${number}`,
       reason: `digest ${digest.slice(0, 16)}`,
     });
-    this.first.reload();
+    this.first.daemons.signal("agent", "SIGHUP");
     return number;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.hosts.map((host) => host.stop()));
+    await Promise.all(this.hosts.map((host) => host.daemons.kill()));
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }

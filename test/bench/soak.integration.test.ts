@@ -16,6 +16,6 @@ test("leaves no state behind for 100 deleted guests, and keeps the permanent gue
     .toContainEqual(expect.stringMatching(/h2: \d+ state records/));
   await churn.drain();
   await expect.poll(() => leftovers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
-  const logged = fleet.hosts.flatMap((host) => [...host.log("agent"), ...host.log("dead-man")]);
+  const logged = fleet.hosts.flatMap(({ daemons }) => [...daemons.log("agent"), ...daemons.log("dead-man")]);
   expect(stays(), logged.filter((line) => /stays|LEASE|STALLED/.test(line)).join("\n")).toEqual(before);
 });

@@ -1,7 +1,8 @@
 import type { AgentWatch } from "./agent-watch.ts";
 import type { ControlRequest, ControlResponse } from "./control.ts";
+import type { Role } from "./host-daemons.ts";
 import { SandboxError } from "./sandbox-error.ts";
-import type { Role, SimulatedHost } from "./simulated-host.ts";
+import type { SimulatedHost } from "./simulated-host.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";

@@ -1,9 +1,9 @@
 import { agentClient } from "@berth/agent/api/client";
-import { readUtf8 } from "@berth/runtime/state/read-file";
 import { AgentWatch } from "./agent-watch.ts";
 import type { Guardian } from "./guardian.ts";
+import type { Role } from "./host-daemons.ts";
 import { profileOf } from "./host-files.ts";
-import { type Role, SimulatedHost } from "./simulated-host.ts";
+import { SimulatedHost } from "./simulated-host.ts";
 import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -18,8 +18,8 @@ export interface HostDependencies {
 export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDependencies): SimulatedHost {
   const { guardian, timeline } = deps;
   const paths = hostPaths(plan, name);
-  const onUnexpectedEnd = (role: Role, how: string) => {
-    const last = lastLine(role === "agent" ? paths.agentLog : paths.deadManLog);
+  const onUnexpectedEnd = (role: Role, how: string, lastLogLine: string) => {
+    const last = lastLogLine.slice(0, 300);
     timeline.notice(name, `${role} exited (${how}) and is restarted${last === "" ? "" : `: ${last}`}`);
   };
   const onWatchdog = () => deps.onWatchdog(name);
@@ -28,10 +28,6 @@ export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDepe
     { guardian, onUnexpectedEnd, onWatchdog },
     { name, launcher: plan.launcher, places: paths, watchdogMs },
   );
-}
-
-function lastLine(log: string): string {
-  return readUtf8(log, "state").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }
 
 export function agentWatch(host: SimulatedHost, timeline: Timeline): AgentWatch {

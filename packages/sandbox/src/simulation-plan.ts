@@ -21,8 +21,6 @@ export interface HostPaths {
   readonly stateFile: string;
   readonly configFile: string;
   readonly policyFile: string;
-  readonly agentLog: string;
-  readonly deadManLog: string;
   readonly runDir: string;
   readonly socketPath: string;
   /** Path of the watchdog device, if the simulation uses one. */
@@ -38,8 +36,6 @@ export function hostPaths(plan: SimulationPlan, host: string): HostPaths {
     stateFile: `${directory}/state/embedded.json`,
     configFile: `${directory}/config.yaml`,
     policyFile: `${directory}/policy.cf`,
-    agentLog: `${directory}/agent.log`,
-    deadManLog: `${directory}/dead-man.log`,
     runDir,
     socketPath: `${runDir}/agent.sock`,
     watchdog: `${runDir}/watchdog`,

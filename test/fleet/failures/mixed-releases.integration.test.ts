@@ -2,13 +2,14 @@
  * A fleet is upgraded one host at a time and may run mixed releases for days. Each host here is a real agent and
  * dead-man with libp2p and the embedded hypervisor. The released version bootstraps the fleet.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { executionIntervals, executionOverlaps, monotonicMs, readExecutions } from "@berth/drivers/embedded/index";
+import { HostDaemons, roles } from "@berth/sandbox/host-daemons";
 import { afterAll, expect, it } from "vitest";
 import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
 import { ownLoopback } from "../../support/loopback.ts";
@@ -19,7 +20,7 @@ const hosts = ["h1", "h2", "h3"] as const;
 const guests = ["web1", "web2", "web3"];
 const waitOptions = { timeout: 180_000, interval: 500 };
 const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
-const running = new Map<string, ChildProcess[]>();
+const running = new Map<string, HostDaemons>();
 const releases = new Map<string, string>();
 
 afterAll(async () => {
@@ -39,23 +40,19 @@ function berth(host: string, ...args: readonly string[]): string {
 
 function start(host: string, checkout: string): void {
   releases.set(host, checkout);
-  const log = openSync(join(directory, `${host}.log`), "a");
-  const roles = ["dead-man", "agent"].map((role) => {
-    const args = [join(checkout, "packages/cli/bin/berth.js"), role, "--config", configFile(host)];
-    return spawn("setpriv", ["--pdeathsig", "KILL", "--", ...args], { stdio: ["ignore", log, log] });
+  const daemons = new HostDaemons({
+    command: ["setpriv", "--pdeathsig", "KILL", "--", join(checkout, "packages/cli/bin/berth.js")],
+    directory: stateDir(host),
+    configFile: configFile(host),
   });
-  running.set(host, roles);
+  running.set(host, daemons);
+  daemons.start("dead-man");
+  daemons.start("agent");
 }
 
 /** Stops the agent and then the dead-man, as an upgrade does. */
 async function stop(host: string): Promise<void> {
-  for (const child of (running.get(host) ?? []).toReversed()) {
-    if (child.exitCode !== null || child.signalCode !== null) continue;
-    const gone = new Promise((resolve) => child.once("exit", resolve));
-    child.kill("SIGTERM");
-    await gone;
-  }
-  running.delete(host);
+  for (const role of roles) await running.get(host)?.end(role, "SIGTERM");
 }
 
 /** Returns the host of each running guest as reported by `seenBy`. Empty while that agent does not respond. */
