@@ -1,11 +1,11 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { connect } from "node-libvirt";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
 import { startTestDriverLibvirtd } from "../support/libvirtd.ts";
+import { testDirectory } from "../support/test-directory.ts";
 
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
@@ -30,8 +30,7 @@ body environment_resources small(name)
 
 describe("berth converge, as a process on libvirt", () => {
   it("starts and lists the promised guests, and is silent and changes nothing on a second run", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "berth-process-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = testDirectory();
     await using host = await startTestDriverLibvirtd();
     // The test driver loses its state when its last connection closes.
     await using _connection = await connect(host.testUri());

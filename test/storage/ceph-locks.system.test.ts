@@ -1,16 +1,16 @@
 /** Tests the `rbd` back end against real Ceph without a fleet. `qemu-io` plays the former owner. */
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readSecretValue } from "@berth/drivers/libvirt/secret-value";
 import { type Acquisition, classifyDisk, type DiskSource, diskHost, runTool, type StorageHost } from "@berth/storage";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
+import { suiteDirectory } from "../support/test-directory.ts";
 import { type CephCluster, type CephUser, cephUsers, startCeph } from "./ceph-cluster.ts";
 
 const address = "10.77.0.9";
-const directory = mkdtempSync(join(tmpdir(), "berth-ceph-"));
+const directory = suiteDirectory();
 let libvirtd: PrivateLibvirtd;
 let ceph: CephCluster;
 
@@ -21,10 +21,7 @@ beforeAll(async () => {
   await ceph.defineSecrets([{ libvirtd }]);
 }, 240_000);
 
-afterAll(async () => {
-  await libvirtd?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => libvirtd?.stop());
 
 const host: StorageHost = {
   self: "h2",

@@ -2,22 +2,21 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fencingCheck } from "@berth/agent/doctor/fencing-check";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterAll, expect, it, onTestFinished, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { agentConfigOf, fencingOwner } from "../support/fencing-owner.ts";
+import { suiteDirectory } from "../support/test-directory.ts";
 import { bmcLogin, SimulatedBmc } from "./simulated-bmc.ts";
 
 vi.setConfig({ testTimeout: 180_000 });
 
-const directory = mkdtempSync(join(tmpdir(), "berth-fence-agents-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 const lost = { host: "h1", inc: 3 };
 
 function secret(value: string) {

@@ -1,17 +1,16 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { readdirSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { version } from "../src/version.ts";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const olderNode = fileURLToPath(new URL("./support/older-node.cjs", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-launcher-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 
 /** The bundle's version includes its commit; the sources' version does not. */
 const isVersion = expect.stringMatching(

@@ -1,21 +1,20 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { ownLoopback } from "../../../test/support/loopback.ts";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { buildBundle } from "../build/bundle.ts";
 import { run } from "./support/terminal-double.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-faults-"));
+const directory = suiteDirectory();
 /** Placed where `npm install` would put it, so that Berth's own stack frames also contain `node_modules`. */
 const dist = join(directory, "node_modules/berth/packages/cli/dist");
 beforeAll(async () => expect(await buildBundle(dist)).toBe(true));
-afterAll(() => rmSync(directory, { recursive: true }));
 
 async function provokeFault(entry: string, caller: "event-loop" | "berth") {
   const host = mkdtempSync(join(directory, "host-"));

@@ -1,15 +1,15 @@
 /** Checks that the commands report the true state of real agents while hosts are drained, killed and partitioned. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { GuestItem, StatusItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, vi } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { type Run, run } from "./support/terminal-double.ts";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-real-"));
+const directory = suiteDirectory();
 const dir = join(directory, "fleet");
 /** Generous timeout for steps that take seconds on an idle machine. */
 const waitOptions = { timeout: 40_000, interval: 250 };
@@ -50,7 +50,6 @@ async function allAgree(): Promise<void> {
 beforeAll(() => sim("up", "-n", "3", "--guests", "3", "--profile", "lan", "--detach"), 60_000);
 afterAll(() => {
   spawnSync(process.execPath, [launcher, "sim", "down", "--dir", dir]);
-  rmSync(directory, { recursive: true, force: true });
 }, 30_000);
 
 async function printEvents(): Promise<void> {

@@ -1,9 +1,9 @@
 // @module-tag cfengine
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdtemp, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Diagnostic } from "@berth/model";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { evaluatePolicy } from "../src/index.ts";
 import { CfAgent } from "./differential/cf-agent.ts";
 import { runCfPromises, type Verdict } from "./differential/cf-promises.ts";
@@ -19,15 +19,7 @@ const seed = Number(process.env.BERTH_SEED ?? 1);
 
 const seedPolicies = new URL("../../../test/fixtures/seed/", import.meta.url);
 const explained = new Map<Difference, number>();
-let directory = "";
-
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "berth-differential-"));
-});
-
-afterAll(async () => {
-  await rm(directory, { recursive: true, force: true });
-});
+const directory = suiteDirectory();
 
 function errorsOf(policy: string): readonly Diagnostic[] {
   const { diagnostics } = evaluatePolicy({ entryFile: "p.cf", text: policy, facts: plainFacts, world: realWorld });

@@ -1,19 +1,13 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { guestDisks, parseXml } from "@berth/domain-xml";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../test/support/fake-disk-host.ts";
+import { testDirectory } from "../../../test/support/test-directory.ts";
 import { describeBlockDevice } from "../src/block-device.ts";
 import { classifyDisk, type DiskHost, diskHost, locatePath } from "../src/index.ts";
 
 const hostWith = (...mounts: string[]) => fakeHost(mounts);
-
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "berth-disk-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
 
 function disksOf(...disks: string[]) {
   const parse = parseXml(`<domain><devices>${disks.join("")}</devices></domain>`);
@@ -86,7 +80,7 @@ test("follows a symbolic link into a remote mount without accessing that mount",
 });
 
 test("two paths to one file have the same identity, and different files do not", () => {
-  const directory = temporaryDirectory();
+  const directory = testDirectory();
   const [disk, link, other] = ["disk", "link", "other"].map((name) => join(directory, name)) as [
     string,
     string,
@@ -102,7 +96,7 @@ test("two paths to one file have the same identity, and different files do not",
 });
 
 test("an unreadable path is classified as unknown", () => {
-  const directory = temporaryDirectory();
+  const directory = testDirectory();
   symlinkSync("loop", join(directory, "loop"));
   for (const type of ["file", "block"]) {
     for (const name of ["loop", "x".repeat(300), "nul\0"]) {
@@ -113,7 +107,7 @@ test("an unreadable path is classified as unknown", () => {
 });
 
 test("reads a block device's id and underlying layers from sysfs", () => {
-  const sysfs = temporaryDirectory();
+  const sysfs = testDirectory();
   const add = (path: string, files: Record<string, string> = {}, links: Record<string, string> = {}) => {
     for (const name of ["slaves", "dm", "device"]) mkdirSync(join(sysfs, path, name), { recursive: true });
     for (const [name, text] of Object.entries(files)) writeFileSync(join(sysfs, path, name), `${text}\n`);

@@ -1,13 +1,12 @@
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readAgentConfig } from "@berth/runtime/config/config-reader";
 import { diskFenceFault, diskFencePattern } from "@berth/runtime/config/disk-fence";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { runDiskFence } from "../src/fencing/fence-command.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "disk-fence-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 
 function command(name: string, lines: string): string {
   const file = join(directory, name);

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../test/support/test-directory.ts";
 import { diskOwnerProblem } from "../src/disk-owner.ts";
 
 const stock = { "etc/libvirt/qemu.conf": '#user = "root"\n#dynamic_ownership = 0\n' };
@@ -19,8 +19,7 @@ test.for<[string, Record<string, string>, string | undefined]>([
   ["SELinux and no setfattr", { ...stock, ...hook, ...selinux }, "setfattr is missing"],
   ["SELinux and setfattr", { ...stock, ...hook, ...selinux, "usr/bin/setfattr": "" }, undefined],
 ])("diskOwnerProblem on a host with %s", ([, files, cause]) => {
-  const root = mkdtempSync(join(tmpdir(), "berth-disk-owner-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = testDirectory();
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);

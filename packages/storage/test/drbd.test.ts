@@ -1,11 +1,10 @@
 /** Tests the DRBD parsers and rules. `test/storage/drbd.system.test.ts` runs them against the real tools. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-
+import { testDirectory } from "../../../test/support/test-directory.ts";
 import { type DrbdResource, parseDrbdConfig } from "../src/drbd/config.ts";
 import { hasLiveUser } from "../src/drbd/replica.ts";
 import { parseRunningOptions, unsafeSettings, unwiseSettings } from "../src/drbd/settings.ts";
@@ -144,8 +143,7 @@ describe("settings", () => {
 });
 
 it("a frozen process counts as a device user, and a killed process does not", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-drbd-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const device = join(directory, "device");
   const fd = openSync(device, "w");
   const guest = spawn("cat", { stdio: ["pipe", fd, "ignore"] });

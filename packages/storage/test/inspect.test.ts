@@ -1,15 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { diskHost, type InspectedDisk, inspectDisks, isSameDisk, newerOverlays, statPaths } from "../src/index.ts";
 import { parseMounts } from "../src/mounts.ts";
 import { runProbe } from "../src/probe-process.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "berth-inspect-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 const at = (name: string) => join(directory, name);
 
 function mounted(type: string, source = "/dev/sda") {

@@ -1,10 +1,9 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { testDirectory } from "../../../test/support/test-directory.ts";
 import { type DiskLocation, runTool, type StorageHost } from "../src/index.ts";
 import { parseMounts, readMounts } from "../src/mounts.ts";
 import { probeByCommand } from "../src/store-command.ts";
@@ -58,8 +57,7 @@ it("a network disk responds while one of its servers accepts connections", async
 });
 
 it("a probe that finishes after its deadline provides the result of the next call", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-stores-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const path = join(directory, "pipe");
   await runTool(["mkfifo", path]);
   const probe = { key: path, path, command: ["cat", path] } as const;

@@ -1,13 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskHost, markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "unfinished-"));
+const directory = suiteDirectory();
 const file = (name: string) => ({ type: "file", place: join(directory, name), servers: [] });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 test("a marked disk is refused, as a file and as a pool volume, until its marker is removed", async () => {
   const copy = file("copy.img");

@@ -1,15 +1,15 @@
 /** Tests `berth new --push` against real agents with the embedded hypervisor. The tests depend on their order. */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { suiteDirectory } from "../../support/test-directory.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const launcher = fileURLToPath(new URL("../../../packages/cli/bin/berth.js", import.meta.url));
-const root = mkdtempSync(join(tmpdir(), "berth-new-"));
+const root = suiteDirectory();
 const run = (line: string) =>
   spawnSync(process.execPath, [launcher, ...line.split(" ")], { cwd: root, encoding: "utf8" });
 const on = (host: string, line: string) => run(`${line} --config ${root}/fleet/${host}/config.yaml`);
@@ -31,7 +31,6 @@ beforeAll(() => {
 
 afterAll(() => {
   run("sim down --dir fleet");
-  rmSync(root, { recursive: true, force: true });
 });
 
 it("extends the host's local policy if none was ever pushed", async () => {

@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApi } from "@berth/agent/api/start-api";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { Browser } from "../../support/browser/browser.ts";
 import { fakeAgent, recordingLog } from "../../support/fake-agent.ts";
 import { buildSnapshot, type FleetLayout, guestAdvertEntry } from "../../support/snapshot-builder.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { startLiveFleet } from "./live-fleet.ts";
 import { servePage } from "./page-server.ts";
 
@@ -22,7 +21,7 @@ beforeEach(async () => {
 /** Opens the page of a fake agent. Later changes to the returned state appear at the next request. */
 async function show(moment: FleetLayout): Promise<{ readonly url: string; moment: FleetLayout }> {
   const page = { moment, url: "" };
-  const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
+  const directory = testDirectory();
   const socketPath = join(directory, "agent.sock");
   const agent = fakeAgent(() => buildSnapshot(page.moment));
   const config = { socketPath, socketGroup: "", httpListen: "", httpNames: [] };
@@ -32,7 +31,6 @@ async function show(moment: FleetLayout): Promise<{ readonly url: string; moment
     await browser.go("about:blank");
     await server.close();
     await api.close();
-    rmSync(directory, { recursive: true });
   });
   page.url = server.url;
   await browser.go(server.url);

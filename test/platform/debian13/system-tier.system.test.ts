@@ -1,11 +1,10 @@
 /** Runs the suites `system` and `faults` with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="failover live-move"` selects files. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { debian13Root } from "../../repo/setup/prerequisites.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
 const filters = process.env.SYSTEM_TESTS?.match(/\S+/g) ?? [];
@@ -13,7 +12,7 @@ const filters = process.env.SYSTEM_TESTS?.match(/\S+/g) ?? [];
 const kernelLimits = /: (this kernel mounts no |there is no \/dev\/fuse)/;
 
 async function runOnDebian13(...command: readonly string[]): Promise<{ status: number | null; output: string }> {
-  const scratch = mkdtempSync(join(tmpdir(), "berth-debian13-"));
+  const scratch = testDirectory();
   const PATH = `${dirname(process.execPath)}:/usr/sbin:/usr/bin`;
   const child = spawn("test/support/debian13/run-in.sh", [debian13Root(), scratch, ...command], {
     cwd: checkout,
@@ -24,7 +23,6 @@ async function runOnDebian13(...command: readonly string[]): Promise<{ status: n
   onTestFinished(async () => {
     child.kill("SIGKILL");
     await closed;
-    rmSync(scratch, { recursive: true });
   });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => {

@@ -1,16 +1,16 @@
 /** Runs the Ansible role on two private hosts with systemd. The first bootstraps the fleet, and the second joins it. */
 import { execFile } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { buildDebianPackage } from "../../support/debian-package.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
+import { suiteDirectory } from "../../support/test-directory.ts";
 
 const playbook = fileURLToPath(new URL("../../../deploy/ansible/site.yml", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-ansible-"));
+const directory = suiteDirectory();
 const hosts: SystemdHost[] = [];
 
 beforeAll(async () => {
@@ -47,7 +47,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const host of hosts) await host[Symbol.asyncDispose]();
-  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** Runs the playbook and returns its recap, which has one line per host. */

@@ -4,7 +4,6 @@ import {
   cpSync,
   globSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -14,19 +13,18 @@ import {
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
 import { startCloud } from "../../../packages/agent/test/drivers/cloud/cloud-standin.ts";
+import { suiteDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url));
 /** A copy of the checkout whose sources the tests may change. It shares the installed npm packages. */
-const copy = mkdtempSync(join(tmpdir(), "berth-bundle-"));
+const copy = suiteDirectory();
 const cli = join(copy, "packages", "cli");
-afterAll(() => rmSync(copy, { recursive: true }));
 
 beforeAll(() => {
   for (const name of ["deploy", "packages", "package.json", "tsconfig.json"]) {

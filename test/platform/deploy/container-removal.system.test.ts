@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { containerXml } from "../../../packages/agent/test/drivers/container-host.ts";
 import { startContainerLibvirtd } from "../../support/libvirtd.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const removal = fileURLToPath(new URL("../../../deploy/lib/removal.sh", import.meta.url));
 /** The definitions that set-up.sh provides to the scripts that it sources. */
@@ -12,8 +12,7 @@ const preamble = `set -eu; print_line() { printf '%s\\n' "$*"; }; fail() { print
 
 it("a forced removal stops only the containers that other hosts will restart", async () => {
   await using libvirtd = await startContainerLibvirtd();
-  const directory = mkdtempSync(join(tmpdir(), "berth-removal-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   for (const name of ["ours", "theirs"]) {
     const file = join(directory, `${name}.xml`);
     writeFileSync(file, containerXml(name));

@@ -1,12 +1,12 @@
 /** Downgrading to a release that ignores pushed policy, tested in a temporary root. */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it } from "vitest";
 import { pushedPolicyPath } from "../../../packages/agent/src/membership/pushed-policy-path.ts";
 import { follow } from "../../../packages/agent/src/policy/rollout/followed-policy.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const deploy = fileURLToPath(new URL("../../../deploy", import.meta.url));
 const warning = /^warning: release 0\.1\.0\S* ignores the pushed policy.*\n {2}Copy the files in \/pushed /;
@@ -14,7 +14,7 @@ let root: string;
 const release = (name: string) => join(root, "usr/lib/berth", name);
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "berth-downgrade-"));
+  root = testDirectory();
   for (const name of ["package", "0.1.0-00000000", "0.3.0-00000000"]) {
     mkdirSync(release(name), { recursive: true });
     symlinkSync(deploy, join(release(name), "deploy"));
@@ -22,7 +22,6 @@ beforeEach(() => {
   symlinkSync("0.3.0-00000000", release("current"));
   symlinkSync("0.1.0-00000000", release("previous"));
 });
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 function push(path: string | null, stateDir = "/var/lib/berth"): void {
   mkdirSync(pushedPolicyPath(root + stateDir), { recursive: true });

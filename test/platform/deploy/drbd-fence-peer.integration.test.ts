@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { RunningAgent } from "@berth/agent/api/running-agent";
 import { startApi } from "@berth/agent/api/start-api";
 import { expect, onTestFinished, test } from "vitest";
+import { testDirectory } from "../../support/test-directory.ts";
 
 type FenceResponse = Awaited<ReturnType<NonNullable<RunningAgent["fencePeer"]>>>;
 
@@ -15,8 +15,7 @@ const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => sile
 const pending: FenceResponse = { kind: "pending", why: "no quorum" };
 
 function host({ isMember = true } = {}) {
-  const directory = mkdtempSync(join(tmpdir(), "berth-fence-peer-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   if (isMember) writeFileSync(join(directory, "fleet.json"), "{}");
   // The PATH that the kernel gives to usermode helpers.
   const env = {

@@ -1,23 +1,22 @@
 /** Tests deploy/host-shutdown.sh with stubs for systemctl, virsh and berth that log their calls. */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/host-shutdown.sh", import.meta.url));
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-shutdown-"));
+  directory = testDirectory();
   for (const sub of ["deploy", "packages/cli/bin", "state", "path"])
     mkdirSync(join(directory, sub), { recursive: true });
   copyFileSync(script, join(directory, "deploy/host-shutdown.sh"));
   stub("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
   writeFileSync(join(directory, "state/owned-guests"), '["web1","web2"] 12345678\n');
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function stub(path: string, body: string): void {
   writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${body}\n`, {

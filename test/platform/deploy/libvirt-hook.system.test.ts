@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/libvirt-hook.sh", import.meta.url));
 /** Distinctive exit code of the `berth hook` stub, which shows that the script called it. */
@@ -11,7 +11,7 @@ const stubExitCode = 7;
 
 let directory = "";
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-libvirt-hook-"));
+  directory = testDirectory();
   const bin = join(directory, "packages/cli/bin");
   mkdirSync(bin, { recursive: true });
   writeFileSync(join(bin, "berth.js"), `#!/bin/sh\nexit ${stubExitCode}\n`);
@@ -19,7 +19,6 @@ beforeEach(() => {
   writeFileSync(join(directory, "hook"), readFileSync(script, "utf8").replaceAll("@BERTH@", directory));
   writeFileSync(join(directory, "fleet.json"), "{}");
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 function hook(guest: string, operation = "prepare"): number | null {
   const env = { PATH: process.env.PATH ?? "", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };

@@ -2,8 +2,7 @@
  * The lifecycle of the Debian package on a host with systemd, libvirt and running guests: installation, upgrade, failed
  * upgrade, rollback, downgrade, removal and purge. Each test continues from the state that the previous one left.
  */
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../../support/debian-package.ts";
@@ -11,9 +10,10 @@ import { uuidOf } from "../../support/fleet/fleet-policy.ts";
 import { tickingRom } from "../../support/fleet/ticking-guest.ts";
 import { releasedPackage } from "../../support/released-checkout.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
+import { suiteDirectory } from "../../support/test-directory.ts";
 
 const waitOptions = { timeout: 120_000, interval: 250 };
-const directory = mkdtempSync(join(tmpdir(), "berth-package-life-"));
+const directory = suiteDirectory();
 let host: SystemdHost;
 
 beforeAll(async () => {
@@ -35,7 +35,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await host?.[Symbol.asyncDispose]();
-  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** The guest writes to a file 50 times a second. It is emulated, because /dev/kvm may be accessible only to root. */

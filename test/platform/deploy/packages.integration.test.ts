@@ -2,14 +2,13 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-packages-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 /** Packs `source`, installs it offline into an empty project, and returns the project's directory. */
 function installed(source: string): string {

@@ -4,7 +4,6 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -13,11 +12,11 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
 const releases = "/usr/lib/berth";
@@ -28,11 +27,7 @@ const hookAlone = "/etc/libvirt/hooks/qemu";
 let root: string;
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "berth-set-up-"));
-});
-
-afterEach(() => {
-  rmSync(root, { recursive: true, force: true });
+  root = testDirectory();
 });
 
 describe("deploy/set-up.sh", () => {

@@ -1,7 +1,6 @@
 /** Two hosts, each behind its own nftables rules, firewalld or ufw. The tests depend on their order. */
 import { execFile, execFileSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -9,12 +8,13 @@ import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { unmet } from "../../repo/setup/prerequisites.ts";
 import { buildDebianPackage } from "../../support/debian-package.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
+import { suiteDirectory } from "../../support/test-directory.ts";
 import { firewallPackages } from "./packages.ts";
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 600_000 });
 
 const soon = { timeout: 60_000, interval: 1_000 };
-const share = mkdtempSync(join(tmpdir(), "berth-firewall-"));
+const share = suiteDirectory();
 let h1: SystemdHost;
 let h2: SystemdHost;
 
@@ -34,7 +34,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const host of [h1, h2]) await host?.[Symbol.asyncDispose]();
-  rmSync(share, { recursive: true, force: true });
 });
 
 /** Installs nftables rules until the result is disposed of. Established TCP connections pass, as in real firewalls. */

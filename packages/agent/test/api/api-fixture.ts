@@ -1,21 +1,16 @@
-import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { fakeAgent, recordingLog } from "../../../../test/support/fake-agent.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { agentClient } from "../../src/api/client.ts";
 import { type RunningApi, startApi } from "../../src/api/start-api.ts";
 
 /** Create one per test; it cleans up when the test ends. */
 export class ApiFixture {
-  readonly directory = mkdtempSync(join(tmpdir(), "berth-api-"));
+  readonly directory = testDirectory();
   socketPath = join(this.directory, "agent.sock");
-
-  constructor() {
-    onTestFinished(() => rmSync(this.directory, { recursive: true }));
-  }
 
   async serve(
     change: {

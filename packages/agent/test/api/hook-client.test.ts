@@ -1,19 +1,18 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { requestHookVerdict } from "../../src/api/hook/hook-client.ts";
 import { ownedGuestsPath } from "../../src/store/owned-guests-file.ts";
 import { promisedGuestsPath, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 
 let directory = "";
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-hook-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 const verdictFor = (guest: string, operation = "prepare", subOperation = "begin") =>
   requestHookVerdict({ guest, operation, subOperation, agent: defaultAgentConfig(directory), stateDir: directory });

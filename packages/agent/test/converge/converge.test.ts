@@ -1,11 +1,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { BerthHost, type ConvergeOptions } from "../../src/converge/converge.ts";
 import type { PassEvent } from "../../src/converge/pass-event.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
@@ -16,14 +16,11 @@ let directory: string;
 let config: BerthConfig;
 let host: BerthHost;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-converge-"));
+  directory = testDirectory();
   config = { ...defaultConfig, embedded: true, stateDir: join(directory, "state"), shutdownTimeoutMs: 50 };
   host = new BerthHost({ config });
 });
-afterEach(async () => {
-  await host.close();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => host.close());
 
 const xml = (name: string, extra = "") =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${extra}</domain>`;

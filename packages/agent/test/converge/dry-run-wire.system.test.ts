@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { type RecordingProxy, startRecordingProxy } from "../../../../test/support/recording-proxy.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
@@ -50,11 +50,10 @@ const readingProcedures: Readonly<Record<number, string>> = {
 
 let libvirtd: PrivateLibvirtd;
 let recorder: RecordingProxy;
-let directory: string;
+const directory = suiteDirectory();
 let config: BerthConfig;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-dry-"));
   libvirtd = await startLibvirtd();
   recorder = await startRecordingProxy(libvirtd.socketPath);
   config = {
@@ -106,7 +105,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await recorder?.[Symbol.asyncDispose]();
   await libvirtd?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function network(name: string): string {

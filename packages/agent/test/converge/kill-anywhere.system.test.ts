@@ -4,13 +4,13 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
@@ -30,11 +30,7 @@ function randomFrom(state: number): () => number {
   };
 }
 
-let directory: string;
-beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-kill-"));
-});
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 interface Fixture {
   readonly config: BerthConfig;

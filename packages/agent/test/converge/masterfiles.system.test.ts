@@ -2,12 +2,12 @@
  * CFEngine's own policy framework as Debian ships it, with guests added through its def.json, on a real libvirtd.
  * @module-tag cfengine
  */
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { expectQuiet } from "../drivers/state-matrix.ts";
 import { passInside } from "./inside-pass.ts";
@@ -34,10 +34,9 @@ const augments = {
   vars: { control_common_bundlesequence_end: ["guests"] },
 };
 
-let directory: string;
+const directory = suiteDirectory();
 let libvirtd: PrivateLibvirtd;
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-masterfiles-"));
   cpSync(masterfiles, join(directory, "inputs"), { recursive: true });
   writeFileSync(join(directory, "inputs", "guests.cf"), guests);
   writeFileSync(join(directory, "inputs", "def.json"), JSON.stringify(augments));
@@ -45,10 +44,7 @@ beforeAll(async () => {
     writeFileSync(join(directory, "inputs", `${name}.xml`), tinyGuestXml({ name }));
   libvirtd = await startLibvirtd();
 });
-afterAll(async () => {
-  await libvirtd?.stop();
-  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => libvirtd?.stop());
 
 test("creates and starts guests from CFEngine's masterfiles with its standard bodies, and a second run does nothing", async () => {
   const config = { ...defaultConfig, stateDir: join(directory, "state") };

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HostView } from "@berth/claims";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
@@ -9,6 +8,7 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { FleetPass } from "../../src/converge/fleet-pass.ts";
 import type { PromiseReport } from "../../src/converge/pass-report.ts";
 import { PolicyState } from "../../src/core/current-policy.ts";
@@ -30,7 +30,7 @@ class CountingHypervisor extends EmbeddedHypervisor {
 
 /** Runs `FleetPass` for one host, with guest ownership controlled by the test. */
 export class PassFixture {
-  readonly #directory = mkdtempSync(join(tmpdir(), "berth-pass-"));
+  readonly #directory = testDirectory();
   readonly #config = {
     ...defaultConfig,
     embedded: true,
@@ -77,9 +77,7 @@ export class PassFixture {
     return this.hypervisor.observe();
   }
 
-  close(): void {
-    rmSync(this.#directory, { recursive: true, force: true });
-  }
+  close(): void {}
 
   async #promise(lines: readonly GuestLine[]): Promise<void> {
     writeFileSync(this.#config.policyPath, fleetPolicy(lines));

@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import { StateStore } from "@berth/drivers/embedded/index";
@@ -7,18 +5,16 @@ import type { PromisePlan, Step } from "@berth/planner";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { performPlan } from "../../src/converge/plan-execution.ts";
 
 let directory: string;
 let hypervisor: EmbeddedHypervisor;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-execution-"));
+  directory = testDirectory();
   hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(directory, "embedded.json")) });
 });
-afterEach(async () => {
-  await hypervisor.close();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => hypervisor.close());
 
 const xml = (name: string, ignoresShutdown = false) =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { PromiseLocks } from "../../src/converge/promise-locks.ts";
 
 let directory: string;
@@ -13,12 +13,11 @@ let nowSeconds: number;
 let locks: PromiseLocks;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-locks-"));
+  directory = testDirectory();
   path = join(directory, "promise-locks.json");
   nowSeconds = 1_800_000_000;
   locks = new PromiseLocks(path, () => nowSeconds);
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const web = guestPromise("web");
 const isFree = async (promise = web) => (await locks.take([promise])).get(promise)?.held === false;

@@ -1,22 +1,20 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import { StateStore } from "@berth/drivers/embedded/index";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { ConnectionCaches } from "../../src/converge/connection-caches.ts";
 import { Pass } from "../../src/converge/pass.ts";
 
 let stateDir = "";
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "berth-untold-"));
+  stateDir = testDirectory();
 });
-afterEach(() => rmSync(stateDir, { recursive: true }));
 
 const xmlOf = (memoryMib: number, passwd = "") =>
   `<domain type='kvm'><name>web1</name><memory unit='MiB'>${memoryMib}</memory><os><type>hvm</type></os>` +

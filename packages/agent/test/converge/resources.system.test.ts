@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
@@ -12,11 +12,10 @@ import { expectQuiet } from "../drivers/state-matrix.ts";
 const images = "/var/lib/libvirt/images";
 let libvirtd: PrivateLibvirtd;
 let berth: BerthHost;
-let directory: string;
+const directory = suiteDirectory();
 
 beforeAll(async () => {
   libvirtd = await startLibvirtd();
-  directory = mkdtempSync(join(tmpdir(), "berth-resources-"));
   const uris = { kvm: libvirtd.qemuUri() };
   berth = new BerthHost({
     config: { ...defaultConfig, uris, stateDir: join(directory, "state"), shutdownTimeoutMs: 200 },
@@ -25,7 +24,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await berth?.close();
   await libvirtd?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function converge(...lines: GuestLine[]) {

@@ -1,10 +1,10 @@
 /** Tests the project's four example policies, verbatim and corrected, against a real libvirtd. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import { expectQuiet } from "../drivers/state-matrix.ts";
@@ -12,11 +12,10 @@ import { passInside } from "./inside-pass.ts";
 
 const seed = (name: string) => new URL(`../../../../test/fixtures/seed/${name}`, import.meta.url).pathname;
 let libvirtd: PrivateLibvirtd;
-let directory: string;
+const directory = suiteDirectory();
 
 beforeAll(async () => {
   libvirtd = await startLibvirtd();
-  directory = mkdtempSync(join(tmpdir(), "berth-seed-"));
   // Provides the XML file that example 1 names, on a mount that only the private host sees.
   await libvirtd.run("mount", "-t", "tmpfs", "tmpfs", "/srv");
   await libvirtd.run("mkdir", "-p", "/srv/xen");
@@ -24,10 +23,7 @@ beforeAll(async () => {
   writeFileSync(join(directory, "spec.xml"), xml);
   await libvirtd.run("cp", join(directory, "spec.xml"), "/srv/xen/centos5-libvirt-create.xml");
 });
-afterAll(async () => {
-  await libvirtd?.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => libvirtd?.stop());
 
 const config = () => ({ ...defaultConfig, stateDir: join(directory, "state"), shutdownTimeoutMs: 200 });
 const pass = (file: string, ...classes: string[]) =>

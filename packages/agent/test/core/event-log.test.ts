@@ -1,17 +1,8 @@
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, mkdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { recordingLog } from "../../../../test/support/fake-agent.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { EventFile, type StoredEvent } from "../../src/core/events/event-file.ts";
 import { EventLog, type EventLogInit } from "../../src/core/events/event-log.ts";
 
@@ -20,13 +11,12 @@ let path = "";
 /** Closed before their directory is removed, because reading may also write an entry. */
 let eventLogs: EventLog[] = [];
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-journal-"));
+  directory = testDirectory();
   path = join(directory, "events.jsonl");
   const opened: EventLog[] = [];
   eventLogs = opened;
   onTestFinished(async () => {
     for (const eventLog of opened) await eventLog.close();
-    rmSync(directory, { recursive: true });
   });
 });
 

@@ -1,19 +1,18 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 import type { DeadManFeed, Now } from "@berth/claims";
 import { pollGuests } from "@berth/drivers/libvirt/guest-poll";
 import { guestProcess, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths, openDeadManLink } from "../../src/dead-man/file-link.ts";
 import { boundedLog } from "../../src/dead-man/run-dead-man.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 import { WatchdogDevice, watchdogTimeoutMs } from "../../src/dead-man/watchdog-device.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "berth-dead-man-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 let runs = 0;
 function newRun(): string {

@@ -1,12 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { examine } from "../../src/doctor/examine.ts";
 import type { CheckedHost } from "../../src/doctor/host-check.ts";
 import { storageOf } from "../../src/doctor/protection.ts";
@@ -19,8 +19,7 @@ type Change = Partial<Pick<CheckedHost, "hostname" | "isMember">> & {
 
 /** Examines a fake host that has these files. `stateDir` is a path on the real file system. */
 async function findings(files: Readonly<Record<string, string>>, change: Change = {}, stateDir = "/var/lib/berth") {
-  const root = mkdtempSync(join(tmpdir(), "berth-doctor-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = testDirectory();
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);

@@ -1,11 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openLibvirtHypervisor } from "@berth/drivers/libvirt/libvirt-hypervisor";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { startRecordingProxy } from "../../../../test/support/recording-proxy.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import { hostClasses } from "../../src/policy/policy-load.ts";
@@ -14,9 +14,8 @@ import { expectQuiet } from "./state-matrix.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-connection-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const configWith = (uris: BerthConfig["uris"]): BerthConfig => ({ ...defaultConfig, uris, stateDir: directory });
 

@@ -2,8 +2,7 @@
  * Tests every promised state from every start state, for guests and networks: the state after one convergence run, that
  * a second run does and reports nothing, and that unpromised guests are unchanged.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
@@ -17,6 +16,7 @@ import {
   stepOf,
 } from "../../../../test/support/drivers/contract-host.ts";
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
@@ -85,14 +85,13 @@ export function describeStateMatrix(
   describe(title, () => {
     let host: MatrixHost;
     let hypervisor: Hypervisor;
-    let directory: string;
+    const directory = suiteDirectory();
     let berth: BerthHost;
     let config: BerthConfig;
 
     beforeAll(async () => {
       host = await startHost();
       hypervisor = await host.open();
-      directory = mkdtempSync(join(tmpdir(), "berth-matrix-"));
       config = { ...defaultConfig, stateDir: join(directory, "state"), shutdownTimeoutMs: 200, ...host.config };
       berth = new BerthHost({ config, ...opener(host) });
     });
@@ -100,7 +99,6 @@ export function describeStateMatrix(
       await berth?.close();
       await hypervisor?.close();
       await host?.close();
-      rmSync(directory, { recursive: true, force: true });
     });
 
     async function converge(lines: readonly GuestLine[], on = berth, dryRun = false): Promise<PassReport> {

@@ -1,19 +1,17 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
 import type { Hypervisor, LifecycleEvent } from "@berth/drivers/hypervisor";
 import { AgentError } from "@berth/runtime/agent-error";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath, repairKnownTypes } from "../../src/guests/known-types.ts";
 import { hostContext } from "../core/host-context.ts";
 
 let stateDir = "";
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "berth-hypervisors-"));
+  stateDir = testDirectory();
 });
-afterEach(() => rmSync(stateDir, { recursive: true }));
 
 const open = (differences = {}) =>
   new HostHypervisors({ ...hostContext(), config: { ...defaultConfig, stateDir, ...differences } });

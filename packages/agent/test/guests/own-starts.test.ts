@@ -1,14 +1,12 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { OwnStarts, ownStartsPath } from "../../src/guests/own-starts.ts";
 
 let runDir = "";
 beforeEach(() => {
-  runDir = mkdtempSync(join(tmpdir(), "berth-own-starts-"));
+  runDir = testDirectory();
 });
-afterEach(() => rmSync(runDir, { recursive: true }));
 
 const lines = () => readFileSync(ownStartsPath(runDir), "utf8").split("\n").slice(0, -1);
 const pid = String(process.pid);

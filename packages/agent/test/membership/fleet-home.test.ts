@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { profiles } from "@berth/claims";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { createFleet, openFleetHome, saveMembers } from "../../src/membership/fleet-home.ts";
 import { loadFleetKey } from "../../src/membership/fleet-key.ts";
 import { leaveFleet } from "../../src/membership/leave-fleet.ts";
@@ -15,9 +15,8 @@ import { readPromisedGuests, writePromisedGuests } from "../../src/store/promise
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-fleet-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 const listen = ["/ip4/127.0.0.1/tcp/7946"];
 

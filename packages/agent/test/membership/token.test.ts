@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createHostKey } from "@berth/p2p/identity/host-key";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import {
   checkSecret,
   createToken,
@@ -71,9 +71,8 @@ describe("a token string", () => {
 describe("the token store", () => {
   let directory: string;
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "berth-tokens-"));
+    directory = testDirectory();
   });
-  afterEach(() => rmSync(directory, { recursive: true }));
 
   const h2 = { host: "h2", peerId: "peer-2", role: "voter" } as const;
   const make = (change: Partial<Parameters<typeof createToken>[1]> = {}) =>

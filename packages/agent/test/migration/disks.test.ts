@@ -1,7 +1,8 @@
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
 import { directoryObstacle, imageAt, spaceObstacle } from "../../src/migration/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/migration/disks/disk-ledger.ts";
@@ -57,8 +58,7 @@ it("a copied disk needs its directory and enough free space on the destination",
 
 describe("the ledger of copied disks", () => {
   async function recordedEntry() {
-    const directory = mkdtempSync(join(tmpdir(), "berth-ledger-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = testDirectory();
     const paths = ["a", "b"].map((name) => join(directory, name));
     for (const path of paths) writeFileSync(path, path);
     const entry: DiskEntry = {
@@ -99,8 +99,7 @@ describe("the ledger of copied disks", () => {
 });
 
 it("imageAt distinguishes a file from a link to it, and a missing image from one that cannot be inspected", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-images-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const at = (name: string) => join(directory, name);
   writeFileSync(at("file"), "12345");
   symlinkSync("file", at("link"));

@@ -1,10 +1,9 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { LinkEnds } from "../../src/migration/link/link-ends.ts";
 
 const pair = () => generateKeyPairSync("ed25519");
@@ -12,7 +11,7 @@ const [source, destination, other] = [pair(), pair(), pair()];
 
 /** Creates a destination that has admitted the migration `one`, with an echo server in place of QEMU. */
 async function admitted() {
-  const directory = mkdtempSync(join(tmpdir(), "berth-link-"));
+  const directory = testDirectory();
   const [near, far, addresses] = [join(directory, "near"), join(directory, "far"), ["127.0.0.1"]];
   const there = new LinkEnds(destination.privateKey);
   const port = await there.admit(
@@ -24,7 +23,6 @@ async function admitted() {
   onTestFinished(() => {
     there.close("one");
     echo.close();
-    rmSync(directory, { recursive: true });
   });
   const dial = ({ own = source, expected = destination, id = "one" } = {}) => {
     const here = new LinkEnds(own.privateKey);

@@ -1,16 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { pump } from "../../src/migration/link/pump.ts";
 
 const waitOptions = { timeout: 30_000, interval: 5 };
 
 async function socketPair(): Promise<[Socket, Socket]> {
-  const directory = mkdtempSync(join(tmpdir(), "berth-pump-"));
+  const directory = testDirectory();
   const path = join(directory, "socket");
   const server = createServer({ allowHalfOpen: true });
   await once(server.listen(path), "listening");
@@ -19,7 +18,6 @@ async function socketPair(): Promise<[Socket, Socket]> {
   onTestFinished(() => {
     for (const socket of [client, accepted]) socket.destroy();
     server.close();
-    rmSync(directory, { recursive: true });
   });
   return [client.on("error", () => {}), accepted.on("error", () => {})];
 }

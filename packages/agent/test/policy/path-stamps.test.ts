@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { afterAll, expect, it } from "vitest";
+import { expect, it } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { stampOf, stampOfStatus, statPath } from "../../src/policy/path-stamps.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "berth-stamps-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 const at = (name: string) => join(directory, name);
 
 it("gives the same stamp from a probe as from a direct stat, so that an unchanged policy is not reevaluated", async () => {

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 import { VersionDaemon } from "../drivers/version-daemon.ts";
@@ -10,10 +10,9 @@ import { VersionDaemon } from "../drivers/version-daemon.ts";
 let directory: string;
 let memo: PolicyMemo;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-memo-"));
+  directory = testDirectory();
   memo = new PolicyMemo();
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const policy = (body: string) => `body common control { bundlesequence => { "x" }; }
 bundle agent x

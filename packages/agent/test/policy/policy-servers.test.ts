@@ -1,14 +1,14 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { createServerQuery } from "../../src/policy/policy-servers.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "berth-servers-"));
+const directory = suiteDirectory();
 const files = [join(directory, "p.cf")] as const;
 const queries: string[] = [];
 /** The server runs on this thread, so it can respond only if the evaluation does not block the thread. */
@@ -32,7 +32,6 @@ beforeAll(async () => {
 
 afterAll(() => {
   server.close();
-  rmSync(directory, { recursive: true });
 });
 
 test("makes no network query unless the configuration allows it, and reports a diagnostic", async () => {

@@ -1,11 +1,11 @@
 /** Tests that a policy is eventually applied in full, even if some of its state files cannot be written for a while. */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { PolicyService } from "../../src/converge/policy-service.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath } from "../../src/guests/known-types.ts";
@@ -15,11 +15,10 @@ import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 
 let directory = "";
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-policy-"));
+  directory = testDirectory();
   const lines = [{ name: "web1", type: "test", state: "running", resources: { env_memory: "512000" } }];
   writeFileSync(join(directory, "promises.cf"), fleetPolicy(lines));
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 function service() {
   const submitted: string[][] = [];

@@ -1,16 +1,12 @@
 import { spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { createPolicyWorld } from "../../src/policy/policy-world.ts";
 
 const world = createPolicyWorld({ BERTH_TEST: "seen" });
-let directory: string;
-beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-world-"));
-});
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 test("reads files as UTF-8, including /proc files that report size 0", () => {
   writeFileSync(join(directory, "a.cf"), "grüße\n");

@@ -1,17 +1,16 @@
 /** The agent's main thread renews leases, so a slow policy is evaluated in a worker thread. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-aside-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const config = { ...defaultConfig, allowExecresult: true };
 

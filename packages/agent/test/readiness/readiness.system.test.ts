@@ -1,24 +1,21 @@
 /** Paths and network devices are checked in the test's own process, not in the private libvirtd's host. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { EnvironmentPromise, GuestPromise } from "@berth/model";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { readinessHost } from "./readiness-host.ts";
 
 const secret = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
-const directory = mkdtempSync(join(tmpdir(), "berth-readiness-"));
+const directory = suiteDirectory();
 let libvirtd: PrivateLibvirtd;
 
 beforeAll(async () => {
   libvirtd = await startLibvirtd();
 });
-afterAll(async () => {
-  await libvirtd?.stop();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => libvirtd?.stop());
 
 function guest(name: string, devices: string, machine = "pc"): GuestPromise {
   const xml = `<domain type='qemu'><os><type arch='x86_64' machine='${machine}'>hvm</type></os><devices>${devices}</devices></domain>`;

@@ -1,16 +1,15 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogEvent } from "@berth/claims";
 import type { DiskSpace } from "@berth/runtime/state/disk-space";
 import { verdictOf } from "@berth/runtime/state/disk-space";
 import { fillReserve, reserveBytes, reservePath, withReserve } from "@berth/runtime/state/space-reserve";
-import { afterAll, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { DiskSpaceMonitor } from "../../src/status/health/disk-space-monitor.ts";
 
 const mebibyte = 1_048_576;
-const directory = mkdtempSync(join(tmpdir(), "berth-room-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 const space = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
   freeBytes: freeMebibytes * mebibyte,

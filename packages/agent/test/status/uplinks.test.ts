@@ -1,13 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { Uplinks } from "../../src/status/health/uplinks.ts";
 
 /** Builds a fake sysfs. Each device's value is its operstate, followed by further entries of its directory. */
 function sysfs(devices: Record<string, string>) {
-  const root = mkdtempSync(join(tmpdir(), "uplinks-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = testDirectory();
   for (const [device, spec] of Object.entries(devices)) {
     const [state = "", ...entries] = spec.split(" ");
     for (const entry of ["ifindex", ...entries, ...(state === "unreadable" ? [] : ["operstate"])]) {

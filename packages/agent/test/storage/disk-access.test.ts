@@ -1,10 +1,8 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type GuestView, type HostSummary, type Mode, versionHost } from "@berth/claims";
 import type { GuestPromise, ObservedDomain } from "@berth/model";
 import { type Acquisition, DiskAccessError, runTool, type StorageBackend } from "@berth/storage";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { DiskAccess, formerAddresses } from "../../src/storage/disk-access.ts";
 import type { StoredRecord } from "../../src/storage/records/state-record-store.ts";
 
@@ -14,8 +12,7 @@ const xml = domainXml(diskXml("a"));
 
 /** The host's disks belong to the back end `inactive` until it has acquired them, and to `active` afterward. */
 function setUp() {
-  const runDir = mkdtempSync(join(tmpdir(), "berth-access-"));
-  onTestFinished(() => rmSync(runDir, { recursive: true }));
+  const runDir = testDirectory();
   const calls: string[] = [];
   const activated = new Set<string | undefined>();
   const state = {

@@ -1,10 +1,8 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { HostEvent, RecordedReplicas, StateVersion } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { ClassifiedDisk, ReplicationState, StorageHost } from "@berth/storage";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
 import { StateRecorder } from "../../src/storage/records/state-recorder.ts";
 import { ReplicaController } from "../../src/storage/replica-controller.ts";
@@ -17,8 +15,7 @@ const xml = `<domain><name>db</name><uuid>${uuid}</uuid><devices>${disk}</device
 const fromH1 = { epoch: 1, serial: 4, host: "h1" };
 
 async function storeWith(pair: Partial<RecordedReplicas> | undefined) {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-replicas-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const stateDir = testDirectory();
   const records = new StateRecordStore({ stateDir });
   const replicas = [{ resource: "r", config: 1, ...pair }];
   if (pair)

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { afterAll, expect, test } from "vitest";
+import { mkdirSync } from "node:fs";
+import { expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { ScsiFence } from "../../src/storage/scsi-fence.ts";
 
 interface Situation {
@@ -12,10 +12,9 @@ interface Situation {
   readonly unit?: string;
 }
 
-const sysfs = mkdtempSync(`${tmpdir()}/berth-sysfs-`);
+const sysfs = suiteDirectory();
 const layer = `${sysfs}/host1/session1/block/sdzz`;
 mkdirSync(layer, { recursive: true });
-afterAll(() => rmSync(sysfs, { recursive: true }));
 
 /** Calls `idleDevices` on a host whose guest `db` has a volume on the SCSI unit `sdzz`. */
 function idleDevices({

@@ -1,21 +1,20 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, cpSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { DurableRecord } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import { fillReserve } from "@berth/runtime/state/space-reserve";
 import { afterAll, describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import type { RecordStore } from "../../src/store/record-store.ts";
 
 const writer = fileURLToPath(new URL("./record-store-writer.ts", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "berth-store-kill-"));
+const directory = suiteDirectory();
 const children = new Set<ChildProcess>();
 afterAll(() => {
   for (const child of children) child.kill("SIGKILL");
-  rmSync(directory, { recursive: true, force: true });
 });
 
 interface Writer {

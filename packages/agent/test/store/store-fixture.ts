@@ -1,12 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DurableRecord } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import { afterAll } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
-export const storesDirectory = mkdtempSync(join(tmpdir(), "berth-store-"));
-afterAll(() => rmSync(storesDirectory, { recursive: true, force: true }));
+export const storesDirectory = suiteDirectory();
 
 let stores = 0;
 

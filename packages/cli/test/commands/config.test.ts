@@ -1,13 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileSchema } from "@berth/runtime/config/config-file";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
 
 function files(mainText: string, extraText = "") {
-  const directory = mkdtempSync(join(tmpdir(), "berth-config-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   mkdirSync(join(directory, "conf.d"));
   const [main, extra] = [join(directory, "config.yaml"), join(directory, "conf.d", "10-extra.yaml")];
   writeFileSync(main, mainText);

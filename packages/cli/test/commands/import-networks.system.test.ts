@@ -1,13 +1,13 @@
 /** The second host's network of the same name has its own UUID, MAC address and bridge. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { run } from "../support/terminal-double.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "berth-import-networks-"));
+const directory = suiteDirectory();
 const office = "<network><name>office</name><ip address='10.82.0.1' netmask='255.255.255.0'/></network>";
 let first: PrivateLibvirtd;
 let second: PrivateLibvirtd;
@@ -47,10 +47,7 @@ beforeEach(async () => {
   if ((await second.virsh("net-list", "--all")).includes("office")) await second.virsh("net-undefine", "office");
 });
 
-afterAll(async () => {
-  await Promise.all([first?.stop(), second?.stop()]);
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => Promise.all([first?.stop(), second?.stop()]));
 
 it("creates the network on a host that lacks it", async () => {
   expect(await converge(await imported("any"))).toBe("repaired");

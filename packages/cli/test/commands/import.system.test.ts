@@ -1,14 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { run } from "../support/terminal-double.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
-const directory = mkdtempSync(join(tmpdir(), "berth-import-test-"));
+const directory = suiteDirectory();
 let host: PrivateLibvirtd;
 let hostArgs: string[];
 
@@ -36,10 +36,7 @@ beforeAll(async () => {
   await host.virsh("suspend", "web.1");
 }, 180_000);
 
-afterAll(async () => {
-  await host?.stop();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => host?.stop());
 
 it("generates policy that converges without changing or disturbing the guests", async () => {
   const before = await host.virsh("list", "--all");

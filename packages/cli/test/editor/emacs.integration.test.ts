@@ -1,10 +1,10 @@
 /** Tests the manual's Emacs configuration in a real Emacs. */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const page = readFileSync(new URL("../../../../docs/writing-policy.md", import.meta.url), "utf8");
@@ -35,15 +35,13 @@ ${setUp}
 (eglot-shutdown (eglot-current-server))
 `;
 
-let directory: string;
+const directory = suiteDirectory();
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-emacs-"));
   mkdirSync(join(directory, "bin"));
   symlinkSync(launcher, join(directory, "bin", "berth"));
   writeFileSync(join(directory, "guests.cf"), policy);
   writeFileSync(join(directory, "visit.el"), visit);
 });
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function emacs(...args: readonly string[]) {
   const env = {

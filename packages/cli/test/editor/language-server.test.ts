@@ -1,7 +1,6 @@
 /** Tests the language server as a separate process, through the client library that VS Code uses. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -15,6 +14,7 @@ import {
   StreamMessageReader,
   StreamMessageWriter,
 } from "vscode-languageserver/node";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const waitOptions = { timeout: 60_000 };
@@ -32,14 +32,13 @@ bundle agent main
 }
 `;
 
-let directory: string;
+const directory = suiteDirectory();
 let server: ChildProcess;
 let client: ProtocolConnection;
 const published = new Map<string, readonly Diagnostic[]>();
 const uriOf = (name: string) => pathToFileURL(join(directory, name)).href;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-editor-"));
   writeFileSync(join(directory, "library.cf"), library);
   server = spawn(process.execPath, [launcher, "language-server", "--stdio"], {
     env: { ...process.env, BERTH_CONFIG: "/dev/null" },
@@ -63,7 +62,6 @@ afterAll(async () => {
   await client.sendNotification("exit");
   await ended;
   client.dispose();
-  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** Returns the position of the `|` in `marked`, which is an excerpt of the policy. */

@@ -1,14 +1,13 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
-const root = mkdtempSync(join(tmpdir(), "berth-power-"));
+const root = suiteDirectory();
 const dir = join(root, "fleet");
 const waitOptions = { timeout: 60_000, interval: 200 };
 
@@ -47,7 +46,6 @@ beforeAll(() => {
 
 afterAll(() => {
   spawnSync(process.execPath, [launcher, "sim", "down", "--dir", dir]);
-  rmSync(root, { recursive: true, force: true });
 }, 60_000);
 
 it("reboots a guest from another host, under the same claim", async () => {

@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
 
 const key = `ssh-ed25519 AAAA${"C".repeat(64)} "ada" $(at) home`;
@@ -11,9 +11,8 @@ const key = `ssh-ed25519 AAAA${"C".repeat(64)} "ada" $(at) home`;
 let directory = "";
 let here: string[] = [];
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-new-"));
+  directory = testDirectory();
   here = ["--embedded", "--state-dir", join(directory, "state")];
-  onTestFinished(() => rmSync(directory, { recursive: true }));
   const header = Buffer.alloc(512);
   header.write("QFI\xfb", "latin1");
   header.writeBigUInt64BE(3n << 30n, 24);

@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { Session } from "../../src/core/session.ts";
 import { type AgentUnit, startAgentUnit } from "../../src/membership/agent-unit.ts";
 
@@ -10,8 +10,7 @@ function start(
   stateDir: string,
   exitCodes: Readonly<Record<string, number>> | undefined,
 ): { said: string; asked: string; unit: AgentUnit } {
-  const directory = mkdtempSync(join(tmpdir(), "berth-unit-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const cases = Object.entries(exitCodes ?? {}).map(([verb, status]) => `${verb}) exit ${status};;`);
   const script = `#!/bin/sh\necho "$*" >> ${directory}/asked\ncase $1 in ${cases.join(" ")} esac\nexit 9\n`;
   if (exitCodes !== undefined) writeFileSync(join(directory, "systemctl"), script, { mode: 0o755 });

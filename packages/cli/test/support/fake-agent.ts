@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApi } from "@berth/agent/api/start-api";
 import type { AgentEvent } from "@berth/agent/core/events/event-file";
 import { onTestFinished } from "vitest";
 import { fakeAgent, recordingLog, type FakeAgent as UnservedAgent } from "../../../../test/support/fake-agent.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { fleetEvents, fleetSnapshot } from "./fleet-fixture.ts";
 
 /** The fake agent, served on a socket. */
@@ -20,15 +19,12 @@ export interface FakeFleet {
 }
 
 export async function startFakeFleet(): Promise<FakeFleet> {
-  const directory = mkdtempSync(join(tmpdir(), "berth-shown-"));
+  const directory = testDirectory();
   const socketPath = join(directory, "agent.sock");
   const agent = fakeAgent(fleetSnapshot, directory);
   for (const event of fleetEvents) agent.emit(event);
   const config = { socketPath, socketGroup: "", httpListen: "", httpNames: [] };
   const api = await startApi({ agent, config, log: recordingLog().log });
-  onTestFinished(async () => {
-    await api.close();
-    rmSync(directory, { recursive: true, maxRetries: 3 });
-  });
+  onTestFinished(() => api.close());
   return { directory, agent: { ...agent, socketPath, emitEvent: agent.emit, close: () => api.close() } };
 }

@@ -1,8 +1,8 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
-import { afterAll, beforeAll, beforeEach } from "vitest";
+import { beforeAll, beforeEach } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { type FakeFleet, startFakeFleet } from "./fake-agent.ts";
 
 /**
@@ -11,12 +11,11 @@ import { type FakeFleet, startFakeFleet } from "./fake-agent.ts";
  * fake agent.
  */
 export function useFleetFiles(take: (fixture: FakeFleet) => void): void {
-  let template = "";
+  const template = suiteDirectory();
   beforeAll(async () => {
-    template = await makeFleetFiles();
+    await makeFleetFiles(template);
     // Syncing five stores to disk takes a second, or much longer on a busy machine.
   }, 60_000);
-  afterAll(() => rmSync(template, { recursive: true }));
   beforeEach(async () => {
     const fixture = await startFakeFleet();
     cpSync(template, fixture.directory, { recursive: true });
@@ -24,8 +23,7 @@ export function useFleetFiles(take: (fixture: FakeFleet) => void): void {
   });
 }
 
-async function makeFleetFiles(): Promise<string> {
-  const template = mkdtempSync(join(tmpdir(), "berth-fleet-files-"));
+async function makeFleetFiles(template: string): Promise<void> {
   const hosts = ["h1", "h2", "w", "h3", "h4"].map((host) => ({
     host,
     stateDir: join(template, host),
@@ -33,5 +31,4 @@ async function makeFleetFiles(): Promise<string> {
     hypervisor: host !== "w",
   }));
   await makeFleet(hosts, { fleet: "shop", voters: 3 });
-  return template;
 }

@@ -1,12 +1,11 @@
-import { mkdtempSync, readdirSync, rmSync, utimesSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, utimesSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { SpentTokens } from "../../src/ec2/spent-tokens.ts";
 
 test("a client token counts as used for a day, after which it may belong to a new instance", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-tokens-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = testDirectory();
   const [old, recent] = ["a".repeat(64), "b".repeat(64)];
   const spent = new SpentTokens(directory);
   await spent.add(old);

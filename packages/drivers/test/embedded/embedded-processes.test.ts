@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { openFenceDriver } from "../../src/driver-table.ts";
 import { EmbeddedHypervisor } from "../../src/embedded/embedded-hypervisor.ts";
 import { readExecutions } from "../../src/embedded/execution-journal.ts";
@@ -18,11 +18,10 @@ import type { LifecycleEvent } from "../../src/hypervisor.ts";
 let directory: string;
 let path: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-processes-"));
+  directory = testDirectory();
   path = join(directory, "embedded.json");
   writeFileSync(join(directory, "embedded-options.json"), JSON.stringify({ journal: true }));
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const xml = (name: string) =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os></domain>`;

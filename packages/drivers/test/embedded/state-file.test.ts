@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { acquireFileLock } from "@berth/runtime/state/file-lock";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { EmbeddedHypervisor } from "../../src/embedded/embedded-hypervisor.ts";
 import { StateStore } from "../../src/embedded/state-store.ts";
 
@@ -12,10 +12,9 @@ let directory: string;
 let path: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-state-"));
+  directory = testDirectory();
   path = join(directory, "embedded.json");
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const define = (name: string) =>
   stepOf({

@@ -1,10 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
 import { expect, onTestFinished, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { processAt, threadStates } from "../../src/libvirt/guest-process.ts";
 import { QemuFreezer } from "../../src/libvirt/qemu-freezer.ts";
 
@@ -48,8 +47,7 @@ test.each([
   ["reports its local file locks if it has no remote storage", false],
   ["ignores its local file locks if it has remote storage", true],
 ])("freezes a process, and %s", async (_, isRemote) => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-freezer-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   // 37 is F_OFD_SETLK, and a zeroed struct flock is a read lock on the whole file.
   const lock =
     '$| = 1; open my $file, "+>", $ARGV[0] or die; my $range = "\\0" x 32; fcntl $file, 37, $range or die; print "\\n"; sleep';

@@ -1,20 +1,19 @@
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskHost } from "@berth/storage";
 import type { Connection } from "node-libvirt";
 import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import type { FitContext } from "../../src/host-fit.ts";
 import { findShortfalls, libvirtHostFit } from "../../src/libvirt/libvirt-host-fit.ts";
 import { writeSeedImage } from "../../src/libvirt/seed-image.ts";
 
 let directory = "";
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-seed-"));
+  directory = testDirectory();
   vi.stubEnv("PATH", directory);
   onTestFinished(() => {
     vi.unstubAllEnvs();
-    rmSync(directory, { recursive: true });
   });
 });
 

@@ -1,19 +1,18 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DomainState } from "@berth/model";
 import { expect, it, onTestFinished } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { withUntrackedGuests } from "../../src/libvirt/untracked-guests.ts";
 
 it("a guest that libvirt reports as shut off is unknown while its process is alive, unless it has just started", async () => {
   const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
-  const directory = mkdtempSync(join(tmpdir(), "berth-untracked-"));
+  const directory = testDirectory();
   const qemu = spawn("sh", ["-c", "echo; read line", "-uuid", uuid]);
   onTestFinished(() => {
     qemu.kill("SIGKILL");
-    rmSync(directory, { recursive: true });
   });
   await once(qemu.stdout, "data");
   writeFileSync(join(directory, "web1.pid"), String(qemu.pid));

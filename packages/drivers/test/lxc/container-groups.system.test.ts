@@ -1,11 +1,11 @@
 /** On cgroup v2 libvirt's lxc driver cannot pause containers. These tests use cgroups named as systemd names them. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { cgroupHierarchy } from "../../../../test/support/cgroups.ts";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { CombinedFenceDriver } from "../../src/combined-fence-driver.ts";
 import { openContainerFenceDriver } from "../../src/lxc/container-fence-driver.ts";
 import { freeze, thaw } from "../../src/lxc/container-freezer.ts";
@@ -14,8 +14,7 @@ import { findContainers, freezerState, groupsOf, killContainer } from "../../src
 const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
 
 function runDirectoryWith(helper: number): string {
-  const directory = mkdtempSync(join(tmpdir(), "berth-lxc-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   writeFileSync(join(directory, "web1.pid"), String(helper));
   writeFileSync(join(directory, "web1.xml"), `<domstatus><domain><uuid>${uuid}</uuid></domain></domstatus>`);
   return directory;

@@ -1,17 +1,16 @@
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { createHostKey, hostKeyFile, loadHostKey } from "../../src/identity/host-key.ts";
 import { createNetworkKey, loadNetworkKey } from "../../src/identity/network-key.ts";
 import { Libp2pNetwork } from "../../src/libp2p-network.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-key-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 const path = () => join(directory, hostKeyFile);
 

@@ -1,10 +1,10 @@
 // @module-tag cfengine
 import { spawn } from "node:child_process";
-import { chmod, copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { chmod, copyFile, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
+import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { evaluatePolicy, type PolicyWorld } from "../../src/index.ts";
 import { Random } from "../differential/random.ts";
 import { randomSite } from "../differential/site-generator.ts";
@@ -16,10 +16,9 @@ import { randomBundle } from "./random-evaluation.ts";
 /** Set `BERTH_SEED` to generate other policies. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
-let directory = "";
+const directory = suiteDirectory();
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "berth-evaluation-"));
   const directories = ["bin", "inputs", "outputs", "modules", "ppkeys", "state", "lastseen", "masterfiles"];
   for (const name of directories) await mkdir(join(directory, name), { mode: 0o700 });
   await copyFile("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
@@ -28,10 +27,6 @@ beforeAll(async () => {
     mode: 0o600,
   });
   await run("cf-key", []);
-});
-
-afterAll(async () => {
-  await rm(directory, { recursive: true, force: true });
 });
 
 function run(command: string, args: readonly string[]): Promise<string> {

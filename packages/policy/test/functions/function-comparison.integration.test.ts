@@ -1,7 +1,5 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { evaluatePolicy } from "../../src/index.ts";
 import { CfAgent } from "../differential/cf-agent.ts";
 import { comparedFunctions, policyOfCalls, randomCall } from "../differential/function-calls.ts";
@@ -32,18 +30,13 @@ test("functions return the same results as in cf-agent for random strings, lists
     .filter(({ text }) => !text.startsWith('countclassesmatching(".*"'))
     .filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
   expect(calls.length).toBeGreaterThan(comparedFunctions.length * 2);
-  const directory = await mkdtemp(join(tmpdir(), "berth-functions-"));
-  try {
-    const agent = await CfAgent.prepare(directory);
-    for (let from = 0; from < calls.length; from += callsInPolicy) {
-      const some = calls.slice(from, from + callsInPolicy);
-      const policy = policyOfCalls(some);
-      const callList = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
-      // Berth deliberately omits the partial characters that cf-agent leaves when truncating.
-      const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
-      expect(ourReports(policy), `BERTH_SEED=${seed}\n${callList}`).toEqual(theirs);
-    }
-  } finally {
-    await rm(directory, { recursive: true, force: true });
+  const agent = await CfAgent.prepare(testDirectory());
+  for (let from = 0; from < calls.length; from += callsInPolicy) {
+    const some = calls.slice(from, from + callsInPolicy);
+    const policy = policyOfCalls(some);
+    const callList = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
+    // Berth deliberately omits the partial characters that cf-agent leaves when truncating.
+    const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
+    expect(ourReports(policy), `BERTH_SEED=${seed}\n${callList}`).toEqual(theirs);
   }
 });

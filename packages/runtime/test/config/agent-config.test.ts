@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { defaultAgentConfig } from "../../src/config/agent-config.ts";
 import { agentFileShape } from "../../src/config/agent-config-file.ts";
 import { readAgentConfig } from "../../src/config/config-reader.ts";
@@ -10,11 +10,10 @@ let directory: string;
 let file: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-agent-config-"));
+  directory = testDirectory();
   file = join(directory, "config.yaml");
   mkdirSync(join(directory, "conf.d"));
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 test("maps every agent key in the file to its setting", async () => {
   writeFileSync(

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { defaultConfig, uriOf } from "../../src/config/berth-config.ts";
 import { readAgentConfig, readAgentPaths, readConfig } from "../../src/config/config-reader.ts";
 import { parseUriSetting } from "../../src/config/config-sources.ts";
@@ -10,11 +10,10 @@ let directory: string;
 let file: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-config-"));
+  directory = testDirectory();
   file = join(directory, "config.yaml");
   mkdirSync(join(directory, "conf.d"));
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const findingsOf = (text: string) => {
   writeFileSync(file, text);

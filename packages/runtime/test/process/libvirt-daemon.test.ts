@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { libvirtDaemon } from "../../src/process/libvirt-daemon.ts";
 
 const both = ["usr/sbin/libvirtd", "usr/sbin/virtqemud"];
@@ -13,8 +13,7 @@ test.each([
   ["virtqemud", "it is enabled but stopped", [...both, "etc/systemd/system/sockets.target.wants/virtqemud.socket"]],
   ["virtqemud", "only it is installed", ["usr/sbin/virtqemud"]],
 ])("the host's daemon is %s if %s", (daemon, _title, files) => {
-  const root = mkdtempSync(join(tmpdir(), "berth-daemon-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = testDirectory();
   for (const file of files) {
     mkdirSync(dirname(join(root, file)), { recursive: true });
     writeFileSync(join(root, file), "");

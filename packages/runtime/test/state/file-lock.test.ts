@@ -1,12 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { acquireFileLock } from "../../src/state/file-lock.ts";
 
 it.each(["", "\0".repeat(70)])("takes over a lock whose content was lost in a power cut", async (content) => {
-  const directory = mkdtempSync(join(tmpdir(), "berth-lock-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const path = join(directory, "store.lock");
   writeFileSync(path, content);
   await acquireFileLock(path, 0);

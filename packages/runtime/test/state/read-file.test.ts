@@ -1,17 +1,16 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { readConfig } from "../../src/config/config-reader.ts";
 import { type FileKind, fileLimits, readBytes, readBytesAsync, readUtf8 } from "../../src/state/read-file.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-read-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function sparse(bytes: number): string {
   const path = join(directory, "large");

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
+import { testDirectory } from "../../../support/test-directory.ts";
 import { expressions, metricsText, rulesFile } from "./monitoring-files.ts";
 import { findPromtool } from "./promtool.ts";
 
@@ -20,16 +20,14 @@ describe("promtool", () => {
   });
 
   it("fires one alert when several hosts report a guest that runs nowhere, and none while the fleet is recovering it", () => {
-    const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = testDirectory();
     const file = join(directory, "alerts.yaml");
     writeFileSync(file, JSON.stringify(outage));
     expect(check(["test", "rules", file])).toBe("");
   });
 
   it("accepts the dashboard's expressions", () => {
-    const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = testDirectory();
     const file = join(directory, "rules.yaml");
     const rules = expressions.map((expr, index) => ({
       record: `panel:${index}`,

@@ -1,5 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { BerthHost } from "../../../../packages/agent/src/converge/converge.ts";
@@ -10,6 +9,7 @@ import { XenFenceDriver } from "../../../../packages/drivers/src/xen/xen-fence-d
 import { defaultConfig } from "../../../../packages/runtime/src/config/berth-config.ts";
 import { ContractGround, stepOf } from "../../../support/drivers/contract-host.ts";
 import { inWords } from "../../../support/drivers/domain-words.ts";
+import { suiteDirectory } from "../../../support/test-directory.ts";
 import type { Shells } from "./shells.ts";
 import { xenGuestXml, xenHost, xlOf } from "./xen-host.ts";
 import { guestKernel, hostMemory } from "./xen-lab.ts";
@@ -20,15 +20,11 @@ const waitOptions = { timeout: 120_000, interval: 1_000 };
 export function describeXenSpecifics(booted: () => { readonly shells: Shells; readonly uri: string }): void {
   describe("Xen-specific behavior", () => {
     const fixture = new ContractGround();
-    let directory: string;
+    const directory = suiteDirectory();
     beforeAll(async () => {
-      directory = mkdtempSync(join(tmpdir(), "berth-xen-ways-"));
       await fixture.open(async () => xenHost(booted().shells, booted().uri));
     });
-    afterAll(async () => {
-      await fixture.close();
-      rmSync(directory, { recursive: true });
-    });
+    afterAll(() => fixture.close());
     const inside = (line: string) => booted().shells.must(line);
     const stateOf = async (name: string) => inWords(await fixture.domainNamed(name));
     const promised = (name: string, env_spec: string, type = "xen"): GuestLine => ({

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
 import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
 import type { PassReport } from "../../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
@@ -17,13 +17,10 @@ const sized = { env_baseline: image, env_cpus: "2", env_memory: "2097152" };
 let cloud: CloudStandin;
 let directory: string;
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-cloud-guests-"));
+  directory = testDirectory();
   cloud = await startCloud();
 });
-afterEach(async () => {
-  await cloud.close();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => cloud.close());
 
 const web1 = (state: string, resources: GuestLine["resources"] = sized, more: Partial<GuestLine> = {}): GuestLine => ({
   name: "web1",

@@ -1,11 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
 import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { stepOf } from "../../../../../test/support/drivers/contract-host.ts";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
 import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
 import { type AccountInstance, Refusal } from "./cloud-account.ts";
@@ -27,14 +27,11 @@ let cloud: CloudStandin;
 let stateDir: string;
 let lagMs: number;
 beforeEach(async () => {
-  stateDir = mkdtempSync(join(tmpdir(), "berth-cloud-rules-"));
+  stateDir = testDirectory();
   cloud = await startCloud({ forceStopMs: 600_000 });
   lagMs = 600_000;
 });
-afterEach(async () => {
-  await cloud.close();
-  rmSync(stateDir, { recursive: true, force: true });
-});
+afterEach(() => cloud.close());
 
 async function openHypervisor(): Promise<CloudHypervisor> {
   const client = await openCloudClient("ec2", cloud.endpoint, {}, { paceMs });

@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
 import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
 import { describeHypervisorContract } from "../hypervisor-contract.ts";
@@ -18,11 +18,10 @@ afterAll(() => moto?.close());
 describeHypervisorContract("instances in moto", () => motoHost(moto), { guestsPowerOff: true, inCloud: true });
 
 test("a promise with only an image and a size reaches each state in one run, and is kept in the next", async () => {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-moto-host-"));
+  const stateDir = testDirectory();
   const client = await openCloudClient("ec2", moto.endpoint, {});
   onTestFinished(() => {
     client.close();
-    rmSync(stateDir, { recursive: true, force: true });
   });
   await using host = new BerthHost({ config: { ...defaultConfig, stateDir, uris: { ec2: moto.endpoint } } });
   const files = [join(stateDir, "policy.cf")] as const;

@@ -1,14 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { AppliedDefinitions } from "../../../src/guests/definitions/applied-definitions.ts";
 
 const record = { stated: "policy", applied: "libvirt", inSync: true } as const;
 
 function twoProcesses(): [AppliedDefinitions, AppliedDefinitions] {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-applied-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const stateDir = testDirectory();
   return [new AppliedDefinitions({ stateDir }), new AppliedDefinitions({ stateDir })];
 }
 

@@ -10,7 +10,6 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
@@ -18,7 +17,8 @@ import type { MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import type { RolloutStatus } from "@berth/p2p/pushed-policy";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { suiteDirectory } from "../../../../../test/support/test-directory.ts";
 import { openFleetHome } from "../../../src/membership/fleet-home.ts";
 import { rotateFleetKey } from "../../../src/membership/fleet-ledger.ts";
 import { makeFleet } from "../../../src/membership/make-fleet.ts";
@@ -33,7 +33,7 @@ import { deliver } from "../../core/host-context.ts";
 const hosts = ["h1", "h2", "h3"] as const;
 type Name = (typeof hosts)[number];
 const ada = { by: "ada", nowMs: 0 };
-let directory = "";
+const directory = suiteDirectory();
 let controllers = new Map<string, RolloutController>();
 let unreachable = new Set<string>();
 let notes: string[] = [];
@@ -48,11 +48,9 @@ const policy = (
 body environment_resources r { env_memory => "262144"; env_cpus => "1"; }\n`;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "berth-rollout-"));
   await makeFleet(hosts.map((host) => ({ host, stateDir: stateDir(host), listen: ["/ip4/192.0.2.1/tcp/7946"] })));
   writeFileSync(ownPolicy(), policy("own"));
 }, 60_000);
-afterAll(() => rmSync(directory, { recursive: true }));
 
 afterEach(() => Promise.all([...controllers.values()].map((controller) => controller.stop())));
 beforeEach(() => {

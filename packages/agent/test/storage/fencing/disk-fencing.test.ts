@@ -1,9 +1,9 @@
 /** Tests when fence agents run and with which arguments, using a custom agent. test/storage covers Debian's agents. */
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { fencingOwner } from "../../../../../test/support/fencing-owner.ts";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 
 vi.mock(import("@berth/storage"), async (original) => {
   const { fakeHost } = await import("../../../../../test/support/fake-disk-host.ts");
@@ -18,7 +18,7 @@ const calls = () => (existsSync(path("calls")) ? readFileSync(path("calls"), "ut
 const lost = { host: "h1", inc: 3 };
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "berth-fencing-"));
+  directory = testDirectory();
   const agent = `#!/bin/sh
 cd ${directory}
 input=$(cat)
@@ -32,7 +32,6 @@ echo "$(value device) $(value action) $(value nodename)$*" >> calls
 });
 afterEach(() => {
   vi.useRealTimers();
-  rmSync(directory, { recursive: true });
 });
 
 const kinds: Readonly<Record<string, string>> = { scsi: "san", nfs: "nfs-locks" };

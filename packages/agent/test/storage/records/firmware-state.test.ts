@@ -1,18 +1,17 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RecordedFirmware } from "@berth/p2p/state-record";
 import { diskHost } from "@berth/storage";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { dataObstacle } from "../../../src/storage/records/data-check.ts";
 import { inspectFirmware, installFirmware, readFirmware } from "../../../src/storage/records/firmware-state.ts";
 
 let root = "";
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "berth-firmware-"));
+  root = testDirectory();
 });
-afterEach(() => rmSync(root, { recursive: true }));
 
 async function recordTpm(files: Readonly<Record<string, string | Buffer>>): Promise<RecordedFirmware> {
   const path = mkdtempSync(join(root, "h1-"));

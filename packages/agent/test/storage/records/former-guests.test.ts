@@ -1,9 +1,9 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HostEvent, PromisedGuest, ReceivedEntry } from "@berth/claims";
 import type { Observation, ObservedDomain } from "@berth/model";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { retentionMsOf } from "../../../src/daemon/start-agent.ts";
 import { AppliedDefinitions } from "../../../src/guests/definitions/applied-definitions.ts";
 import { FormerGuests } from "../../../src/storage/records/former-guests.ts";
@@ -14,8 +14,7 @@ import { disk, record, tpm, uuid } from "./records.ts";
 const dayMs = 86_400_000;
 
 function host() {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-former-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const stateDir = testDirectory();
   const context = hostContext("h1");
   context.policy.inForce = { ...context.policy.inForce, generation: 1 };
   context.domains.observation = { what: {} as Observation, bootMs: 0 };

@@ -1,12 +1,10 @@
 /** Tests the transfer of state records over real connections, with more records than fit into a peer's send queue. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
 import { guestPromise } from "../../../../../test/support/guest-promise.ts";
 import { type FleetHost, startFleet } from "../../../../../test/support/peer-fleet.ts";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { RecordExchange } from "../../../src/storage/records/record-exchange.ts";
 import { StateRecordStore } from "../../../src/storage/records/state-record-store.ts";
 import { deliver, hostContext } from "../../core/host-context.ts";
@@ -25,9 +23,9 @@ function definition(guest: string) {
 }
 
 function exchange({ network }: FleetHost) {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
+  const stateDir = testDirectory();
   const store = new StateRecordStore({ stateDir });
-  onTestFinished(() => store.settled().then(() => rmSync(stateDir, { recursive: true })), 120_000);
+  onTestFinished(() => store.settled(), 120_000);
   const context = hostContext();
   context.policy.promises = promises;
   const service = new RecordExchange({

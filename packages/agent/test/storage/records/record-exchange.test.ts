@@ -1,11 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice, isNoticeAllowed } from "@berth/p2p/transport/notice-parts";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { guestPromise } from "../../../../../test/support/guest-promise.ts";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { RecordExchange } from "../../../src/storage/records/record-exchange.ts";
 import { StateRecordStore, type StoredRecord } from "../../../src/storage/records/state-record-store.ts";
 import { deliver, hostContext, peer } from "../../core/host-context.ts";
@@ -13,8 +11,7 @@ import { disk, record, tpm, uuid } from "./records.ts";
 
 /** h2's policy names db1 without defining it. Its peers are the owner h1, a witness, and a host on an older release. */
 function exchange() {
-  const stateDir = mkdtempSync(join(tmpdir(), "berth-exchange-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const stateDir = testDirectory();
   const context = hostContext();
   const { network, peers, policy, sent } = context;
   policy.promises = new Map([["db1", guestPromise("db1", { state: "running" })]]);

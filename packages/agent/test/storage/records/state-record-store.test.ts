@@ -1,17 +1,16 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../../../../test/support/test-directory.ts";
 import { StateRecordStore } from "../../../src/storage/records/state-record-store.ts";
 import { definitionsPath } from "../../../src/store/definitions-path.ts";
 import { record, tpm, uuid } from "./records.ts";
 
 let stateDir = "";
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "berth-records-"));
+  stateDir = testDirectory();
 });
-afterEach(() => rmSync(stateDir, { recursive: true }));
 const open = () => new StateRecordStore({ stateDir });
 const file = () => join(definitionsPath(stateDir), "db1.definition");
 
