@@ -20,8 +20,8 @@ import { type Action, createHost, type DurableRecord, type GuestObservation, typ
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { createPeerNetwork } from "@berth/p2p/libp2p-network";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
+import { until } from "../support/until.ts";
 import type { ClaimRun, ClaimTimes } from "./fleet-claim.ts";
-import { until } from "./fleet-peer-hosts.ts";
 
 const [stateDir = "", count = "0"] = process.argv.slice(2);
 const home = openFleetHome(stateDir);

@@ -10,7 +10,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
-import { PeerRack, until } from "./fleet-peer-hosts.ts";
+import { until } from "../support/until.ts";
+import { PeerRack } from "./fleet-peer-hosts.ts";
 
 const program = fileURLToPath(new URL("./fleet-claim-host.ts", import.meta.url));
 

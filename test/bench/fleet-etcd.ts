@@ -2,7 +2,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
+import { until } from "../support/until.ts";
+import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs } from "./fleet-peer-hosts.ts";
 
 const client = fileURLToPath(new URL("./fleet-etcd-client.ts", import.meta.url));
 

@@ -1,5 +1,7 @@
 /** Three hosts share one VRRP address. VRRP has no quorum, so in a partition each side takes the address. */
-import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
+
+import { until } from "../support/until.ts";
+import { type PeerHost, PeerRack, takenFile, takeoverMs } from "./fleet-peer-hosts.ts";
 
 export async function* measureKeepalived(directory: string, runs: number): AsyncGenerator<readonly number[]> {
   await using rack = await PeerRack.start(directory);

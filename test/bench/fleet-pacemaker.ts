@@ -1,4 +1,5 @@
-import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
+import { until } from "../support/until.ts";
+import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs } from "./fleet-peer-hosts.ts";
 
 /** One Pacemaker configuration. All configurations are measured in sequence on the same cluster. */
 export interface PacemakerCase {

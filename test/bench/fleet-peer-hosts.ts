@@ -5,10 +5,10 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Fabric } from "../support/fleet/fabric.ts";
+import { until } from "../support/until.ts";
 
 const run = promisify(execFile);
 const script = fileURLToPath(new URL("./fleet-peer-host.sh", import.meta.url));
@@ -133,19 +133,6 @@ function readyPid(child: ChildProcess): Promise<number> {
     child.stdout?.once("data", (chunk) => resolve(Number.parseInt(String(chunk), 10)));
     child.once("exit", (code) => reject(new Error(`a bare host ended with status ${code}: ${problem}`)));
   });
-}
-
-export async function until(
-  what: string,
-  holds: () => boolean | Promise<boolean>,
-  withinMs: number,
-  everyMs = 5,
-): Promise<void> {
-  const endMs = performance.now() + withinMs;
-  while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error(`not within ${withinMs / 1000} s: ${what}`);
-    await delay(everyMs);
-  }
 }
 
 /** Cuts the power of `victim` and returns the milliseconds until another host creates {@link takenFile}. */

@@ -1,5 +1,7 @@
 /** Benchmarks Serf, which only detects a failed host and moves no resource. */
-import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
+
+import { until } from "../support/until.ts";
+import { type PeerHost, PeerRack, takenFile, takeoverMs } from "./fleet-peer-hosts.ts";
 
 export async function* measureSerf(directory: string, runs: number): AsyncGenerator<readonly number[]> {
   await using rack = await PeerRack.start(directory);

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDebianPackage } from "../support/debian-package.ts";
+import { launcherIn } from "../support/launcher.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved, type Program } from "./process.ts";
 
@@ -16,7 +17,7 @@ export async function measureInstalled(
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   execFileSync("dpkg-deb", ["-x", buildDebianPackage(directory), directory]);
   const release = join(directory, "usr/lib/berth/package");
-  const launcher = join(release, "packages/cli/bin/berth.js");
+  const launcher = launcherIn(release);
   const node = join(release, "packages/cli/bin/node");
   const emptyScript = join(directory, "nothing.mjs");
   writeFileSync(emptyScript, "");

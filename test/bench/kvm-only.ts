@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
+import { launcherIn } from "../support/launcher.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
 import { installReleasedCheckout } from "../support/released-checkout.ts";
 import { tinyGuestXml } from "../support/tiny-guest.ts";
@@ -37,7 +38,7 @@ export async function measureKvmOnly(
         BERTH_RUN_DIR: join(directory, `run-${index}`),
       };
       const environment = { ...directories, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
-      return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };
+      return { command: launcherIn(checkout), args: ["converge", "-K", policy], environment };
     });
     const samples = await measureInterleaved(programs.map((program) => ({ program, runs })));
     const figures = samples.map((sample, index) => {

@@ -1,10 +1,8 @@
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { launcher } from "../support/launcher.ts";
 import { type Fleet, guestName } from "./fleet.ts";
 import type { Program } from "./process.ts";
-
-const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
 export interface RunContext {
   readonly directory: string;

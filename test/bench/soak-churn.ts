@@ -1,7 +1,7 @@
 /** Each guest is promised until it runs, then as `delete` until no host defines it, and then leaves the policy. */
-import { setTimeout as delay } from "node:timers/promises";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import type { Step } from "@berth/planner";
+import { until } from "../support/until.ts";
 import type { SoakFleet } from "./soak-fleet.ts";
 
 /** New guests are held back while the policy contains this many pushes' worth of guests. */
@@ -49,13 +49,12 @@ export class Churn {
 
   async until(what: string, holds: () => boolean | Promise<boolean>, pollMs = 20): Promise<void> {
     const { hosts } = this.#fleet;
-    for (const beganMs = performance.now(); !(await holds()); await delay(pollMs)) {
+    const probe = async () => {
+      if (await holds()) return true;
       for (const host of hosts) host.daemons.requireAlive();
-      if (performance.now() - beganMs > timeoutMs)
-        throw new Error(
-          `waited in vain for ${what}\n${hosts.map((host) => host.daemons.logTail("agent")).join("\n\n")}`,
-        );
-    }
+      return false;
+    };
+    await until(what, probe, timeoutMs, pollMs, () => hosts.map((host) => host.daemons.logTail("agent")).join("\n\n"));
   }
 
   async #hasCapacity(): Promise<boolean> {

@@ -2,12 +2,11 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
+import { launcher } from "../support/launcher.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved } from "./process.ts";
 
-const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];
 const requests = 21;

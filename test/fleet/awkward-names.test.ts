@@ -9,6 +9,7 @@ import { writeGuestNames } from "../../packages/agent/src/store/guest-names-file
 import { parseGuest } from "../../packages/cli/src/core/resource-name.ts";
 import { startFakeFleet } from "../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
+import { launcherIn } from "../support/launcher.ts";
 
 const names = [
   ...["bundle", "body", "promise", "control", "imported", "default", "if", "now", "bundle_2"],
@@ -54,7 +55,7 @@ it("imports guests and networks of any name as valid policy", async () => {
 it.each(["-h", "--version"])("the libvirt hook treats a guest named %s like any other guest", async (guest) => {
   const { directory: folder } = await startFakeFleet();
   mkdirSync(join(folder, "packages/cli/bin"), { recursive: true });
-  writeFileSync(join(folder, "packages/cli/bin/berth.js"), `printf '%s\\n' "$@"`);
+  writeFileSync(launcherIn(folder), `printf '%s\\n' "$@"`);
   writeFileSync(join(folder, "fleet.json"), "{}");
   writeGuestNames(join(folder, "promised-guests"), [guest]);
   const script = readFileSync(new URL("../../deploy/libvirt-hook.sh", import.meta.url), "utf8");

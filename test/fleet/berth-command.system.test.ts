@@ -1,13 +1,11 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { connect } from "node-libvirt";
 import { describe, expect, it } from "vitest";
+import { launcher } from "../support/launcher.ts";
 import { startTestDriverLibvirtd } from "../support/libvirtd.ts";
 import { testDirectory } from "../support/test-directory.ts";
-
-const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
 const policyText = `bundle agent main
 {

@@ -5,26 +5,19 @@
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { statfs } from "node:fs/promises";
-import { setTimeout as delay } from "node:timers/promises";
 import type { ProcessIdentity } from "@berth/claims";
 import { openFiles } from "@berth/storage";
 import { isAlive, killProcess, processAt, threadStates } from "../../packages/drivers/src/libvirt/guest-process.ts";
 import { QemuFreezer } from "../../packages/drivers/src/libvirt/qemu-freezer.ts";
+import { until } from "../support/until.ts";
 
 const writes = ["none", "first", "late", "successor's"];
 const clients = "/proc/fs/nfsd/clients";
 const freezer = new QemuFreezer({ isRemote: () => true });
 
 const setLink = (state: "up" | "down") => execFileSync("ip", ["link", "set", "lo", state]);
+const waitFor = (condition: () => boolean) => until(String(condition), condition, 60_000, 100);
 const onDisk = (name: string) => writes[readFileSync(`/mnt/export/${name}`).readUInt8()];
-
-async function until(condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 60_000;
-  while (!condition()) {
-    if (performance.now() > deadlineMs) throw new Error(`timed out: ${condition}`);
-    await delay(100);
-  }
-}
 
 async function hungWriter(name: string): Promise<ProcessIdentity> {
   writeFileSync(`/mnt/export/${name}`, Buffer.alloc(4096));
@@ -34,11 +27,11 @@ async function hungWriter(name: string): Promise<ProcessIdentity> {
     output += chunk;
   });
   qemu.stdin?.write(`write -P ${writes.indexOf("first")} 0 4096\n`);
-  await until(() => output.includes("wrote"));
+  await waitFor(() => output.includes("wrote"));
   const writer = processAt(qemu.pid ?? 0) as ProcessIdentity;
   setLink("down");
   qemu.stdin?.write(`write -P ${writes.indexOf("late")} 0 4096\n`);
-  await until(() => [...threadStates(writer.pid).values()].includes("D"));
+  await waitFor(() => [...threadStates(writer.pid).values()].includes("D"));
   return writer;
 }
 
@@ -56,17 +49,17 @@ function storageOf(writer: ProcessIdentity): string {
 
 const frozen = await hungWriter("frozen");
 freezer.freeze("frozen", frozen);
-await until(() => storageOf(frozen) === "waits");
+await waitFor(() => storageOf(frozen) === "waits");
 await failOverAndReconnect("frozen");
-await until(() => /responds|frozen/.test(storageOf(frozen)));
+await waitFor(() => /responds|frozen/.test(storageOf(frozen)));
 killProcess(frozen);
-await until(() => !isAlive(frozen));
+await waitFor(() => !isAlive(frozen));
 console.log(`frozen: the ${onDisk("frozen")} write`);
 
 const killed = await hungWriter("killed");
 killProcess(killed);
 // The killed process cannot exit until the server is back, but it closes its files immediately.
-await until(() => openFiles(killed.pid).length === 0);
+await waitFor(() => openFiles(killed.pid).length === 0);
 await failOverAndReconnect("killed");
-await until(() => !isAlive(killed) && onDisk("killed") === "late");
+await waitFor(() => !isAlive(killed) && onDisk("killed") === "late");
 console.log(`killed: the ${onDisk("killed")} write`);

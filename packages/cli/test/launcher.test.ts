@@ -5,10 +5,10 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { launcher } from "../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { version } from "../src/version.ts";
 
-const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const olderNode = fileURLToPath(new URL("./support/older-node.cjs", import.meta.url));
 const directory = suiteDirectory();
 

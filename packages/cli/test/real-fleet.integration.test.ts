@@ -2,13 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { GuestItem, StatusItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, vi } from "vitest";
+import { launcher } from "../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { type Run, run } from "./support/terminal-double.ts";
 
-const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const directory = suiteDirectory();
 const dir = join(directory, "fleet");
 /** Generous timeout for steps that take seconds on an idle machine. */

@@ -3,6 +3,7 @@ import { mkdtemp, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Diagnostic } from "@berth/model";
 import { describe, expect, it } from "vitest";
+import { Random } from "../../../test/support/random.ts";
 import { suiteDirectory } from "../../../test/support/test-directory.ts";
 import { evaluatePolicy } from "../src/index.ts";
 import { CfAgent } from "./differential/cf-agent.ts";
@@ -12,7 +13,6 @@ import { edgeCases } from "./differential/edge-cases.ts";
 import { randomReportingPolicy } from "./differential/evaluation-generator.ts";
 import { mutate, randomPolicy } from "./differential/generator.ts";
 import { plainFacts, realWorld } from "./differential/plain-host.ts";
-import { Random } from "./differential/random.ts";
 
 /** To generate other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/differential.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);

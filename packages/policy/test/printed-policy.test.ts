@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { Random } from "../../../test/support/random.ts";
 import { parsePolicy } from "../src/syntax/parse-policy.ts";
 import { randomPolicy } from "./differential/generator.ts";
-import { Random } from "./differential/random.ts";
 import { printedPolicy } from "./printed-policy.ts";
 
 /** Returns a policy's syntax tree without positions and raw source text. */

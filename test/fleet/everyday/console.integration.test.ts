@@ -1,5 +1,4 @@
 /** The agents use the embedded hypervisor. h3 accepts no remote commands, and h4 is an observer. */
-import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";
 import { consoleLimits } from "@berth/agent/guests/console/console-calls";
@@ -10,11 +9,11 @@ import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts
 import { run } from "../../../packages/cli/test/support/terminal-double.ts";
 import { productionInternals } from "../../../packages/p2p/src/peer-internals.ts";
 import { startClient } from "../../support/console-client.ts";
+import { launcher } from "../../support/launcher.ts";
 import { ownLoopback } from "../../support/loopback.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
-const launcher = fileURLToPath(new URL("../../../packages/cli/bin/berth.js", import.meta.url));
 const log = { debug() {}, info() {}, warn() {}, error() {} } as never;
 const apis = new Map<string, RunningApi>();
 let fleet: DaemonFleet;

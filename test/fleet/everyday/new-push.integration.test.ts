@@ -2,13 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { copyFileSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { launcher } from "../../support/launcher.ts";
 import { suiteDirectory } from "../../support/test-directory.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
-const launcher = fileURLToPath(new URL("../../../packages/cli/bin/berth.js", import.meta.url));
 const root = suiteDirectory();
 const run = (line: string) =>
   spawnSync(process.execPath, [launcher, ...line.split(" ")], { cwd: root, encoding: "utf8" });

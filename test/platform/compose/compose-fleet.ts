@@ -1,10 +1,10 @@
 /** The fleet of docker-compose.yml, driven only through deploy/compose.sh, with a recorder on each hypervisor. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type Overlap, overlapsOf } from "../../support/fleet/run-record.ts";
+import { until } from "../../support/until.ts";
 import { NodeRecorder, spansOf } from "./node-recorder.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/compose.sh", import.meta.url));
@@ -112,15 +112,11 @@ export class ComposeFleet {
   }
 
   async until(what: string, withinMs: number, holds: () => Promise<boolean>): Promise<void> {
-    const endMs = performance.now() + withinMs;
-    while (!(await holds())) {
-      if (performance.now() > endMs) {
-        const now = await this.compose("watch", "--once").catch(String);
-        const logs = await this.compose("logs").catch(String);
-        throw new Error(`not within ${withinMs / 1000} s: ${what}\n${now}\n${logs.slice(-8_000)}`);
-      }
-      await delay(200);
-    }
+    await until(what, holds, withinMs, 200, async () => {
+      const now = await this.compose("watch", "--once").catch(String);
+      const logs = await this.compose("logs").catch(String);
+      return `${now}\n${logs.slice(-8_000)}`;
+    });
   }
 
   /** @throws Error if no events were recorded, because an empty result would then prove nothing */

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../../support/debian-package.ts";
+import { launcherIn } from "../../support/launcher.ts";
 import { ComposeFleet } from "./compose-fleet.ts";
 import { type Engine, startEngine } from "./engine.ts";
 import { addNpm } from "./npm-layer.ts";
@@ -132,7 +133,7 @@ describe("the nodes' image", () => {
     otherRelease(buildDebianPackage(directory.path), given, { version: "0.3.0+given" });
     await build(relative(checkout, given));
     expect(await runIn(image, "dpkg-query", "-W", "berth")).toBe("berth\t0.3.0+given\n");
-    const { stdout: here } = await promisify(execFile)(join(checkout, "packages/cli/bin/berth.js"), ["--version"]);
+    const { stdout: here } = await promisify(execFile)(launcherIn(checkout), ["--version"]);
     for (const name of [image, "berth-test-node"]) {
       expect((await runIn(name, "berth", "--version")).replace(".dirty", "")).toBe(here.replace(".dirty", ""));
     }

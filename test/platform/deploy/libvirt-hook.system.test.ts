@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "n
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, test } from "vitest";
+import { launcherIn } from "../../support/launcher.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/libvirt-hook.sh", import.meta.url));
@@ -61,8 +62,7 @@ describe("libvirt's hook script", () => {
 });
 
 describe("libvirt's hook script, for a guest that Berth does not list as promised or owned", () => {
-  const stubBerth = (script: string) =>
-    writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
+  const stubBerth = (script: string) => writeFileSync(launcherIn(directory), `#!/bin/sh\n${script}\n`);
 
   test("allows the start if Berth hangs, fails or is broken", () => {
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
@@ -102,9 +102,9 @@ describe("libvirt's hook script, when only system programs may be executed", () 
   };
 
   test("still consults Berth, for listed and unlisted guests", () => {
-    writeFileSync(join(directory, "packages/cli/bin/berth.js"), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
+    writeFileSync(launcherIn(directory), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
     // Executing Berth directly is denied.
-    expect(confined("-c", join(directory, "packages/cli/bin/berth.js")).status).toBe(126);
+    expect(confined("-c", launcherIn(directory)).status).toBe(126);
     for (const list of ["[]", '["web1"]']) {
       writeFileSync(join(directory, "promised-guests"), `00000000 ${list}`);
       const result = confined(join(directory, "hook"), "web1", "prepare", "begin", "-");

@@ -1,6 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBundle } from "../../../packages/cli/build/bundle.ts";
+import { launcherIn } from "../../support/launcher.ts";
 import { hostNumbers, type Machine } from "./machine.ts";
 import { labPackages } from "./packages.ts";
 import { serviceScript } from "./unit.ts";
@@ -16,7 +17,7 @@ export class Installation {
 
   constructor(directory: string) {
     this.directory = directory;
-    this.command = join(directory, "packages/cli/bin/berth.js");
+    this.command = launcherIn(directory);
   }
 
   async build(): Promise<void> {

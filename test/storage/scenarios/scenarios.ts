@@ -1,8 +1,9 @@
 /** Each scenario begins and ends with a healthy fleet, so that they can run in sequence on one testbed. */
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
-import { promisify } from "node:util";
+import { inspect, promisify } from "node:util";
 import { agentClient } from "@berth/agent/api/client";
+import { until as pollUntil } from "../../support/until.ts";
 import { type Storage, storageFailoverAfter, type Testbed } from "./testbed.ts";
 import { type Acknowledgement, dataFaults, guestName, type Host, hostNames } from "./writing-guest.ts";
 
@@ -22,16 +23,16 @@ export async function until<T>(
   probe: () => T | undefined | false | Promise<T | undefined | false>,
   { withinMs = 120_000, everyMs = 1_000 } = {},
 ): Promise<T> {
-  const deadlineMs = performance.now() + withinMs;
-  for (let cause: unknown; ; await delay(everyMs)) {
+  let lastError = "";
+  const attempt = async () => {
     try {
-      const value = await probe();
-      if (value !== undefined && value !== false) return value;
+      return await probe();
     } catch (error) {
-      cause = error;
+      lastError = inspect(error);
+      return undefined;
     }
-    if (performance.now() > deadlineMs) throw new Error(`not within ${withinMs / 1000} s: ${what}`, { cause });
-  }
+  };
+  return pollUntil<T>(what, attempt, withinMs, everyMs, () => lastError);
 }
 
 /** Waits for the first write that is acknowledged after `sinceMs`, on `host` if given. */

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { type Profile, profiles } from "@berth/claims";
+import { until } from "../until.ts";
 import { type DiskRecord, makeDisk, readDisk } from "./disk-record.ts";
 import { between, type Cut, Fabric } from "./fabric.ts";
 import { addressOf, FleetHost } from "./fleet-host.ts";
@@ -205,13 +206,12 @@ export class Fleet {
       everyMs = 25,
     }: { readonly withinMs: number; readonly sinceMs?: number; readonly everyMs?: number },
   ): Promise<RunRecord> {
-    const endMs = nowMs() + withinMs;
-    for (;;) {
-      const record = await this.recorder.look(sinceMs);
-      if (await holds(record)) return record;
-      if (nowMs() > endMs) throw new Error(`not within ${withinMs} ms: ${what}\n${this.describe(record)}`);
-      await delay(everyMs);
-    }
+    let record: RunRecord;
+    const probe = async () => {
+      record = await this.recorder.look(sinceMs);
+      return (await holds(record)) ? record : undefined;
+    };
+    return until(what, probe, withinMs, everyMs, () => this.describe(record));
   }
 
   /** Waits until each guest has executed on exactly one host, with no process on any other, for `steadyMs`. */

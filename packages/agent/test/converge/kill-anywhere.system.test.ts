@@ -10,6 +10,7 @@ import { createInterface, type Interface } from "node:readline";
 import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { Random } from "../../../../test/support/random.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
@@ -18,17 +19,6 @@ import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
 const seed = Number(process.env.BERTH_KILL_SEED ?? Date.now() % 1_000_000);
 const childScript = new URL("./converge-process.ts", import.meta.url).pathname;
-
-/** The mulberry32 generator, whose whole state is the seed. */
-function randomFrom(state: number): () => number {
-  let a = state >>> 0;
-  return () => {
-    a = (a + 0x6d2b79f5) >>> 0;
-    let t = Math.imul(a ^ (a >>> 15), 1 | a);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
 
 const directory = suiteDirectory();
 
@@ -42,15 +32,14 @@ interface Fixture {
 
 const guestStates = ["create", "running", "suspended", "down", "delete"] as const;
 /** Every guest has XML, so that `running` and `suspended` are reachable even if it is absent. */
-function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
-  const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)] as Item;
+function randomFleet(fixture: Fixture, random: Random): GuestLine[] {
   const guests = Array.from({ length: fixture.guests }, (_, index): GuestLine => {
     const name = `guest-${index}`;
-    const vcpus = pick([1, 2]);
+    const vcpus = random.pick([1, 2]);
     return {
       name,
       type: fixture.type,
-      state: pick(guestStates),
+      state: random.pick(guestStates),
       resources: { env_spec: fixture.guestXml(name, vcpus) },
     };
   });
@@ -58,7 +47,7 @@ function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
     (name): GuestLine => ({
       name,
       type: `${fixture.type}_net`,
-      state: pick(["create", "delete", "down"]),
+      state: random.pick(["create", "delete", "down"]),
       resources: { env_spec: fixture.networkXml(name) },
     }),
   );
@@ -114,7 +103,7 @@ interface Tally {
 }
 
 /** Where a kill lands depends on chance and load, so up to three times `rounds` are run to reach `enough`. */
-async function killRounds(fixture: Fixture, rounds: number, enough: Tally, random: () => number): Promise<Tally> {
+async function killRounds(fixture: Fixture, rounds: number, enough: Tally, random: Random): Promise<Tally> {
   const tally = { killed: 0, halfway: 0 };
   const continues = (round: number) =>
     round < rounds || (round < 3 * rounds && (tally.killed < enough.killed || tally.halfway < enough.halfway));
@@ -139,9 +128,11 @@ async function killRounds(fixture: Fixture, rounds: number, enough: Tally, rando
       const planned = stepsIn(await host.converge({ ...options, dryRun: true }));
       // Most kills are aimed at the steps, where state can be left inconsistent; the rest at any time after the start.
       const [marker, spanMs] =
-        random() < 0.7 ? (["step", complete.stepMs] as const) : (["begin", complete.beginMs] as const);
+        random.next() < 0.7 ? (["step", complete.stepMs] as const) : (["begin", complete.beginMs] as const);
       const ending =
-        planned === 0 ? await pass.killAfter("begin", 60_000) : await pass.killAfter(marker, random() * spanMs * 1.15);
+        planned === 0
+          ? await pass.killAfter("begin", 60_000)
+          : await pass.killAfter(marker, random.next() * spanMs * 1.15);
       if (ending.killed) tally.killed += 1;
       else if (planned > 0) complete = ending;
       const repaired = await host.converge(options);
@@ -168,7 +159,7 @@ function stepsIn(report: PassReport): number {
   return report.promises.reduce((sum, { steps }) => sum + steps.length, 0);
 }
 
-async function completePass(fixture: Fixture, random: () => number): Promise<ExitResult> {
+async function completePass(fixture: Fixture, random: Random): Promise<ExitResult> {
   const file = join(directory, "whole.cf");
   writeFileSync(file, fleetPolicy(randomFleet(fixture, random)));
   const pass = new WaitingPass(fixture.config, file);
@@ -191,7 +182,7 @@ test("converges after a run on the embedded hypervisor is killed at any point (5
     networkXml: (name) => `<network><name>${name}</name></network>`,
   };
   const enough = { killed: 21, halfway: 6 };
-  const tally = await killRounds(fixture, 50, enough, randomFrom(seed));
+  const tally = await killRounds(fixture, 50, enough, new Random(seed));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
@@ -206,7 +197,7 @@ test("converges after a run on libvirt's test driver is killed at any point (30 
     networkXml: (name) => `<network><name>${name}</name></network>`,
   };
   const enough = { killed: 13, halfway: 4 };
-  const tally = await killRounds(fixture, 30, enough, randomFrom(seed + 1));
+  const tally = await killRounds(fixture, 30, enough, new Random(seed + 1));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
@@ -226,7 +217,7 @@ test("converges after a run on QEMU is killed at any point (20 rounds)", async (
     networkXml: (name) => `<network><name>${name}</name><bridge name='${name}'/></network>`,
   };
   const enough = { killed: 7, halfway: 3 };
-  const tally = await killRounds(fixture, 20, enough, randomFrom(seed + 2));
+  const tally = await killRounds(fixture, 20, enough, new Random(seed + 2));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);

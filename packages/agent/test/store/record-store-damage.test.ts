@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Level } from "level";
 import { describe, expect, it } from "vitest";
+import { Random } from "../../../../test/support/random.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { forgotten, identity, newPath, owned, sorted } from "./store-fixture.ts";
 
@@ -31,22 +32,11 @@ function dataFiles(path: string): string[] {
   ];
 }
 
-/** mulberry32, a small seeded generator that makes failures reproducible. */
-function randomFrom(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let t = Math.imul(state ^ (state >>> 15), 1 | state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return ((t ^ (t >>> 14)) >>> 0) / 4294967296;
-  };
-}
-
-function flipByte(file: string, random: () => number): boolean {
+function flipByte(file: string, random: Random): boolean {
   const bytes = readFileSync(file);
   if (bytes.length === 0) return false;
-  const at = Math.floor(random() * bytes.length);
-  bytes[at] = (bytes[at] ?? 0) ^ (1 << Math.floor(random() * 8));
+  const at = random.below(bytes.length);
+  bytes[at] = (bytes[at] ?? 0) ^ (1 << random.below(8));
   writeFileSync(file, bytes);
   return true;
 }
@@ -120,14 +110,14 @@ describe("a damaged store", () => {
   it("is refused or has the latest state after any single bit flip", async () => {
     const { path, expected } = await crashedStore();
     const seed = 20_261;
-    const random = randomFrom(seed);
+    const random = new Random(seed);
     const pristine = (await keysByLevelAlone(path)) ?? 0;
     const outcomes = { whole: 0, refused: 0, olderWithoutTheGuards: 0 };
     for (let round = 0; round < 80; round += 1) {
       const copy = newPath();
       cpSync(path, copy, { recursive: true });
       const files = dataFiles(copy);
-      const file = files[Math.floor(random() * files.length)] ?? "";
+      const file = files[random.below(files.length)] ?? "";
       if (!flipByte(file, random)) continue;
       const alone = file.endsWith(".log") ? await keysByLevelAlone(copy) : undefined;
       if (alone !== undefined && alone < pristine) outcomes.olderWithoutTheGuards += 1;
@@ -141,7 +131,7 @@ describe("a damaged store", () => {
 
   it("is refused or has the latest state after any file is truncated or deleted", async () => {
     const { path, expected } = await crashedStore();
-    const random = randomFrom(4);
+    const random = new Random(4);
     const count = dataFiles(path).length;
     for (let round = 0; round < 4 * count; round += 1) {
       const copy = newPath();
@@ -149,7 +139,7 @@ describe("a damaged store", () => {
       const file = dataFiles(copy)[round % count] ?? "";
       const size = readFileSync(file).length;
       if (round < count) rmSync(file);
-      else truncateSync(file, Math.floor(random() * size));
+      else truncateSync(file, random.below(size));
       await intactOrRefused(copy, expected, `round ${round}: ${file}`);
     }
   });

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
+import { launcher } from "../../../../test/support/launcher.ts";
 import { startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
@@ -45,7 +45,7 @@ it("offers no names and prints no error if the agent is unreachable", async () =
 
 it("the bash script completes subcommands and file names", async () => {
   const { stdout: script } = await run(["completion", "bash"]);
-  const berth = `berth() { "${fileURLToPath(new URL("../../bin/berth.js", import.meta.url))}" "$@"; }`;
+  const berth = `berth() { "${launcher}" "$@"; }`;
   const ask = (words: string) => `COMP_WORDS=(berth ${words}); COMP_CWORD=2; _berth; echo "\${COMPREPLY[@]}"`;
   const lines = [script, berth, ask("policy ro"), ask("check /proc/upti")];
   expect(execFileSync("bash", ["-c", lines.join("\n")], { encoding: "utf8" })).toBe("rollback\n/proc/uptime\n");

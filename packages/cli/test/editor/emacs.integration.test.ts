@@ -2,11 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { beforeAll, expect, test } from "vitest";
+import { launcher } from "../../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
-const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const page = readFileSync(new URL("../../../../docs/writing-policy.md", import.meta.url), "utf8");
 const setUp = /## Emacs[\s\S]*?```elisp\n([\s\S]*?)```/.exec(page)?.[1] ?? "";
 

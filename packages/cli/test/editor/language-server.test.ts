@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import {
   type CompletionItem,
@@ -14,9 +14,9 @@ import {
   StreamMessageReader,
   StreamMessageWriter,
 } from "vscode-languageserver/node";
+import { launcher } from "../../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
-const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const waitOptions = { timeout: 60_000 };
 
 const library = `body environment_resources small(kib) { env_memory => "$(kib)"; }\n`;

@@ -1,12 +1,11 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { launcher } from "../../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
-const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const root = suiteDirectory();
 const dir = join(root, "fleet");
 const waitOptions = { timeout: 60_000, interval: 200 };

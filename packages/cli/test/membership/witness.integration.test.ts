@@ -2,13 +2,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, it, onTestFailed, onTestFinished } from "vitest";
+import { launcher } from "../../../../test/support/launcher.ts";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
-
-const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 
 it("joins and runs the agent in one command, needs no token the second time, and is refused on a hypervisor host", async () => {
   const directory = testDirectory();

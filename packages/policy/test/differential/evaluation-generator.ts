@@ -1,4 +1,4 @@
-import type { Random } from "./random.ts";
+import type { Random } from "../../../../test/support/random.ts";
 
 /** Generates a host-independent policy that reports its own results. */
 export function randomReportingPolicy(random: Random): string {

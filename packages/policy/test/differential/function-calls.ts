@@ -1,7 +1,8 @@
 /** Generates calls of CFEngine functions with random arguments of the right types, and reports for their results. */
+
+import type { Random } from "../../../../test/support/random.ts";
 import { functionTable } from "../../src/functions/function-table.ts";
 import type { Parameter, PolicyFunction } from "../../src/functions/function-types.ts";
-import type { Random } from "./random.ts";
 
 /** Each array has one key, because cf-agent's order of several keys is unspecified. */
 const variables = `  "s" string => "Some text: a-b_c 12";

@@ -1,4 +1,4 @@
-import type { Random } from "./random.ts";
+import type { Random } from "../../../../test/support/random.ts";
 
 /** Generates a policy that CFEngine accepts, with random layout and quoting to cover every syntax form. */
 export function randomPolicy(random: Random): string {

@@ -1,5 +1,5 @@
 /** Generates bundles that depend on each other's classes and variables, so their results reveal evaluation order. */
-import type { Random } from "./random.ts";
+import type { Random } from "../../../../test/support/random.ts";
 
 const parts = [0, 1, 2, 3];
 

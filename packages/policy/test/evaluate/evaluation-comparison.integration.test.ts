@@ -4,9 +4,9 @@ import { chmod, copyFile, mkdir, readdir, readFile, stat, writeFile } from "node
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeAll, describe, expect, test } from "vitest";
+import { Random } from "../../../../test/support/random.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 import { evaluatePolicy, type PolicyWorld } from "../../src/index.ts";
-import { Random } from "../differential/random.ts";
 import { randomSite } from "../differential/site-generator.ts";
 import { facts, worldOf } from "../evaluation-support.ts";
 import { randomBundle } from "./random-evaluation.ts";

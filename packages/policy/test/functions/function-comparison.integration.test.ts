@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
+import { Random } from "../../../../test/support/random.ts";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { evaluatePolicy } from "../../src/index.ts";
 import { CfAgent } from "../differential/cf-agent.ts";
 import { comparedFunctions, policyOfCalls, randomCall } from "../differential/function-calls.ts";
 import { plainFacts, realWorld } from "../differential/plain-host.ts";
-import { Random } from "../differential/random.ts";
 
 /** Set `BERTH_SEED` to generate other arguments. */
 const seed = Number(process.env.BERTH_SEED ?? 1);

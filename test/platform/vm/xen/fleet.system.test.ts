@@ -8,13 +8,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { fleetPolicy } from "../../../../packages/agent/test/dead-man/fleet-policy.ts";
+import { launcher } from "../../../support/launcher.ts";
 import type { Machine } from "../machine.ts";
 import { describeXen } from "./suite.ts";
 import { xenGuestXml } from "./xen-host.ts";
 import { bridgeAddress, hostMemory, XenLab } from "./xen-lab.ts";
 
 const waitOptions = { timeout: 600_000, interval: 2_000 };
-const launcher = join(import.meta.dirname, "../../../../packages/cli/bin/berth.js");
 const virsh = "virsh -c xen:///system";
 /** The guest needs more memory than dom0 has, so it is placed only if free memory is queried from Xen. */
 const spec = xenGuestXml("web1").replace(">32<", `>${hostMemory.dom0Mib + 64}<`);
