@@ -57,7 +57,7 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
     },
     setMoveHandler: (handler) => {
       migration.handle = handler;
-      Object.assign(agent, { moves: { ask: async (...call: Parameters<typeof handler>) => handler(...call) } });
+      Object.assign(agent, { moves: { call: async (...call: Parameters<typeof handler>) => handler(...call) } });
     },
   };
   return agent;

@@ -28,8 +28,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
       eventLog: { write: () => {} },
       protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },
       moves: {
-        handleCommands: () => {},
-        exchange: { ask: async (host, call, body) => migration.handle(host, call, body) as never },
+        rpc: { call: async (host, call, body) => migration.handle(host, call, body) as never, register: () => {} },
         departures: {
           requests: {
             start: (body) => void migration.handle(snapshot().self, "start", body),

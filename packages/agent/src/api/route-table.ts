@@ -255,7 +255,7 @@ function moveQuery(call: "plan" | "list", summary: string): Route {
     authoriseCallTo(host, agent.snapshot());
     if (agent.moves === undefined)
       throw new RefusedRequest(404, "NOT_FOUND", "this agent does not support live migration");
-    return agent.moves.ask(host, call, body as never);
+    return agent.moves.call(host, call, body as never);
   });
 }
 

@@ -1,5 +1,6 @@
 import type { HostId } from "@berth/claims";
-import type { AgentNotice } from "@berth/p2p/agent-notice";
+import type { NoticeChannel } from "@berth/p2p/agent-notice";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Service } from "../core/service.ts";
@@ -25,21 +26,29 @@ export class ServiceGroup {
     }
   }
 
-  async stop(timeoutMs: number): Promise<void> {
+  /** Without `timeoutMs`, waits until every service has stopped. */
+  async stop(timeoutMs?: number): Promise<void> {
     this.#isStopped = true;
     for (const timer of this.#timers) timer.stop();
-    await settledWithin(timeoutMs, ...this.#services.map(async (service) => service.stop?.()));
+    const stopping = this.#services.map(async (service) => service.stop?.());
+    await (timeoutMs === undefined ? Promise.all(stopping) : settledWithin(timeoutMs, ...stopping));
   }
 
-  onPeerUp(host: HostId): void {
-    for (const service of this.#services) service.onPeerUp?.(host);
+  /** Delivers notices and new connections to the services, until the returned function is called. */
+  listen(network: Pick<NoticeChannel, "onNotice"> & Pick<PeerNetwork, "onPeerUp">): () => void {
+    const offNotice = network.onNotice((from, notice) => {
+      for (const { handlers } of this.#services) handlers?.[notice.kind]?.(from, notice as never);
+    });
+    const offPeerUp = network.onPeerUp(({ host, isSameLink }) => {
+      if (!isSameLink) for (const service of this.#services) service.onPeerUp?.(host);
+    });
+    return () => {
+      offNotice();
+      offPeerUp();
+    };
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {
     for (const service of this.#services) service.onMembersChanged?.(members);
-  }
-
-  onNotice(from: HostId, notice: AgentNotice): void {
-    for (const { handlers } of this.#services) handlers?.[notice.kind]?.(from, notice as never);
   }
 }

@@ -4,6 +4,7 @@ import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
+import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { FleetPass } from "../converge/fleet-pass.ts";
 import { ManagedPass } from "../converge/managed-pass.ts";
 import { PolicyService } from "../converge/policy-service.ts";
@@ -11,7 +12,6 @@ import { Reconciler } from "../converge/reconciler.ts";
 import { StartPreparer } from "../converge/start-preparer.ts";
 import { PolicyState } from "../core/current-policy.ts";
 import type { EventLog } from "../core/events/event-log.ts";
-import type { Logger } from "../core/events/logger.ts";
 import type { HostContext, HostEvents } from "../core/host-context.ts";
 import { LeaseWorker } from "../core/lease/lease-worker.ts";
 import { DomainState } from "../core/observed-domains.ts";
@@ -67,7 +67,7 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
   readonly store: RecordStore;
   readonly link: DeadManLink;
   readonly eventLog: EventLog;
-  readonly log: Logger;
+  readonly log: AgentLog;
   readonly bootId: string;
   readonly retentionMs: number;
   readonly openHypervisor?: HypervisorOpener;
@@ -107,7 +107,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     rollbacks,
     ...peerStatus.services,
   ]);
-  return { ...services, group };
+  // Membership starts before the other services and stops after them, without a time limit for its writes.
+  return { ...services, group, membershipGroup: new ServiceGroup([services.membership]) };
 }
 
 function withState(resources: Resources) {
@@ -119,11 +120,11 @@ function withState(resources: Resources) {
     ownership: new Ownership(resources.machine, resources.clock),
   };
   const { home, key, agent } = resources;
-  const keeper = new LeaseWorker(
+  const leaseWorker = new LeaseWorker(
     { fleet: home.fleet, self: home.self, signer: key.signer },
     deadManPaths(agent.runDir).lease,
   );
-  return { ...base, keeper, protocol: new ProtocolLoop({ ...base, extender: keeper }) };
+  return { ...base, leaseWorker, protocol: new ProtocolLoop({ ...base, extender: leaseWorker }) };
 }
 
 function withFleet(base: ReturnType<typeof withState>) {
@@ -192,7 +193,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
   const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
-  services.keeper.on("report", () => services.protocol.handle({ kind: "wake" }));
+  services.leaseWorker.on("report", () => services.protocol.handle({ kind: "wake" }));
   events.on("action", (action) => guests.execute(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);

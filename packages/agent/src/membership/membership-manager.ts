@@ -8,12 +8,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Configuration, HostId, OperatorCommand, VoterId } from "@berth/claims";
-import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
 import type { Member, PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { WallTicks } from "@berth/runtime/clock/wall-ticks";
+import type { AgentLog } from "@berth/runtime/process/agent-log";
+import type { NoticeHandlers, Service } from "../core/service.ts";
 import { FileWatch } from "./file-watch.ts";
 import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
 import { openFleetHome, saveMembers } from "./fleet-home.ts";
@@ -26,18 +27,10 @@ import { changeOfSelf, changesOf, peersOf, type SelfReport, selfReport } from ".
 import { RemovalNotifier } from "./removal-notifier.ts";
 import { VoterManager } from "./voter-manager.ts";
 
-/** Short enough that an operator does not notice the delay after a command. */
-const tickMs = 500;
 /** Lets the new list reach a removed host before it is disconnected. */
 const disconnectDelayMs = 200;
 /** Minimum interval between member list changes that one member's self-reports can trigger. */
 const selfReportMs = 10_000;
-
-export interface MembershipLog {
-  info(code: string, text: string): void;
-  warn(code: string, text: string): void;
-  error(code: string, text: string): void;
-}
 
 export interface MembershipManagerDependencies {
   readonly home: FleetHome;
@@ -49,15 +42,20 @@ export interface MembershipManagerDependencies {
   readonly operate: (command: OperatorCommand) => void;
   /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
-  readonly log: MembershipLog;
+  readonly log: Pick<AgentLog, "info" | "warn" | "error">;
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
   readonly networkKey?: string;
 }
 
-export class MembershipManager {
+export class MembershipManager implements Service {
+  /** Short enough that an operator does not notice the delay after a command. */
+  readonly tickMs = 500;
+  readonly handlers: NoticeHandlers = {
+    members: (from, { document }) => this.#onDocument(from, document),
+    "members-number": (from, { number }) => this.#numbers.receive(from, number),
+    self: (from, report) => this.#onSelfReport(from, report),
+  };
   readonly #deps: MembershipManagerDependencies;
-  readonly #listeners = new Set<(document: MemberDocument) => void>();
-  readonly #unsubscribers: (() => void)[] = [];
   readonly #watch: FileWatch;
   readonly #joins: JoinService;
   readonly #voters: VoterManager;
@@ -65,7 +63,6 @@ export class MembershipManager {
   readonly #numbers: ListNumbers;
   readonly #reportedMs = new Map<HostId, number>();
   #members: MemberDocument;
-  #ticks: WallTicks | undefined;
   #disconnect: NodeJS.Timeout | undefined;
   #saving: Promise<void> = Promise.resolve();
 
@@ -130,34 +127,25 @@ export class MembershipManager {
   }
 
   start(): void {
-    const { network } = this.#deps;
-    this.#unsubscribers.push(
-      network.onNotice((from, notice) => this.#onNotice(from, notice)),
-      network.onPeerUp(({ host, isSameLink }) => isSameLink || this.#greet(host)),
-    );
-    network.replaceMembers(this.peers);
+    this.#deps.network.replaceMembers(this.peers);
     this.#logIfRemoved();
-    this.#ticks = new WallTicks(tickMs, () => this.#tick());
-    this.#tick();
+    this.tick();
   }
 
   async stop(): Promise<void> {
-    this.#ticks?.stop();
     clearTimeout(this.#disconnect);
-    for (const unsubscribe of this.#unsubscribers) unsubscribe();
     await Promise.all([this.#joins.stop(), this.#removals.stop()]);
     await this.#saving;
   }
 
-  onMembers(listener: (document: MemberDocument) => void): () => void {
-    const own = (document: MemberDocument) => listener(document);
-    this.#listeners.add(own);
-    return () => {
-      this.#listeners.delete(own);
-    };
+  onPeerUp(host: HostId): void {
+    const { network } = this.#deps;
+    network.sendNotice(host, this.#numbers.own);
+    const report = this.#selfReport();
+    if (report !== undefined) network.sendNotice(host, { kind: "self", ...report });
   }
 
-  #tick(): void {
+  tick(): void {
     if (this.#watch.hasChanged()) this.#readFile();
     this.#numbers.tick();
     const canSign = !this.isRemoved && existsSync(join(this.#deps.home.stateDir, fleetKeyFile));
@@ -195,7 +183,6 @@ export class MembershipManager {
       this.#disconnect = setTimeout(() => network.replaceMembers(this.peers), disconnectDelayMs);
     else network.replaceMembers(this.isRemoved ? [] : this.peers);
     this.#logIfRemoved();
-    for (const listener of this.#listeners) listener(document);
   }
 
   #queueRemovalNotices(before: MemberDocument, after: MemberDocument): void {
@@ -210,22 +197,9 @@ export class MembershipManager {
     log.error("FLEET_REMOVED", text);
   }
 
-  #greet(host: HostId): void {
-    const { network } = this.#deps;
-    network.sendNotice(host, this.#numbers.own);
-    const report = this.#selfReport();
-    if (report !== undefined) network.sendNotice(host, { kind: "self", ...report });
-  }
-
   #selfReport(): SelfReport | undefined {
     const { disk, key, home } = this.#deps;
     return selfReport(this.#members, key.peerId, { disk, addresses: home.advertise });
-  }
-
-  #onNotice(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "members") this.#onDocument(from, notice.document);
-    else if (notice.kind === "members-number") this.#numbers.receive(from, notice.number);
-    else if (notice.kind === "self") this.#onSelfReport(from, notice);
   }
 
   #onDocument(from: HostId, document: MemberDocument): void {

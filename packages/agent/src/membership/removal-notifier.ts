@@ -5,6 +5,7 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import { hostId } from "@berth/p2p/schemas/common-schema";
 import { addressesSchema } from "@berth/p2p/schemas/fleet-schema";
 import { reasonOf } from "@berth/runtime/agent-error";
+import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { z } from "zod";
 import { readJson, writeJson } from "./fleet-files.ts";
 
@@ -30,7 +31,7 @@ export interface RemovalNotifierOptions {
   readonly key: HostKey;
   readonly networkKey?: Uint8Array;
   readonly members: () => MemberDocument;
-  readonly log: { info(code: string, text: string): void; warn(code: string, text: string): void };
+  readonly log: Pick<AgentLog, "info" | "warn">;
   /** Wall clock, ms. @default Date.now */
   readonly nowMs?: () => number;
 }

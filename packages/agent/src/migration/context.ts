@@ -27,7 +27,7 @@ export interface MigrationDependencies
 
 export interface MigrationContext extends MigrationDependencies {
   readonly self: HostId;
-  readonly exchange: MigrationRpc;
+  readonly rpc: MigrationRpc;
   readonly links: FleetLinks;
   readonly ledger: DiskLedger;
   readonly board: MigrationList;

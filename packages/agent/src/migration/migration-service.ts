@@ -5,8 +5,10 @@ import type { HostKey } from "@berth/p2p/identity/host-key";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
+import type { RpcHandlers } from "../core/rpc.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
 import type { ActionResult } from "../guests/action-executor.ts";
+import type { moveCalls } from "./calls.ts";
 import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
 import { examine } from "./destination/examine.ts";
@@ -14,7 +16,7 @@ import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
 import { settleDisks } from "./disks/disk-settling.ts";
 import { FleetLinks } from "./link/fleet-links.ts";
 import { MigrationList } from "./migration-list.ts";
-import { type CallHandlers, MigrationRpc } from "./migration-rpc.ts";
+import { createMigrationRpc, type MigrationRpc } from "./migration-rpc.ts";
 import { Departures } from "./source/departures.ts";
 import { planMove } from "./source/plan-move.ts";
 
@@ -23,41 +25,30 @@ interface Dependencies extends MigrationDependencies, Pick<HostContext, "home" |
 }
 
 export class MigrationService implements Service {
-  readonly handlers: NoticeHandlers = {
-    "move-call": (from, notice) => this.exchange.take(from, notice),
-    "move-answer": (from, notice) => this.exchange.take(from, notice),
-  };
-  readonly exchange: MigrationRpc;
+  readonly handlers: NoticeHandlers;
+  readonly rpc: MigrationRpc;
   readonly arrivals: Arrivals;
   readonly departures: Departures;
   readonly #context: MigrationContext;
-  readonly #commands = Promise.withResolvers<Pick<CallHandlers, "start" | "cancel">>();
-  readonly #portChecks = Promise.withResolvers<CallHandlers["probePorts"]>();
   readonly #settling = new Map<string, Promise<string | undefined>>();
 
   /** @throws AgentError STATE_FILE_CORRUPT */
   constructor(dependencies: Dependencies) {
     const { config, agent, home, network, key } = dependencies;
     const listen = agent.listen.length > 0 ? agent.listen : home.listen;
-    this.exchange = new MigrationRpc(network, this.#callHandlers());
+    this.rpc = createMigrationRpc(network);
+    this.rpc.register(this.#callHandlers());
+    this.handlers = this.rpc.handlers;
     this.#context = {
       ...dependencies,
       self: home.self,
-      exchange: this.exchange,
+      rpc: this.rpc,
       links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves, runDir: agent.runDir }),
       ledger: new DiskLedger(config.stateDir),
       board: new MigrationList(home.self),
     };
     this.arrivals = new Arrivals(this.#context);
     this.departures = new Departures(this.#context);
-  }
-
-  handleCommands(handlers: Pick<CallHandlers, "start" | "cancel">): void {
-    this.#commands.resolve(handlers);
-  }
-
-  handlePortChecks(handler: CallHandlers["probePorts"]): void {
-    this.#portChecks.resolve(handler);
   }
 
   /** Every action passes through here; `performDefault` executes those that no migration affects. Never rejects. */
@@ -139,15 +130,13 @@ export class MigrationService implements Service {
     return settling;
   }
 
-  #callHandlers(): CallHandlers {
+  /** `Operations` and `PortMonitor` register the omitted calls. */
+  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts"> {
     const taken = () => ({});
     return {
       plan: (_from, request) => planMove(this.#context, request),
-      start: (from, request) => this.#commands.promise.then(({ start }) => start(from, request)),
-      cancel: (from, request) => this.#commands.promise.then(({ cancel }) => cancel(from, request)),
       list: () => ({ items: this.#context.board.items }),
       examine: (from, request) => this.#clear(request.guest).then(() => examine(this.#context, from, request)),
-      probePorts: async (from, request) => (await this.#portChecks.promise)(from, request),
       knock: (from, { id }) => this.#context.links.admitTrial(id, from),
       knockDirect: (_from, { id }) => this.#context.links.admitDirectTrial(id),
       prepare: (from, request) => this.arrivals.prepare(from, request),

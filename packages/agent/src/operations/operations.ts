@@ -9,7 +9,6 @@ import type { NoticeHandlers, Service } from "../core/service.ts";
 import { type AuditEntry, appendAuditAsync } from "../membership/audit-trail.ts";
 import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
-import type { MigrationService } from "../migration/migration-service.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { StartCheck } from "../storage/records/start-check.ts";
@@ -27,8 +26,8 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly network: NoticeChannel;
   readonly protocol: { handle(event: HostEvent): void };
   readonly startCheck: Pick<StartCheck, "accept">;
-  readonly moves: Pick<MigrationService, "handleCommands"> & {
-    readonly exchange: Pick<MigrationRpc, "ask">;
+  readonly moves: {
+    readonly rpc: Pick<MigrationRpc, "call" | "register">;
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
   };
 }
@@ -42,10 +41,7 @@ type Entry = Omit<AuditEntry, "at">;
 const anonymous = "a user of the local socket";
 
 export class Operations implements Service {
-  readonly handlers: NoticeHandlers = {
-    order: (from, notice) => this.remoteCommands.take(from, notice),
-    "order-answer": (from, notice) => this.remoteCommands.take(from, notice),
-  };
+  readonly handlers: NoticeHandlers;
   readonly remoteCommands: RemoteCommands;
   /** Whether this host is being drained. Restored from the store when the agent starts. */
   draining = false;
@@ -58,7 +54,7 @@ export class Operations implements Service {
     books: async () => this.#source.snapshot().books?.() ?? { hosts: [], guests: [] },
     move: async (host, call, body) => {
       authoriseCallTo(host, this.#source.snapshot());
-      if (call === "plan") return this.#deps.moves.exchange.ask(host, call, body);
+      if (call === "plan") return this.#deps.moves.rpc.call(host, call, body);
       await this.submit({ host, command: { ...(body as CallRequest<"start">), kind: "move" } });
       return {} as never;
     },
@@ -78,7 +74,8 @@ export class Operations implements Service {
       log: (text, host, level) => eventLog.write({ level, code: "OPERATOR", host, text }),
       nowMs: () => performance.now(),
     });
-    moves.handleCommands({
+    this.handlers = this.remoteCommands.handlers;
+    moves.rpc.register({
       start: (from, request) => this.#receive({ command: { ...request, kind: "move" } }, from),
       cancel: (from, request) => this.#receive({ command: { ...request, kind: "cancel-move" } }, from),
     });
@@ -177,7 +174,7 @@ export class Operations implements Service {
     const entry = auditEntry(request, home.self);
     if (migration !== undefined) {
       this.#recordInBackground({ ...entry, act: `ask ${host} to ${entry.act}` });
-      await moves.exchange.ask(host, migration.call, request.command as CallRequest<typeof migration.call>);
+      await moves.rpc.call(host, migration.call, request.command as CallRequest<typeof migration.call>);
     }
     for (const step of reboots === undefined ? steps : [reboots]) {
       const command = step as RemoteCommand;

@@ -5,11 +5,14 @@
  * anything happens.
  */
 import type { HostId } from "@berth/claims";
-import type { AgentNotice, NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
+import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
-import { Requests } from "@berth/p2p/requests";
+import type { RequestOutcome } from "@berth/p2p/requests";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { z } from "zod";
+import { Rpc } from "../core/rpc.ts";
+import type { NoticeHandlers, NoticeOf } from "../core/service.ts";
 import type { AuditEntry } from "../membership/audit-trail.ts";
 
 export type RemoteOutcome =
@@ -54,14 +57,30 @@ const maxPending = 64;
 const burst = 20;
 const perSecond = 2;
 
+/** The peer network has already validated the notices, and checked the sender's role. */
+const calls = {
+  execute: [z.custom<{ command: RemoteCommand; operator: string }>(), z.custom<RemoteOutcome>()],
+} as const;
+
 export class RemoteCommands {
+  readonly handlers: NoticeHandlers;
   readonly #deps: RemoteCommandDependencies;
-  readonly #requests: Requests<Extract<AgentNotice, { kind: "order-answer" }>>;
+  readonly #rpc: Rpc<typeof calls, "order", "order-answer">;
   readonly #tokenBuckets = new Map<HostId, { left: number; readMs: number }>();
 
   constructor(deps: RemoteCommandDependencies) {
     this.#deps = deps;
-    this.#requests = new Requests(deps.channel);
+    const { self, channel, responseTimeoutMs: timeoutMs = responseTimeoutMs } = deps;
+    this.#rpc = new Rpc(self, channel, {
+      calls,
+      notices: ["order", "order-answer"],
+      options: () => ({ timeoutMs }),
+      codec: { encode: (body) => body, decode: (body) => ({ call: "execute", body }) },
+      encodeResponse: (outcome) => (outcome.kind === "refused" ? { refusal: outcome.reason } : {}),
+      decodeOutcome: (outcome, host) => decodeOutcome(outcome, host, timeoutMs),
+    });
+    this.#rpc.register({ execute: (from, { command, operator }) => this.#handleCommand(from, command, operator) });
+    this.handlers = this.#rpc.handlers;
   }
 
   /** Never rejects. */
@@ -72,14 +91,8 @@ export class RemoteCommands {
     return outcome;
   }
 
-  /** The sender's role has already been checked. */
-  take(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "order") void this.#handleCommand(from, notice);
-    if (notice.kind === "order-answer") this.#requests.receive(from, notice);
-  }
-
   stop(): void {
-    this.#requests.abortAll();
+    this.#rpc.stop();
   }
 
   #obstacle(host: HostId): RemoteOutcome | undefined {
@@ -98,41 +111,24 @@ export class RemoteCommands {
   }
 
   async #send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
-    const { record, self, responseTimeoutMs: timeoutMs = responseTimeoutMs } = this.#deps;
-    if (this.#requests.pending >= maxPending)
+    const { record, self } = this.#deps;
+    if (this.#rpc.pending >= maxPending)
       return { kind: "not-recorded", reason: "too many remote commands are waiting for a reply" };
     try {
       await record({ operator, act: `ask ${host} to ${describeCommand(command)}`, reason: `requested on ${self}` });
     } catch (error) {
       return { kind: "not-recorded", reason: reasonOf(error) };
     }
-    const outcome = await this.#requests.send(host, (id) => ({ kind: "order", id, command, operator }), { timeoutMs });
-    if (outcome.kind === "unanswered")
-      return { kind: "unanswered", afterMs: outcome.reason === "timeout" ? timeoutMs : 0 };
-    if (outcome.kind === "response") {
-      const { refusal } = outcome.response;
-      return refusal === undefined ? { kind: "taken" } : { kind: "refused", reason: refusal };
-    }
-    if (outcome.reason === "unsupported") return { kind: "too-old" };
-    if (outcome.reason === "unknown-host") return { kind: "unknown-host" };
-    if (outcome.reason === "not-entitled") return { kind: "not-entitled", who: host };
-    return { kind: "not-reached", heardBy: [] };
+    return this.#rpc.call(host, "execute", { command, operator });
   }
 
-  async #handleCommand(
-    from: HostId,
-    { id, command, operator }: Extract<AgentNotice, { readonly kind: "order" }>,
-  ): Promise<void> {
-    const { channel, log } = this.#deps;
-    if (this.#isRateLimited(from)) {
-      // Rate-limited commands are not logged, because a line for each would flood the log.
-      channel.sendNotice(from, { kind: "order-answer", id, refusal: "too many remote commands from that host" });
-      return;
-    }
+  async #handleCommand(from: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
+    // Rate-limited commands are not logged, because a line for each would flood the log.
+    if (this.#isRateLimited(from)) return { kind: "refused", reason: "too many remote commands from that host" };
     const why = await this.#auditAndExecute(from, command, operator);
     const summary = `${operator} on ${from} asked this host to ${describeCommand(command)}`;
-    log(`${summary}: ${why ?? "accepted"}`, from, why === undefined ? "info" : "warning");
-    channel.sendNotice(from, { kind: "order-answer", id, ...(why === undefined ? {} : { refusal: why }) });
+    this.#deps.log(`${summary}: ${why ?? "accepted"}`, from, why === undefined ? "info" : "warning");
+    return why === undefined ? { kind: "taken" } : { kind: "refused", reason: why };
   }
 
   async #auditAndExecute(from: HostId, command: RemoteCommand, operator: string): Promise<string | undefined> {
@@ -155,6 +151,23 @@ export class RemoteCommands {
     this.#tokenBuckets.set(from, { left: Math.max(0, filled - 1), readMs: now });
     return filled < 1;
   }
+}
+
+function decodeOutcome(
+  outcome: RequestOutcome<NoticeOf<"order-answer">>,
+  host: HostId,
+  timeoutMs: number,
+): RemoteOutcome {
+  if (outcome.kind === "unanswered")
+    return { kind: "unanswered", afterMs: outcome.reason === "timeout" ? timeoutMs : 0 };
+  if (outcome.kind === "response") {
+    const { refusal } = outcome.response;
+    return refusal === undefined ? { kind: "taken" } : { kind: "refused", reason: refusal };
+  }
+  if (outcome.reason === "unsupported") return { kind: "too-old" };
+  if (outcome.reason === "unknown-host") return { kind: "unknown-host" };
+  if (outcome.reason === "not-entitled") return { kind: "not-entitled", who: host };
+  return { kind: "not-reached", heardBy: [] };
 }
 
 export function describeCommand(command: RemoteCommand): string {

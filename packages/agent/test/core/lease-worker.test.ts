@@ -6,19 +6,19 @@ import { LeaseChannelMonitor } from "../../src/status/health/lease-channel-monit
 
 test("reports a crash of the lease thread, after which the protocol loop can still call the worker", async () => {
   const signer = generateKeyPairSync("ed25519").privateKey;
-  const keeper = new LeaseWorker({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
+  const leaseWorker = new LeaseWorker({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
   const logged: unknown[] = [];
   const monitor = new LeaseChannelMonitor({
-    keeper,
+    leaseWorker,
     eventLog: { write: (note: unknown) => logged.push(note) },
   } as unknown as ConstructorParameters<typeof LeaseChannelMonitor>[0]);
-  const failed = once(keeper, "failed");
+  const failed = once(leaseWorker, "failed");
   // Settings without addresses make the thread throw.
-  keeper.configure({} as Parameters<LeaseWorker["configure"]>[0]);
+  leaseWorker.configure({} as Parameters<LeaseWorker["configure"]>[0]);
   await failed;
   expect(logged).toMatchObject([{ code: "LEASE_THREAD_ENDED" }]);
   expect(monitor.state.problems).toEqual([expect.stringContaining("restart the agent")]);
-  keeper.send({ kind: "revoke" });
-  expect(keeper.takeReports()).toEqual([]);
-  await keeper.stop();
+  leaseWorker.send({ kind: "revoke" });
+  expect(leaseWorker.takeReports()).toEqual([]);
+  await leaseWorker.stop();
 });

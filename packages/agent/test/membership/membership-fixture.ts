@@ -8,6 +8,7 @@ import type { FleetHome } from "@berth/p2p/member-document";
 import type { PeerLogLine } from "@berth/p2p/peer-network";
 import { expect } from "vitest";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
+import { ServiceGroup } from "../../src/daemon/service-group.ts";
 import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
 import { invite } from "../../src/membership/invite.ts";
 import { type JoinInit, joinFleet } from "../../src/membership/join-fleet.ts";
@@ -70,7 +71,9 @@ export class MembershipFixture implements AsyncDisposable {
       disk: disk ?? (await diskOf(stateDir)),
       log: { info: write, warn: write, error: write },
     });
-    manager.start();
+    const group = new ServiceGroup([manager]);
+    const unsubscribe = group.listen(network);
+    await group.start();
     const host: RunningHost = {
       stateDir,
       home,
@@ -81,7 +84,8 @@ export class MembershipFixture implements AsyncDisposable {
       peerLog,
       stop: async () => {
         if (!this.#running.delete(host)) return;
-        await manager.stop();
+        unsubscribe();
+        await group.stop();
         await network.stop();
       },
     };

@@ -2,6 +2,7 @@ import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { type RemoteCommandDependencies, RemoteCommands } from "../../src/operations/remote-commands.ts";
+import { deliver } from "../core/host-context.ts";
 
 type SentNotice = { readonly to: string; readonly notice: AgentNotice };
 const queued: SendOutcome = { kind: "queued" };
@@ -29,7 +30,7 @@ function h1(change: Partial<RemoteCommandDependencies> & { readonly sent?: SendO
   const done: RemoteCommand[] = [];
   const records: string[] = [];
   const notes: string[] = [];
-  const exchange = new RemoteCommands({
+  const commands = new RemoteCommands({
     channel: {
       sendNotice: (to, notice) => {
         notices.push({ to, notice });
@@ -50,7 +51,7 @@ function h1(change: Partial<RemoteCommandDependencies> & { readonly sent?: SendO
     nowMs: () => 0,
     ...overrides,
   });
-  return { exchange, told: notices, done, records, notes };
+  return { commands, notices, done, records, notes };
 }
 
 async function idOf(notices: readonly SentNotice[]): Promise<string> {
@@ -68,26 +69,26 @@ const commandNotice = (command: RemoteCommand, id = "0".repeat(32)): AgentNotice
 
 describe("a remote command for another host", () => {
   it("is accepted when that host confirms it, and appears in the event log and the audit trail", async () => {
-    const { exchange, told: notices, records, notes } = h1();
-    const outcome = exchange.send("h2", { kind: "release", guest: "web1", to: "h3" }, "ann");
-    exchange.take("h2", { kind: "order-answer", id: await idOf(notices) });
+    const { commands, notices, records, notes } = h1();
+    const outcome = commands.send("h2", { kind: "release", guest: "web1", to: "h3" }, "ann");
+    deliver(commands, "h2", { kind: "order-answer", id: await idOf(notices) });
     expect(await outcome).toEqual({ kind: "taken" });
     expect(records).toEqual(["ann: ask h2 to release web1 for h3; requested on h1"]);
     expect(notes).toEqual(["ann asked h2 to release web1 for h3: accepted"]);
   });
 
   it("is refused with the other host's reason", async () => {
-    const { exchange, told: notices } = h1();
-    const outcome = exchange.send("h2", { kind: "drain" }, "ann");
-    exchange.take("h2", { kind: "order-answer", id: await idOf(notices), refusal: "it is a witness" });
+    const { commands, notices } = h1();
+    const outcome = commands.send("h2", { kind: "drain" }, "ann");
+    deliver(commands, "h2", { kind: "order-answer", id: await idOf(notices), refusal: "it is a witness" });
     expect(await outcome).toEqual({ kind: "refused", reason: "it is a witness" });
   });
 
   it("ignores responses from a third host or to another command", async () => {
-    const { exchange, told: notices } = h1({ responseTimeoutMs: 20 });
-    const outcome = exchange.send("h2", { kind: "drain" }, "ann");
-    exchange.take("h3", { kind: "order-answer", id: await idOf(notices) });
-    exchange.take("h2", { kind: "order-answer", id: "f".repeat(32) });
+    const { commands, notices } = h1({ responseTimeoutMs: 20 });
+    const outcome = commands.send("h2", { kind: "drain" }, "ann");
+    deliver(commands, "h3", { kind: "order-answer", id: await idOf(notices) });
+    deliver(commands, "h2", { kind: "order-answer", id: "f".repeat(32) });
     expect(await outcome).toEqual({ kind: "unanswered", afterMs: 20 });
   });
 
@@ -102,20 +103,20 @@ describe("a remote command for another host", () => {
     ["h2", { sent: dropped("backlog") }, { kind: "not-reached", heardBy: [] }],
     ["h2", { record: () => Promise.reject(new Error("ENOSPC")) }, { kind: "not-recorded", reason: "ENOSPC" }],
   ])("reports why it cannot be sent to %s: case %#", async (host, change, outcome) => {
-    expect(await h1(change).exchange.send(host, { kind: "drain" }, "ann")).toEqual(outcome);
+    expect(await h1(change).commands.send(host, { kind: "drain" }, "ann")).toEqual(outcome);
   });
 
   it("is not sent if the audit entry cannot be written", async () => {
-    const { exchange, told: notices } = h1({ record: () => Promise.reject(new Error("EROFS")) });
-    await exchange.send("h2", { kind: "drain" }, "ann");
+    const { commands, notices } = h1({ record: () => Promise.reject(new Error("EROFS")) });
+    await commands.send("h2", { kind: "drain" }, "ann");
     expect(notices).toEqual([]);
   });
 });
 
 describe("a remote command from another host", () => {
   it("is audited with its operator and origin, executed and answered", async () => {
-    const { exchange, told: notices, done, records, notes } = h1();
-    exchange.take("h2", commandNotice({ kind: "drain" }));
+    const { commands, notices, done, records, notes } = h1();
+    deliver(commands, "h2", commandNotice({ kind: "drain" }));
     await expect.poll(() => notices).toEqual([{ to: "h2", notice: { kind: "order-answer", id: "0".repeat(32) } }]);
     expect(done).toEqual([{ kind: "drain" }]);
     expect(records).toEqual(["ann: give its guests up (drain); requested on h2"]);
@@ -123,8 +124,8 @@ describe("a remote command from another host", () => {
   });
 
   it("is not executed if the audit entry cannot be written", async () => {
-    const { exchange, told: notices, done } = h1({ record: () => Promise.reject(new Error("ENOSPC")) });
-    exchange.take("h2", commandNotice({ kind: "drain" }));
+    const { commands, notices, done } = h1({ record: () => Promise.reject(new Error("ENOSPC")) });
+    deliver(commands, "h2", commandNotice({ kind: "drain" }));
     await expect
       .poll(() => notices[0]?.notice)
       .toMatchObject({ kind: "order-answer", refusal: "it cannot write the audit trail: ENOSPC" });
@@ -132,8 +133,8 @@ describe("a remote command from another host", () => {
   });
 
   it("is not executed if its sender was removed meanwhile", async () => {
-    const { exchange, told: notices, done } = h1({ peers: () => [] });
-    exchange.take("h2", commandNotice({ kind: "drain" }));
+    const { commands, notices, done } = h1({ peers: () => [] });
+    deliver(commands, "h2", commandNotice({ kind: "drain" }));
     await expect.poll(() => notices[0]?.notice).toMatchObject({ refusal: "h2 is not a member" });
     expect(done).toEqual([]);
   });
@@ -141,13 +142,13 @@ describe("a remote command from another host", () => {
   it("is refused without an audit entry above the sender's rate limit, while other senders are still served", async () => {
     let nowMs = 0;
     const peers = () => [peer("h2"), peer("h3")];
-    const { exchange, told: notices, done, records } = h1({ nowMs: () => nowMs, peers });
-    for (let sent = 0; sent < 30; sent += 1) exchange.take("h2", commandNotice({ kind: "undrain" }));
-    exchange.take("h3", commandNotice({ kind: "undrain" }));
+    const { commands, notices, done, records } = h1({ nowMs: () => nowMs, peers });
+    for (let sent = 0; sent < 30; sent += 1) deliver(commands, "h2", commandNotice({ kind: "undrain" }));
+    deliver(commands, "h3", commandNotice({ kind: "undrain" }));
     await expect.poll(() => notices.length).toBe(31);
     expect([done.length, records.length]).toEqual([21, 21]);
     nowMs = 1_000;
-    for (let sent = 0; sent < 5; sent += 1) exchange.take("h2", commandNotice({ kind: "undrain" }));
+    for (let sent = 0; sent < 5; sent += 1) deliver(commands, "h2", commandNotice({ kind: "undrain" }));
     await expect.poll(() => notices.length).toBe(36);
     expect(done.length).toBe(23);
   });

@@ -1,9 +1,9 @@
 import type { LogEvent } from "@berth/claims";
 import { redact } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
+import type { AgentLog } from "@berth/runtime/process/agent-log";
 import type { AgentEvent } from "./event-file.ts";
 import { EventFile, type StoredEvent } from "./event-file.ts";
-import type { Logger } from "./logger.ts";
 
 /** Number of events kept in memory. @default 10,000: several days of a typical fleet, about 3 MB */
 const eventsMax = 10_000;
@@ -11,7 +11,7 @@ const eventsMax = 10_000;
 const idStep = 1_000;
 
 export interface EventLogInit {
-  readonly log: Logger;
+  readonly log: AgentLog;
   readonly path: string;
   readonly bootId: string;
   readonly bootMs: () => number;

@@ -9,7 +9,7 @@ import { ConsoleSession } from "./console-session.ts";
 
 export interface ConsoleServerDependencies {
   readonly self: HostId;
-  readonly remoteOrders: boolean;
+  readonly acceptsRemoteCommands: boolean;
   owns(guest: GuestId): boolean;
   /** @throws AgentError if the guest's state is unknown */
   isActive(guest: GuestId): boolean;
@@ -41,14 +41,14 @@ export class ConsoleServer {
 
   /** Opens a session. No device is opened or taken over before the audit entry is on disk. @throws AgentError */
   async open(from: HostId, request: ConsoleRequest<"open">): Promise<ConsoleReply<"open">> {
-    const { self, remoteOrders, audit, idleMs = consoleLimits.idleMs } = this.#deps;
+    const { self, acceptsRemoteCommands, audit, idleMs = consoleLimits.idleMs } = this.#deps;
     const { guest, operator, device = "serial", force = false, replaces = "" } = request;
     const [act, reason] = [attachAction(request), `requested on ${from}`];
     const refused = (error: unknown) => {
       audit({ operator, act: `refused: ${act}`, reason: `${reason}: ${reasonOf(error)}` }).catch(() => {});
       return error;
     };
-    if (from !== self && !remoteOrders) {
+    if (from !== self && !acceptsRemoteCommands) {
       const message = `${self} accepts no remote commands (remote_orders: false in its configuration)`;
       throw refused(new AgentError("NOT_AUTHORISED", message, { remedy: `run it on ${self}` }));
     }

@@ -1,9 +1,10 @@
 /** Console calls travel as notices, which have lower priority than votes. Heartbeats use a separate stream. */
 import type { GuestId, HostId } from "@berth/claims";
 import { openGuestConsole } from "@berth/drivers/driver-table";
-import { Requests } from "@berth/p2p/requests";
+import type { RequestOutcome } from "@berth/p2p/requests";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import { Rpc } from "../../core/rpc.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";
 import { type AuditEntry, appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { HostHypervisors } from "../host-hypervisors.ts";
@@ -32,32 +33,61 @@ const openBytes = 64 * 1024;
 const forwardedCodes: readonly AgentErrorCode[] = ["NOT_AUTHORISED", "OPERATION_INVALID", "REFUSED"];
 
 export class Consoles implements Service {
-  readonly handlers: NoticeHandlers = {
-    "console-call": (from, notice) => void this.#reply(from, notice),
-    "console-answer": (from, notice) => this.#requests.receive(from, notice),
-  };
+  readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
   readonly #server: ConsoleServer;
-  readonly #requests: Requests<NoticeOf<"console-answer">>;
+  readonly #rpc: Rpc<typeof consoleCalls, "console-call", "console-answer">;
   readonly #pacer = new Pacer(consoleLimits.bytesPerSecond);
   readonly #calls = { sent: 0, served: 0 };
 
   constructor(deps: Dependencies) {
     const { home, agent, config, ownership, hypervisors, network } = deps;
     this.#deps = deps;
-    this.#requests = new Requests(network);
     this.#server = new ConsoleServer({
       self: home.self,
-      remoteOrders: agent.remoteOrders,
+      acceptsRemoteCommands: agent.remoteOrders,
       owns: (guest) => ownership.owns(guest),
       isActive: (guest) => this.#isActive(guest),
       open: (request) => openGuestConsole(hypervisors.uriOf(request.guest), request, config),
       audit: (entry) => this.#audit(entry),
     });
+    this.#rpc = new Rpc(home.self, network, {
+      calls: consoleCalls,
+      notices: ["console-call", "console-answer"],
+      options: () => ({ timeoutMs, endOnPeerDown: network }),
+      encodeResponse: (body) => ({ body }),
+      encodeError(error) {
+        const { code = "OPERATION_FAILED", remedy } = error instanceof AgentError ? error : {};
+        return { body: null, failure: { code, message: reasonOf(error).slice(0, 1_000), ...(remedy && { remedy }) } };
+      },
+      decodeOutcome: (outcome, host) => this.#decodeOutcome(outcome, host),
+      invalid: (part, call, sender) =>
+        part === "request"
+          ? new AgentError("OPERATION_INVALID", `invalid console request (${call})`)
+          : new AgentError("OPERATION_FAILED", `${sender} sent an invalid reply to ${call}`),
+      // Local clients are rate-limited too, because they load the same event loop.
+      intercept: (from, call, serve) =>
+        this.#counted("served", async () => {
+          if (call !== "read") await this.#pacer.wait(call === "open" ? openBytes : 0);
+          this.#authorize(from);
+          return serve();
+        }),
+    });
+    this.#rpc.register({
+      open: (from, request) => this.#server.open(from, request),
+      read: async (from, request) => {
+        const reply = await this.#server.read(from, request);
+        await this.#pacer.wait(Buffer.byteLength(reply.data, "base64"));
+        return reply;
+      },
+      write: (from, request) => this.#server.write(from, request),
+      close: (from, request) => this.#server.close(from, request),
+    });
+    this.handlers = this.#rpc.handlers;
   }
 
   stop(): void {
-    this.#requests.abortAll();
+    this.#rpc.stop();
     this.#server.stop();
   }
 
@@ -80,58 +110,32 @@ export class Consoles implements Service {
     call: Call,
     body: ConsoleRequest<Call>,
   ): Promise<ConsoleReply<Call>> {
-    const { self } = this.#deps.home;
-    this.#authorize(self);
-    const reply = await (host === self
-      ? this.#serve(self, call, body)
-      : this.#counted("sent", () => this.#send(host, call, body)));
-    const parsed = consoleCalls[call][1].safeParse(reply);
-    if (!parsed.success) throw new AgentError("OPERATION_FAILED", `${host} sent an invalid reply to ${call}`);
-    return parsed.data as ConsoleReply<Call>;
+    const { home, network } = this.#deps;
+    this.#authorize(home.self);
+    if (host === home.self) return this.#rpc.call(host, call, body);
+    return this.#counted("sent", async () => {
+      await this.#pacer.wait(0);
+      const isUp = network.members().some(({ member, state }) => member.hostId === host && state === "up");
+      if (!isUp) throw this.#unreachable(host);
+      return this.#rpc.call(host, call, body);
+    });
   }
 
-  async #send(host: HostId, call: ConsoleCall, body: object): Promise<unknown> {
-    const { network, home } = this.#deps;
-    await this.#pacer.wait(0);
-    const isUp = network.members().some(({ member, state }) => member.hostId === host && state === "up");
-    const notice = (id: string) => ({ kind: "console-call", id, call, body }) as const;
-    const outcome = isUp ? await this.#requests.send(host, notice, { timeoutMs, endOnPeerDown: network }) : undefined;
-    if (outcome?.kind === "response") {
-      const { failure, body: reply } = outcome.response;
-      if (failure === undefined) return reply;
+  #decodeOutcome(outcome: RequestOutcome<NoticeOf<"console-answer">>, host: HostId): unknown {
+    if (outcome.kind === "response") {
+      const { failure, body } = outcome.response;
+      if (failure === undefined) return body;
       const code = forwardedCodes.find((known) => known === failure.code) ?? "OPERATION_FAILED";
       throw new AgentError(code, failure.message, failure.remedy === undefined ? {} : { remedy: failure.remedy });
     }
-    if (outcome?.reason === "unsupported") {
-      const remedy = `upgrade it, or run \`virsh console\` on ${host}`;
-      throw new AgentError("OPERATION_INVALID", `the release on ${host} is too old to serve consoles`, { remedy });
-    }
+    if (outcome.reason !== "unsupported") throw this.#unreachable(host);
+    const remedy = `upgrade it, or run \`virsh console\` on ${host}`;
+    throw new AgentError("OPERATION_INVALID", `the release on ${host} is too old to serve consoles`, { remedy });
+  }
+
+  #unreachable(host: HostId): AgentError {
     const remedy = `see \`berth peers\`, or run the command on ${host} itself`;
-    throw new AgentError("AGENT_UNREACHABLE", `${host} cannot be reached from ${home.self}`, { remedy });
-  }
-
-  async #reply(from: HostId, { id, call, body }: NoticeOf<"console-call">): Promise<void> {
-    const result = await this.#serve(from, call, body).then(
-      (reply) => ({ body: reply }),
-      (error: unknown) => {
-        const { code = "OPERATION_FAILED", remedy } = error instanceof AgentError ? error : {};
-        return { body: null, failure: { code, message: reasonOf(error).slice(0, 1_000), ...(remedy && { remedy }) } };
-      },
-    );
-    this.#deps.network.sendNotice(from, { kind: "console-answer", id, ...result });
-  }
-
-  /** Local clients are rate-limited too, because they load the same event loop. */
-  #serve(from: HostId, call: ConsoleCall, body: unknown): Promise<object> {
-    return this.#counted("served", async () => {
-      if (call !== "read") await this.#pacer.wait(call === "open" ? openBytes : 0);
-      this.#authorize(from);
-      const parsed = consoleCalls[call][0].safeParse(body);
-      if (!parsed.success) throw new AgentError("OPERATION_INVALID", `invalid console request (${call})`);
-      const reply = await this.#server[call](from, parsed.data as never);
-      if ("data" in reply) await this.#pacer.wait(Buffer.byteLength(reply.data, "base64"));
-      return reply;
-    });
+    return new AgentError("AGENT_UNREACHABLE", `${host} cannot be reached from ${this.#deps.home.self}`, { remedy });
   }
 
   async #counted<Result>(kind: "sent" | "served", work: () => Promise<Result>): Promise<Result> {

@@ -85,11 +85,11 @@ export class Arrival {
 
   /** Called about once a second, because the source's last call may be lost or its agent may have restarted. */
   async poll(): Promise<void> {
-    const { ownership, links, exchange } = this.#context;
+    const { ownership, links, rpc } = this.#context;
     const view = ownership.guest(this.guest);
     const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
     if (!isWanted || !links.isUp(this.from)) return this.end(false);
-    const outcome = await exchange.ask(this.from, "outcome", { id: this.id }).catch(() => undefined);
+    const outcome = await rpc.call(this.from, "outcome", { id: this.id }).catch(() => undefined);
     if (outcome !== undefined && outcome.guest !== "moving") await this.end(false);
   }
 

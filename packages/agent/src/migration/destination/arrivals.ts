@@ -63,7 +63,7 @@ export class Arrivals {
   async admitManual(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {
-      await this.#context.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
+      await this.#context.rpc.call(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
       await acquireDisks();
       this.#unstarted.add(arrival);
     } catch (error) {

@@ -20,7 +20,7 @@ async function settleOriginals(context: MigrationContext, entry: DiskEntry): Pro
 }
 
 async function settleCopies(
-  { exchange, ledger, ownership, eventLog, self }: MigrationContext,
+  { rpc, ledger, ownership, eventLog, self }: MigrationContext,
   entry: DiskEntry,
 ): Promise<void> {
   const { guest, peer, id, ticket } = entry;
@@ -32,7 +32,7 @@ async function settleCopies(
   };
   const isConfirmed = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
   if (isConfirmed || (await existing(entry.paths)).size === 0) return close();
-  const outcome = await exchange.ask(peer, "outcome", { id });
+  const outcome = await rpc.call(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];
   await close();

@@ -70,13 +70,13 @@ export class FleetLinks {
   }
 
   /** Tests the link to a host, to detect a firewall before any guest is affected. */
-  testLink(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
-    return cachedTrial(this.#trials, to, () => this.#try(to, exchange));
+  testLink(to: HostId, rpc: MigrationRpc): Promise<Obstacle | undefined> {
+    return cachedTrial(this.#trials, to, () => this.#try(to, rpc));
   }
 
   /** Tests the direct transport to a host. @returns the reason, if any, why it cannot be used */
-  tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
-    return cachedTrial(this.#directTrials, to, () => this.#tryDirect(to, exchange));
+  tryDirect(to: HostId, rpc: MigrationRpc): Promise<string | undefined> {
+    return cachedTrial(this.#directTrials, to, () => this.#tryDirect(to, rpc));
   }
 
   /** May be called repeatedly, because the hypervisor may open a direct stream afterwards. Never rejects. */
@@ -93,25 +93,25 @@ export class FleetLinks {
     void this.direct.closeAll();
   }
 
-  async #tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
+  async #tryDirect(to: HostId, rpc: MigrationRpc): Promise<string | undefined> {
     const id = randomId();
-    const endpoint = await exchange.ask(to, "knockDirect", { id }).catch(reasonOf);
+    const endpoint = await rpc.call(to, "knockDirect", { id }).catch(reasonOf);
     if (typeof endpoint === "string") return endpoint;
     const failure = await this.direct.probe(endpoint).then(() => undefined, reasonOf);
-    await exchange.ask(to, "drop", { id });
+    await rpc.call(to, "drop", { id });
     return (
       failure &&
       `port ${endpoint.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
     );
   }
 
-  async #try(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
+  async #try(to: HostId, rpc: MigrationRpc): Promise<Obstacle | undefined> {
     const id = randomId();
-    const endpoint = await exchange.ask(to, "knock", { id });
+    const endpoint = await rpc.call(to, "knock", { id });
     const failure = await this.dial(id, to, endpoint, {}).then(() => undefined, reasonOf);
     await this.close(id);
     // This throws if the whole host is down, so that an outage is not taken for a firewall, which restarts the guest.
-    await exchange.ask(to, "drop", { id });
+    await rpc.call(to, "drop", { id });
     if (failure === undefined) return undefined;
     return {
       why: `port ${endpoint.port} of ${to} is unreachable (${failure})`,

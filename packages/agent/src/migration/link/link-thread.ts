@@ -17,14 +17,14 @@ export interface LinkReply {
 const ends = new LinkEnds(workerData as KeyObject);
 const mutex = new Semaphore(1);
 
-function execute(order: LinkCommand): Promise<unknown> {
-  if (order.kind === "close") return mutex.run(async () => ends.close(order.id));
-  const { kind, passage, place } = order;
+function execute(command: LinkCommand): Promise<unknown> {
+  if (command.kind === "close") return mutex.run(async () => ends.close(command.id));
+  const { kind, passage, place } = command;
   return kind === "dial" ? ends.dial(passage, place) : mutex.run(() => ends.admit(passage, place));
 }
 
-parentPort?.on("message", ({ number, order }: { number: number; order: LinkCommand }) => {
-  execute(order).then(
+parentPort?.on("message", ({ number, command }: { number: number; command: LinkCommand }) => {
+  execute(command).then(
     (port) => parentPort?.postMessage({ number, port }),
     (error: unknown) => parentPort?.postMessage({ number, failure: reasonOf(error) }),
   );

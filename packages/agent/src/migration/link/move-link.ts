@@ -47,11 +47,11 @@ export class MoveLink {
     for (const [number, settle] of this.#waiting) settle({ number, failure });
   }
 
-  async #send(order: LinkCommand): Promise<number> {
+  async #send(command: LinkCommand): Promise<number> {
     clearTimeout(this.#linger);
     this.#thread ??= this.#start();
     const number = this.#nextNumber++;
-    this.#thread.postMessage({ number, order });
+    this.#thread.postMessage({ number, command });
     const { port = 0, failure } = await new Promise<LinkReply>((resolve) => this.#waiting.set(number, resolve));
     this.#waiting.delete(number);
     if (failure !== undefined) throw new AgentError("OPERATION_FAILED", failure);

@@ -24,14 +24,14 @@ export async function directOffer(
 }
 
 export async function chooseTransport(
-  { links, exchange, self }: MigrationContext,
+  { links, rpc, self }: MigrationContext,
   to: HostId,
   { here, there }: Readonly<Record<"here" | "there", DirectOffer | undefined>>,
 ): Promise<Transport> {
   if (here === undefined || there === undefined) return { kind: "relay" };
   if (here.obstacle !== undefined) return { kind: "relay", why: `${self} ${here.obstacle}` };
   if (there.obstacle !== undefined) return { kind: "relay", why: `${to} ${there.obstacle}` };
-  const why = await links.tryDirect(to, exchange);
+  const why = await links.tryDirect(to, rpc);
   return why === undefined ? { kind: "direct", here, there } : { kind: "relay", why };
 }
 

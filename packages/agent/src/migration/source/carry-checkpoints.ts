@@ -32,9 +32,9 @@ export async function readCheckpoints(
     let broken = 0;
     try {
       // Needed even if the guest has no checkpoints: those from its last stay there may have been deleted since.
-      await context.exchange.ask(to, "forgetCheckpoints", { id });
+      await context.rpc.call(to, "forgetCheckpoints", { id });
       for (const xml of texts)
-        if (!(await context.exchange.ask(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
+        if (!(await context.rpc.call(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
     } catch (error) {
       // The checkpoints stay on this host, so that an operator can redefine them manually.
       if (texts.length > 0) notCarried(error);

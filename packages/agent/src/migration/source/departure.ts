@@ -113,7 +113,7 @@ export class Departure {
     );
     await context.links.close(id);
     // Either step may fail: the destination also polls for the outcome, and the next tick settles the disks.
-    if (!this.#hasLeft) context.exchange.ask(to, "drop", { id }).catch(() => {});
+    if (!this.#hasLeft) context.rpc.call(to, "drop", { id }).catch(() => {});
     if (this.#disks !== undefined) await settleDisks(context, this.#disks).catch(() => {});
     if (failure === undefined) return this.updateStatus({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
     const [reason, boots] = [reasonOf(failure), failure instanceof MustBoot];

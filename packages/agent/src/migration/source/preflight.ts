@@ -27,7 +27,7 @@ export async function preflight(
   guest: GuestId,
   to: HostId,
 ): Promise<MigrationMethod> {
-  const { links, exchange, self } = context;
+  const { links, rpc, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   const isOlder = !links.supportsMigration(to);
   // Do not access storage again that is known to hang at the destination.
@@ -41,7 +41,7 @@ export async function preflight(
     };
   const running = await mover.describe();
   const disks = await offeredDisks(running.disks);
-  const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
+  const there = await rpc.call(to, "examine", { guest, xml: running.xml, disks });
   if (there.refusal !== undefined) throw new AgentError("OPERATION_INVALID", there.refusal);
   const copied = disks.filter(({ target }) => there.copied.includes(target));
   // libvirt would block the next query until the running migration ends.
@@ -53,7 +53,7 @@ export async function preflight(
     (await mover.sourceObstacle()) ??
     on(to, there.obstacle) ??
     on(self, await directoryObstacle(copied)) ??
-    (await links.testLink(to, exchange));
+    (await links.testLink(to, rpc));
   if (obstacle === undefined) {
     const offers = { here: await directOffer(context, mover), there: there.direct };
     return { how: "live", running, disks, copied, transport: await chooseTransport(context, to, offers) };

@@ -53,7 +53,7 @@ export async function sendGuest(
     xml: sending.xml,
     cookie: sending.cookie,
   };
-  const { ticket, cookie, door: endpoint, direct } = await context.exchange.ask(to, "prepare", offer, signal);
+  const { ticket, cookie, door: endpoint, direct } = await context.rpc.call(to, "prepare", offer, signal);
   if ((direct === undefined) !== (terms.direct === undefined))
     throw new AgentError("OPERATION_FAILED", `${to} did not accept the ${method.transport.kind} transport: try again`);
   if (direct !== undefined) context.links.direct.track(id, direct);
@@ -66,7 +66,7 @@ export async function sendGuest(
   void supervise(departure, { mover, sending, postCopyAfter, maxPauseMs: terms.maxPauseMs }, watch.signal);
   const sent = await sending.send(cookie, direct).finally(() => watch.abort());
   try {
-    const last = await context.exchange.ask(to, "finish", { id, ...sent }, signal);
+    const last = await context.rpc.call(to, "finish", { id, ...sent }, signal);
     await departure.handOver(ticket);
     await delay(handOverMs);
     await sending
@@ -162,7 +162,7 @@ async function awaitPostCopy(
     const progress = await mover.progress().catch(() => undefined);
     const reading = progress && tracker.read(progress, performance.now());
     departure.updateStatus({ ...reading?.item, phase: "post-copy" });
-    const response = await context.exchange.ask(to, "landed", { id }).catch(() => undefined);
+    const response = await context.rpc.call(to, "landed", { id }).catch(() => undefined);
     if (response?.cookie !== undefined) return response.cookie;
     if (response?.over === true || reading?.hopeless !== undefined || (await sending.isPostCopyBroken())) break;
   }

@@ -12,7 +12,7 @@ import type { Service } from "../../core/service.ts";
 import { peersOf } from "../../membership/member-readings.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network" | "eventLog"> {
-  readonly keeper: LeaseWorker;
+  readonly leaseWorker: LeaseWorker;
   readonly membership: Membership;
   readonly protocol: Pick<ProtocolLoop, "config">;
 }
@@ -42,11 +42,11 @@ export class LeaseChannelMonitor implements Service {
   #loggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: Dependencies) {
-    const { keeper, eventLog } = dependencies;
+    const { leaseWorker, eventLog } = dependencies;
     this.#deps = dependencies;
-    keeper.on("channel", (event) => this.#onChannel(event));
-    keeper.on("extended", () => this.#onExtended());
-    keeper.on("failed", (error) => {
+    leaseWorker.on("channel", (event) => this.#onChannel(event));
+    leaseWorker.on("extended", () => this.#onExtended());
+    leaseWorker.on("failed", (error) => {
       this.#failure = `the lease thread has ended: ${reasonOf(error)}; restart the agent`;
       eventLog.write({ level: "warning", code: "LEASE_THREAD_ENDED", text: this.#failure });
     });
@@ -83,7 +83,7 @@ export class LeaseChannelMonitor implements Service {
   }
 
   async #update(): Promise<void> {
-    const { home, agent, network, membership, keeper } = this.#deps;
+    const { home, agent, network, membership, leaseWorker } = this.#deps;
     const configured = agent.listen.length > 0 ? agent.listen : home.listen;
     const own = configured.some((address) => address.endsWith("/0")) ? network.addresses : configured;
     const members = peersOf(membership.members.members, agent.peerAddresses).filter(
@@ -98,7 +98,7 @@ export class LeaseChannelMonitor implements Service {
     }
     const peers = this.#changedPeers(members);
     this.#listenProblems.clear();
-    keeper.configure({ ...(peers && { peers }), listen: this.#resolved(own), probe: this.#toProbe(voters) });
+    leaseWorker.configure({ ...(peers && { peers }), listen: this.#resolved(own), probe: this.#toProbe(voters) });
   }
 
   #resolved(addresses: readonly string[]): readonly Endpoint[] {

@@ -16,7 +16,7 @@ import type { LeaseChannelMonitor } from "./lease-channel-monitor.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network"> {
   readonly membership: Membership;
-  readonly moves: Pick<MigrationService, "exchange" | "handlePortChecks">;
+  readonly moves: Pick<MigrationService, "rpc">;
   readonly leaseChannel: Pick<LeaseChannelMonitor, "blocked">;
 }
 
@@ -57,7 +57,7 @@ export class PortMonitor implements Service {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
-    dependencies.moves.handlePortChecks((from) => this.#probeFor(from));
+    dependencies.moves.rpc.register({ probePorts: (from) => this.#probeFor(from) });
   }
 
   get faults(): readonly PortFault[] {
@@ -96,7 +96,7 @@ export class PortMonitor implements Service {
         const { hostId } = peer.member;
         const probes = await this.#probe(peer);
         // Sent after the probes, so that a response proves that the peer was alive during them.
-        const response = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
+        const response = await this.#deps.moves.rpc.call(hostId, "probePorts", {}).catch(unanswered);
         if (response === undefined && peer.state === "up") return { faults: [] };
         const inbound = (response?.faults ?? []).map((fault) => ({
           ...fault,
@@ -148,12 +148,12 @@ export class PortMonitor implements Service {
 
   /** The requesting peer opens its migration port for this, so that a firewall's forged reset is detected too. */
   async #probeFor(host: HostId) {
-    const { exchange } = this.#deps.moves;
+    const { rpc } = this.#deps.moves;
     const peer = this.#peer(host);
     const endpoints = peer === undefined ? [] : await endpointsOfPeer(peer);
     if (peer === undefined || endpoints.length === 0) return { isProbed: false, faults: [] };
     const id = randomId();
-    const migration = this.#canMigrate(peer) ? await exchange.ask(host, "knock", { id }).catch(unanswered) : undefined;
+    const migration = this.#canMigrate(peer) ? await rpc.call(host, "knock", { id }).catch(unanswered) : undefined;
     const listed = endpoints.filter(
       ({ ip }) => migration !== undefined && (migration.address === "" || migration.address === ip),
     );
@@ -163,7 +163,7 @@ export class PortMonitor implements Service {
       probeAs("migration", atPort(listed, migration?.port ?? 0)),
       probeAs("join", joins),
     ]);
-    if (migration !== undefined) await exchange.ask(host, "drop", { id }).catch(unanswered);
+    if (migration !== undefined) await rpc.call(host, "drop", { id }).catch(unanswered);
     const faults = probes.flat().flatMap(({ outcome, ...port }) => {
       const diagnosis = diagnosePort(host, port, { outcome, isHostUp: true, isListening: port.purpose !== "join" });
       return diagnosis === undefined || (port.purpose === "join" && !diagnosis.isFirewall)

@@ -12,7 +12,7 @@ function setUp(changes: Partial<ConsoleServerDependencies> = {}) {
   const seen = { streams: [] as Duplex[], printedBytes: 0, acts: [] as string[], owns: true };
   server = new ConsoleServer({
     self: "h1",
-    remoteOrders: true,
+    acceptsRemoteCommands: true,
     owns: () => seen.owns,
     isActive: () => true,
     audit: async ({ act }) => void seen.acts.push(act),
