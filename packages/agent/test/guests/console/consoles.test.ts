@@ -28,3 +28,47 @@ it("refuses observers and former members before checking the guest", async () =>
   for (const from of ["h3", "removed"])
     expect(await responseTo(from)).toMatchObject({ body: null, failure: { code: "NOT_AUTHORISED" } });
 });
+
+/** Returns h2's consoles, connected to those of h1, which owns no guest. */
+function connectedCaller({ state = "up", isSupported = true } = {}): Consoles {
+  const members = ["h1", "h2"].map((hostId) => ({ hostId, role: "voter" }));
+  const hosts = new Map<string, Consoles>();
+  for (const { hostId } of members) {
+    const network = {
+      members: () => members.map((member) => ({ member, state })),
+      onPeerDown: () => () => {},
+      sendNotice(to: string, notice: Parameters<typeof deliver>[2]) {
+        if (!isSupported) return { kind: "dropped", reason: "unsupported" };
+        deliver(hosts.get(to), hostId, notice);
+        return { kind: "queued" };
+      },
+    };
+    const dependencies = {
+      ...hostContext(hostId),
+      network,
+      agent: { remoteOrders: true },
+      membership: { members: { members } },
+      ownership: { owns: () => false },
+    };
+    hosts.set(hostId, new Consoles(dependencies as unknown as ConstructorParameters<typeof Consoles>[0]));
+  }
+  return hosts.get("h2") as Consoles;
+}
+
+const session = "0".repeat(32);
+
+it.each(["h1", "h2"])("returns the replies and errors of %s to a caller on h2", async (host) => {
+  const caller = connectedCaller();
+  expect(await caller.call(host, "read", { session })).toEqual({ data: "", end: { reason: "expired" } });
+  expect(await caller.call(host, "write", { session, data: "" })).toEqual({ accepted: false });
+  expect(await caller.call(host, "close", { session })).toEqual({});
+  const invalid = { code: "OPERATION_INVALID", message: "invalid console request (read)" };
+  await expect(caller.call(host, "read", { session: "short" })).rejects.toMatchObject(invalid);
+});
+
+it.each([
+  [{ state: "down" }, "AGENT_UNREACHABLE"],
+  [{ isSupported: false }, "OPERATION_INVALID"],
+])("fails a call to a host that is down or too old: %j", async (peer, code) => {
+  await expect(connectedCaller(peer).call("h1", "close", { session })).rejects.toMatchObject({ code });
+});
