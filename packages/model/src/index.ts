@@ -9,3 +9,4 @@ export * from "./ownership.ts";
 export * from "./redaction.ts";
 export * from "./shell-words.ts";
 export * from "./source-position.ts";
+export * from "./units.ts";

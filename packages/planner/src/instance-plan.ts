@@ -4,7 +4,7 @@
  * An instance's type can change while it is stopped. Berth changes nothing else, so other differences are reported as
  * pending. An instance is never replaced automatically, because its disk would be left behind.
  */
-import type { ObservedDomain } from "@berth/model";
+import { formatCount, type ObservedDomain } from "@berth/model";
 import { definitionUnavailable } from "./guest-comparison.ts";
 import type { GuestIntent } from "./guest-intent.ts";
 import { instanceDifferences } from "./instance-differences.ts";
@@ -73,7 +73,7 @@ function instanceText(request: InstanceRequest): string {
 }
 
 function sizeText({ cpus, memoryKib }: RequestedSize): string {
-  return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
+  return `${formatCount(cpus, "CPU")} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }
 
 function changes(

@@ -17,7 +17,7 @@ import {
   portableNetwork,
   writeXml,
 } from "@berth/domain-xml";
-import type { NetworkPromise, ObservedNetwork } from "@berth/model";
+import { formatCount, type NetworkPromise, type ObservedNetwork } from "@berth/model";
 import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { describeDifference } from "./difference-text.ts";
@@ -205,7 +205,7 @@ function connectionsOf(name: string, context: NetworkContext): number {
 }
 
 function stillUsed(connections: number): PendingChange {
-  const what = `inactive wanted, ${connections} ${connections === 1 ? "interface" : "interfaces"} on it now`;
+  const what = `inactive wanted, ${formatCount(connections, "interface")} on it now`;
   return { what, why: "guests that have not left yet would lose it", tag: "network cut" };
 }
 

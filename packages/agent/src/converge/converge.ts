@@ -2,14 +2,14 @@ import { join } from "node:path";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { XmlResults } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { type GuestType, guestTypes, type Observation, type Outcome } from "@berth/model";
+import { type GuestType, guestTypes, type Observation } from "@berth/model";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { hasErrors, loadPolicy } from "../policy/policy-load.ts";
 import { PolicyMemo } from "../policy/policy-memo.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import { Pass } from "./pass.ts";
 import type { PassEvent } from "./pass-event.ts";
-import type { FailureReport, PassReport, PromiseReport } from "./pass-report.ts";
+import { countOutcomes, type FailureReport, type PassReport } from "./pass-report.ts";
 import { failureOf } from "./plan-execution.ts";
 import { PromiseLocks } from "./promise-locks.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
@@ -130,10 +130,4 @@ export class BerthHost implements AsyncDisposable {
     if (dryRun === true || ignoreLocks === true) return undefined;
     return new PromiseLocks(join(this.#config.stateDir, "promise-locks.json"), () => Math.floor(Date.now() / 1000));
   }
-}
-
-function countOutcomes(reports: readonly PromiseReport[]): Record<Outcome, number> {
-  const counts = { kept: 0, repaired: 0, failed: 0, denied: 0, skipped: 0 };
-  for (const { outcome } of reports) counts[outcome] += 1;
-  return counts;
 }

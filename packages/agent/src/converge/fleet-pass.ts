@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import type { GuestId, GuestView, HostView } from "@berth/claims";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { type EnvironmentPromise, hypervisorOf, isManagedType, type Outcome, type Ownership } from "@berth/model";
+import { type EnvironmentPromise, hypervisorOf, isManagedType, type Ownership } from "@berth/model";
 import type { PromisePlan, Step } from "@berth/planner";
 import { dependenciesOf } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -19,7 +19,7 @@ import { ConnectionCaches } from "./connection-caches.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { networksInUse } from "./networks-in-use.ts";
 import { Pass } from "./pass.ts";
-import type { PassReport, PromiseReport } from "./pass-report.ts";
+import { countOutcomes, type PassReport, type PromiseReport } from "./pass-report.ts";
 import { PromiseLocks } from "./promise-locks.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
@@ -245,10 +245,4 @@ function withReason(report: PromiseReport, view: GuestView | undefined): Promise
   if (problem !== undefined) return { ...report, outcome: "failed", reason: problem };
   const needsNone = report.kind === "network" || report.reason !== "" || view === undefined;
   return needsNone ? report : { ...report, reason: view.reason };
-}
-
-function countOutcomes(reports: readonly PromiseReport[]): Record<Outcome, number> {
-  const counts = { kept: 0, repaired: 0, failed: 0, denied: 0, skipped: 0 };
-  for (const { outcome } of reports) counts[outcome] += 1;
-  return counts;
 }

@@ -5,7 +5,7 @@
  */
 import { attributeOf, parseXml } from "@berth/domain-xml";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { type EnvironmentPromise, hypervisorOf, isManagedType } from "@berth/model";
+import { type EnvironmentPromise, formatCount, hypervisorOf, isManagedType } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 
 /** Describes what is attached to each network to be stopped or deleted. Omits unused networks and never rejects. */
@@ -33,7 +33,7 @@ async function describeUsage(
     if (reason !== undefined) return `the guests that use it are unknown: ${reason}`;
     const xml = parseXml(texts.get(name) ?? "");
     const interfaces = xml.ok ? Number(attributeOf(xml.root, "connections") ?? 0) : 0;
-    return interfaces === 0 ? undefined : `${interfaces} ${interfaces === 1 ? "interface" : "interfaces"} on it now`;
+    return interfaces === 0 ? undefined : `${formatCount(interfaces, "interface")} on it now`;
   } catch (error) {
     return `the guests that use it are unknown: ${reasonOf(error)}`;
   }

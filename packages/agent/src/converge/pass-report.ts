@@ -72,3 +72,9 @@ export function failedPromises(report: PassReport | undefined): FailedPromise[] 
       : [],
   );
 }
+
+export function countOutcomes(reports: readonly PromiseReport[]): Record<Outcome, number> {
+  const counts = { kept: 0, repaired: 0, failed: 0, denied: 0, skipped: 0 };
+  for (const { outcome } of reports) counts[outcome] += 1;
+  return counts;
+}

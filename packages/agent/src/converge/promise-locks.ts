@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { EnvironmentPromise } from "@berth/model";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
-import { acquireFileLock } from "@berth/runtime/state/file-lock";
+import { acquireFileLock, isAlive } from "@berth/runtime/state/file-lock";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { makeStateDirectory, stateFileError } from "@berth/runtime/state/state-directory";
 
@@ -115,13 +115,4 @@ function whyHeld(promise: EnvironmentPromise, entry: LockEntry, now: number): st
 function lockKey(promise: EnvironmentPromise): string {
   const { position: _, hostHolds: __, ...content } = promise;
   return createHash("sha1").update(JSON.stringify(content)).digest("base64");
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
 }

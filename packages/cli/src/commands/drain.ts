@@ -1,5 +1,6 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
+import { formatCount } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
@@ -13,7 +14,6 @@ import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-op
 import { MoveProgress } from "../migration/move-progress.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { formatCount } from "../output/units.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly bootAfter?: string;

@@ -1,5 +1,6 @@
 import { chownSync, readdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { formatCount } from "@berth/model";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
@@ -8,7 +9,6 @@ import { exitCodes } from "../core/exit-code.ts";
 import type { Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, wantsData } from "../output/outcomes.ts";
-import { formatCount } from "../output/units.ts";
 import { renderDiagnostics } from "../policy/findings.ts";
 
 interface Options extends OutcomeOptions {

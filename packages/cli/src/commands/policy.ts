@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import type { HostRollout } from "@berth/agent/policy/rollout/rollout-states";
+import { formatCount } from "@berth/model";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { type Command, Option } from "commander";
 import { connect } from "../core/agent-session.ts";
@@ -17,7 +18,6 @@ import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { formatCount } from "../output/units.ts";
 import { refuseErrors } from "../policy/findings.ts";
 import { confirmPush, type PreviewOptions, showPush } from "../policy/push-preview.ts";
 

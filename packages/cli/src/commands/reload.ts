@@ -1,4 +1,5 @@
 import type { PolicyItem } from "@berth/agent/status/items/status-items";
+import { formatCount } from "@berth/model";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { exitCodes } from "../core/exit-code.ts";
@@ -6,7 +7,6 @@ import { requesterName } from "../core/operation.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
-import { formatCount } from "../output/units.ts";
 
 export function define(command: Command, session: Session): void {
   addAgentOptions(addOutputOptions(command))

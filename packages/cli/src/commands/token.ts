@@ -1,4 +1,5 @@
 import type { TokenRecord, TokenState } from "@berth/agent/membership/token-store";
+import { formatDuration } from "@berth/model";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
 import { addOutputOptions, choiceOption, outputChoice } from "../core/options.ts";
@@ -9,7 +10,6 @@ import { recordDone } from "../membership/preconditions.ts";
 import { noteTokens, tokenDetails } from "../membership/token-text.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { formatDuration } from "../output/units.ts";
 
 interface CreateOptions extends FleetOptions, OutcomeOptions {
   readonly ttl: string;

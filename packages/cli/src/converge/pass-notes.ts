@@ -1,9 +1,8 @@
 import type { PassEvent } from "@berth/agent/converge/pass-event";
 import type { HypervisorReport, PassReport, PromiseReport } from "@berth/agent/converge/pass-report";
-import { formatPosition } from "@berth/model";
+import { formatCount, formatPosition } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import type { Session } from "../core/session.ts";
-import { formatCount } from "../output/units.ts";
 
 /** Verbosity of a convergence run: `inform` is cf-agent's -I, and `verbose` is its -v. */
 export type Verbosity = "quiet" | "inform" | "verbose";

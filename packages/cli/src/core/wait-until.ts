@@ -1,4 +1,4 @@
-import { formatDuration } from "../output/units.ts";
+import { formatDuration } from "@berth/model";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 

@@ -1,7 +1,7 @@
 import { timeOfDay } from "@berth/agent/membership/holds";
 import type { HoldItem } from "@berth/agent/status/items/hold-items";
+import { formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
-import { formatDuration } from "../output/units.ts";
 
 export const holdView: ListView<HoldItem> = {
   kind: "HoldList",

@@ -1,11 +1,11 @@
 import type { AgentClient, ListItems } from "@berth/agent/api/client";
 import { nameFinder } from "@berth/agent/api/typed-name";
+import { formatDuration } from "@berth/model";
 import { outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import type { Screen } from "../core/watch.ts";
 import type { Unreachable } from "../output/envelope.ts";
 import type { ListView } from "../output/list-view.ts";
-import { formatDuration } from "../output/units.ts";
 import {
   claimView,
   fleetGuestView,

@@ -1,7 +1,7 @@
 import type { TokenRecord } from "@berth/agent/membership/token-store";
+import { formatDuration } from "@berth/model";
 import type { Session } from "../core/session.ts";
 import { type OutcomeOptions, wantsData } from "../output/outcomes.ts";
-import { formatDuration } from "../output/units.ts";
 
 export interface CreatedToken {
   readonly text: string;

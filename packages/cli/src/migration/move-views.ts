@@ -1,7 +1,7 @@
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import { formatBytes, formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
-import { formatBytes, formatDuration } from "../output/units.ts";
 
 const route: readonly Column<MovePlan | MoveItem>[] = [
   { title: "GUEST", cell: ({ guest }) => guest },

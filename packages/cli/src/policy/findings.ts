@@ -1,9 +1,8 @@
-import type { Diagnostic, Severity } from "@berth/model";
+import { type Diagnostic, formatCount, type Severity } from "@berth/model";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
-import { formatCount } from "../output/units.ts";
 
 export function countOf(diagnostics: readonly Diagnostic[], severity: Severity): number {
   return diagnostics.filter((diagnostic) => diagnostic.severity === severity).length;

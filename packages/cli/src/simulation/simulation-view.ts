@@ -1,3 +1,4 @@
+import { formatCount, formatDuration } from "@berth/model";
 import type { ProcessState } from "@berth/sandbox/simulated-host";
 import type {
   GuestState,
@@ -8,7 +9,6 @@ import type {
 } from "@berth/sandbox/simulation-status";
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
-import { formatCount, formatDuration } from "../output/units.ts";
 
 export interface ViewOptions {
   readonly paint: Painter;

@@ -1,6 +1,6 @@
 /** The rendering is generic, so that fields that a newer agent adds are shown too. */
+import { formatBytes, formatDuration } from "@berth/model";
 import { printable } from "../output/printable.ts";
-import { formatBytes, formatDuration } from "../output/units.ts";
 
 export function descriptionScreen(item: Readonly<Record<string, unknown>>): string {
   return lines(item, 0).join("\n").concat("\n");

@@ -1,6 +1,6 @@
 import type { FleetPlan, PlannedGuest } from "@berth/agent/status/views/fleet-plan";
+import { formatCount } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
-import { formatCount } from "../output/units.ts";
 
 /** @param without the hosts assumed lost; if empty, each row assumes the loss of that guest's own host */
 export function fleetPlanView({ voters }: FleetPlan, without: readonly string[]): ListView<PlannedGuest> {

@@ -10,9 +10,9 @@ import type {
   PromiseItem,
 } from "@berth/agent/status/items/status-items";
 import { failoverText } from "@berth/agent/status/views/failover-text";
+import { formatBytes, formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
-import { formatBytes, formatDuration } from "../output/units.ts";
 
 export const fleetGuestView: ListView<GuestItem> = {
   kind: "GuestList",

@@ -1,7 +1,6 @@
-import { type ObservedDomain, whyUnknown } from "@berth/model";
+import { formatBytes, type ObservedDomain, whyUnknown } from "@berth/model";
 import type { GuestRow } from "../lists/host-view.ts";
 import type { ListView } from "../output/list-view.ts";
-import { formatBytes } from "../output/units.ts";
 import { ageColumn, commonJson, promisedCell, stateOf, uriColumn, yesNo } from "./host-columns.ts";
 
 export const guestView: ListView<GuestRow> = {

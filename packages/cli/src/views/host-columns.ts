@@ -1,6 +1,6 @@
+import { formatDuration } from "@berth/model";
 import type { HostRow } from "../lists/host-view.ts";
 import type { Column } from "../output/table.ts";
-import { formatDuration } from "../output/units.ts";
 
 /** `absent` means that the resource was not found, `unknown` that the hypervisor was unreachable. */
 export function stateOf<Observed>(row: HostRow<Observed>, seen: (observed: Observed) => string): string {

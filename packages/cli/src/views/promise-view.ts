@@ -1,7 +1,5 @@
-import type { EnvironmentPromise } from "@berth/model";
-import { formatPosition } from "@berth/model";
+import { type EnvironmentPromise, formatBytes, formatPosition } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
-import { formatBytes } from "../output/units.ts";
 
 export const promiseView: ListView<EnvironmentPromise> = {
   kind: "PromiseList",

@@ -1,9 +1,9 @@
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
+import { formatCount, formatDuration } from "@berth/model";
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { renderTable } from "../output/table.ts";
-import { formatCount, formatDuration } from "../output/units.ts";
 import { fleetHostView } from "./fleet-views.ts";
 
 export interface StatusWithFindings {

@@ -1,9 +1,9 @@
+import { formatBytes, formatCount, formatDuration } from "@berth/model";
 import { describe, expect, it } from "vitest";
 import { painter, wantsColor } from "../../src/output/color.ts";
 import { type ListView, renderList } from "../../src/output/list-view.ts";
 import { printable, printableLines } from "../../src/output/printable.ts";
 import { renderTable } from "../../src/output/table.ts";
-import { formatBytes, formatCount, formatDuration } from "../../src/output/units.ts";
 
 describe("sizes", () => {
   it.each([

@@ -95,7 +95,7 @@ function holderOf(held: string | undefined): string {
   return held === undefined ? "unknown" : String(parseHolder(held)?.pid ?? "unknown");
 }
 
-function isAlive(pid: number): boolean {
+export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;

@@ -1,14 +1,7 @@
 import { readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import type { InterfaceFacts } from "@berth/policy";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
-
-export interface InterfaceFacts {
-  readonly name: string;
-  readonly up: boolean;
-  readonly ipv4: readonly string[];
-  readonly ipv6: readonly string[];
-  readonly mac?: string;
-}
 
 const interfaceDirectory = "/sys/class/net";
 /** IFF_UP of netdevice(7). */

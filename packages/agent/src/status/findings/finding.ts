@@ -32,10 +32,6 @@ export function atMost(lines: readonly string[]): readonly string[] {
   return [...lines.slice(0, linesMax), `and ${lines.length - linesMax} more`];
 }
 
-export function plural(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}
-
 /** Formats names as `h1, h2 and h3`. A long list ends with the number of omitted names. */
 export function listed(names: readonly string[], limit = 4): string {
   const shown = names.length > limit + 1 ? [...names.slice(0, limit), `${names.length - limit} more`] : names;

@@ -1,7 +1,7 @@
-import { operands, shellWord } from "@berth/model";
+import { formatCount, operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../items/status-items.ts";
 import { blockedText, isBlocked } from "../views/failover-text.ts";
-import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
+import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 
 export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
@@ -157,7 +157,7 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
   const { free_after_seconds: freeS = 5 } = input.status.lease;
   const staysOff = input.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
   return {
-    headline: `${plural(names.length, "guest")} of unreachable hosts may be down`,
+    headline: `${formatCount(names.length, "guest")} of unreachable hosts may be down`,
     lines: atMost(unsure.map(notRunningText)),
     guests: names,
     ...(isFailoverDue(input) && !staysOff

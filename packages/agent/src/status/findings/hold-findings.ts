@@ -1,7 +1,7 @@
+import { formatDuration } from "@berth/model";
 import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
 import { startCommand, stoppedText } from "../../membership/stops.ts";
 import type { HostItem } from "../items/status-items.ts";
-import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
 /** How long before a hold ends the warning appears: enough time to plug a cable back in. */
@@ -14,7 +14,7 @@ export function held({ status: { holds = [] } }: FindingInput): FindingResult | 
     headline: `Held: ${listed(holds.map(({ subject, until }) => `${subjectText(subject)} until ${timeOfDay(until)}`))}`,
     lines: atMost(
       holds.map(({ subject, until, remaining_seconds: left }) => {
-        return `${subjectText(subject)} until ${timeOfDay(until)}, ${shortDuration(left * 1_000)} from now; \`${endCommand(subject)}\` ends it`;
+        return `${subjectText(subject)} until ${timeOfDay(until)}, ${formatDuration(left)} from now; \`${endCommand(subject)}\` ends it`;
       }),
     ),
     isQuiet: true,

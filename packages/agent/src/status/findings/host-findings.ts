@@ -1,5 +1,6 @@
+import { formatCount } from "@berth/model";
 import type { HostItem } from "../items/status-items.ts";
-import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
+import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
 import { uncertainPorts } from "./port-findings.ts";
 
@@ -30,7 +31,7 @@ export function noLease({ status }: FindingInput): FindingResult | undefined {
   return {
     headline: `${host} has no lease; its guests are paused`,
     lines: [leaseText(status), "protected guests on this host stay paused until quorum returns"],
-    what_to_do: `${host} reaches ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.${hasQuorum ? "" : ` ${lostQuorumRemedy}`}`,
+    what_to_do: `${host} reaches ${lease.voters_heard} of ${formatCount(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.${hasQuorum ? "" : ` ${lostQuorumRemedy}`}`,
   };
 }
 
@@ -42,7 +43,7 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
   const reachable = voters.length - lost.length;
   if (lost.length === 0) return oneVoter({ status, guests: [] });
   if (reachable > needed) return undefined;
-  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${reachable} of ${plural(voters.length, "voter")} ${reachable === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${reachable} of ${formatCount(voters.length, "voter")} ${reachable === 1 ? "is" : "are"} left, and ${needed} are needed`;
   if (reachable < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
     return { headline: "No quorum: guests run until the hold ends", lines: [count] };
   // Without a quorum, a host with guests reports NO_LEASE. A witness needs no lease, so it reports the loss here.

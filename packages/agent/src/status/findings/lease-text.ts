@@ -1,9 +1,9 @@
+import { formatCount, formatDuration } from "@berth/model";
 import type { StatusItem } from "../items/status-items.ts";
-import { shortDuration } from "../views/reachability.ts";
 
 export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
   const { held, remaining_seconds: left, incarnation, voters_heard, voters_needed, voters_total } = lease;
-  const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
+  const all = formatCount(voters_total, "voter");
   const voters = `${voters_heard} of ${all} reachable, ${voters_needed} needed`;
   return held
     ? `held, ${leaseLeftText(left)} left, incarnation ${incarnation}; ${voters}`
@@ -11,7 +11,7 @@ export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
 }
 
 export function leaseLeftText(seconds: number): string {
-  return seconds < 120 ? `${seconds} s` : shortDuration(seconds * 1_000);
+  return seconds < 120 ? `${seconds} s` : formatDuration(seconds);
 }
 
 export function deadManText({ dead_man: deadMan }: Pick<StatusItem, "dead_man">): string {

@@ -1,6 +1,5 @@
-import { operands } from "@berth/model";
-import { shortDuration } from "../views/reachability.ts";
-import { atMost, type FindingInput, type FindingResult, listed, plural, remark, verb } from "./finding.ts";
+import { formatCount, formatDuration, operands } from "@berth/model";
+import { atMost, type FindingInput, type FindingResult, listed, remark, verb } from "./finding.ts";
 
 export function policyFindings({ status: { policy, host } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
@@ -61,10 +60,10 @@ export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingR
   const nowMs = Date.parse(at);
   const total = alarms.reduce((sum, { times }) => sum + times, 0);
   return {
-    headline: `${plural(total, "alarm")} in the last hour`,
+    headline: `${formatCount(total, "alarm")} in the last hour`,
     lines: alarms.map(({ at: when, code, text, times }) => {
       const often = times === 1 ? "" : `  (${times} times)`;
-      return `${shortDuration(nowMs - Date.parse(when))} ago  ${code}  ${text}${often}`;
+      return `${formatDuration((nowMs - Date.parse(when)) / 1_000)} ago  ${code}  ${text}${often}`;
     }),
   };
 }
@@ -77,7 +76,7 @@ export function notKept({ status }: FindingInput): FindingResult | undefined {
   const names = [...new Set(failures.map(({ name }) => name))];
   const alike = Map.groupBy(failures, ({ name, outcome, reason }) => `${name}: ${outcome}\0${remark(reason)}`);
   return {
-    headline: `${plural(names.length, "promise")} ${verb(names, "is", "are")} not kept: ${listed(names)}`,
+    headline: `${formatCount(names.length, "promise")} ${verb(names, "is", "are")} not kept: ${listed(names)}`,
     lines: atMost([...alike].map(([line, on]) => line.replace("\0", ` on ${listed(on.map(({ host }) => host))}`))),
     on: first.host,
     command: "berth plan",

@@ -2,7 +2,9 @@
  * Explains why a guest does or does not run on one host, as a list of checks in order of precedence. The first "no" is
  * the reason. For another host only its gossip is known, so the explanation also lists what cannot be known from here.
  */
+
 import type { GuestId, HostId } from "@berth/claims";
+import { formatDuration } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep, ExplanationItem } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
@@ -10,7 +12,7 @@ import { explainPlacement } from "./explain-placement.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { explainProtection } from "./explain-protection.ts";
 import { itemsOf, knownGuests } from "./fleet-guests.ts";
-import { type Reachability, reachabilityByHost, shortDuration } from "./reachability.ts";
+import { type Reachability, reachabilityByHost } from "./reachability.ts";
 import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
 
 /** Returns undefined if `host` is unknown. */
@@ -76,7 +78,7 @@ function blindSpots(
   if (heardBy.length > 0) spots.unshift(`${heardBy.join(", ")} can reach ${host}: run the command there`);
   if (!isReachable)
     spots.unshift(
-      `${host} was ${ageMs === undefined ? "never reached" : `last reached ${shortDuration(ageMs)} ago`}; its status may be out of date`,
+      `${host} was ${ageMs === undefined ? "never reached" : `last reached ${formatDuration(ageMs / 1_000)} ago`}; its status may be out of date`,
     );
   else if (advert === undefined) spots.unshift(`${host} is reachable but has not reported its status yet`);
   return spots;

@@ -1,11 +1,11 @@
 /** Explanation steps for whether a host has the right to run a guest, and whether it does. */
+import { formatCount, formatDuration } from "@berth/model";
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { ownerState } from "./owner-state.ts";
-import { shortDuration } from "./reachability.ts";
 
 /** Returns the steps in the order in which the protocol checks them. */
 export function explainProtection(context: ExplainContext): ExplainStep[] {
@@ -54,7 +54,7 @@ function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
   const check = "lease";
   if (on.self) {
     const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
-    const voters = `${votersHeard} voter${votersHeard === 1 ? "" : "s"} reachable, ${votersNeeded} needed`;
+    const voters = `${formatCount(votersHeard, "voter")} reachable, ${votersNeeded} needed`;
     if (leaseRemainingMs <= 0) return { check, verdict: "no", text: `this host has no lease: ${voters}` };
     return {
       check,
@@ -126,7 +126,7 @@ function executionStep({ known, on, snapshot, reachability, guest }: ExplainCont
   if (copy.state === "unknown")
     return { check, verdict: "unknown", text: copy.state_reason ?? "no status was reported for it" };
   const twice = copy.duplicate ? "; the same UUID runs on another host as well" : "";
-  const age = on.self ? "" : `, reported ${shortDuration(on.ageMs ?? 0)} ago`;
+  const age = on.self ? "" : `, reported ${formatDuration((on.ageMs ?? 0) / 1_000)} ago`;
   const verdict = copy.state === "running" ? "yes" : "no";
   const why = copy.state === "running" || !on.self || copy.here === null ? "" : `: ${copy.here.reason}`;
   return { check, verdict, text: `${guest} is ${copy.state} on ${on.host}${age}${twice}${why}` };

@@ -7,7 +7,14 @@
  */
 
 import type { ClaimValue, GossipEntry, GuestAdvert, GuestId, GuestView, HostId } from "@berth/claims";
-import { type EnvironmentPromise, isActive, isManagedType, type ObservedDomain, whyUnknown } from "@berth/model";
+import {
+  type EnvironmentPromise,
+  formatDuration,
+  isActive,
+  isManagedType,
+  type ObservedDomain,
+  whyUnknown,
+} from "@berth/model";
 import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -15,7 +22,7 @@ import type { GuestItem } from "../items/status-items.ts";
 import { failoverOf } from "./failover.ts";
 import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
-import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
+import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
 
 export interface KnownClaim {
   readonly claim: ClaimValue;
@@ -176,7 +183,7 @@ function ownCopy({ domain, view, adverts, promise }: KnownGuest, snapshot: Agent
 }
 
 function unknownCopy(host: HostId, uuid: string, ageMs: number): Copy {
-  const reason = `the hypervisor of ${host} has not responded for ${shortDuration(ageMs)}`;
+  const reason = `the hypervisor of ${host} has not responded for ${formatDuration(ageMs / 1_000)}`;
   return { host, uuid, state: "unknown", reason, ageMs };
 }
 

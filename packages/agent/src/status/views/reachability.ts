@@ -5,7 +5,9 @@
  * an unreachable host proves nothing: its guests may be running, paused, or running elsewhere. Everything about such a
  * host is therefore shown as `unknown`, with the time since the last contact, and never as stopped.
  */
+
 import type { GossipEntry, HostAdvert, HostId } from "@berth/claims";
+import { formatDuration } from "@berth/model";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import type { Aged, AgentSnapshot } from "../agent-snapshot.ts";
@@ -77,21 +79,7 @@ function verdict(
 }
 
 export function silenceText(host: HostId, ageMs: number | undefined): string {
-  return ageMs === undefined ? `${host} never reached` : `${host} unreachable ${shortDuration(ageMs)}`;
-}
-
-/** Formats a duration with at most two units, as in the CLI's tables: `42s`, `3m10s`, `2h5m`. */
-export function shortDuration(ms: number): string {
-  const whole = Math.max(0, Math.floor(ms / 1000));
-  const [days, hours, minutes] = [
-    Math.floor(whole / 86_400),
-    Math.floor(whole / 3_600) % 24,
-    Math.floor(whole / 60) % 60,
-  ];
-  if (days > 0) return `${days}d${hours === 0 ? "" : `${hours}h`}`;
-  if (hours > 0) return `${hours}h${minutes === 0 ? "" : `${minutes}m`}`;
-  if (minutes > 0) return `${minutes}m${whole % 60 === 0 ? "" : `${whole % 60}s`}`;
-  return `${whole}s`;
+  return ageMs === undefined ? `${host} never reached` : `${host} unreachable ${formatDuration(ageMs / 1_000)}`;
 }
 
 function hostAdverts(gossip: readonly Aged<GossipEntry>[]): Map<HostId, HostAdvert> {
