@@ -99,7 +99,7 @@ async function* isolationCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
         { group: "isolated", program: "berth, guest with a shared disk", ms: withDisk },
         { group: "isolated", program: "berth, guest without a disk", ms: without },
       ],
-      targets: [{ what: "a shared disk makes a takeover later by", limit: diskCostMs / 1000, seen: costs, unit: "s" }],
+      targets: [{ what: "failover delay caused by a shared disk", limit: diskCostMs / 1000, seen: costs, unit: "s" }],
     };
   }
 }
@@ -126,7 +126,7 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
           targets: [
             { what: `two copies at once, profile ${profile}`, limit: 0, seen: overlapMs, unit: "ms" },
             {
-              what: `takeover less the start, profile ${profile}`,
+              what: `failover excluding guest start, profile ${profile}`,
               limit: targetSeconds[profile],
               seen: withoutStart,
               unit: "s",

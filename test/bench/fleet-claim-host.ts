@@ -121,7 +121,7 @@ setInterval(() => loop.handle({ kind: "dead-man-alive", watchdog: false }), 250)
 
 if (Number(count) > 0) {
   await until(
-    "all voters are heard",
+    "all voters are reachable",
     () => machine.view(clock.now()).votersHeard === home.founding.voters.length,
     60_000,
   );

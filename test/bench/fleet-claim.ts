@@ -68,7 +68,7 @@ function lineOf(what: string, values: readonly number[]): string {
   const sorted = [...values].sort((a, b) => a - b);
   const at = (share: number) => (sorted[Math.floor(sorted.length * share)] ?? Number.NaN).toFixed(2);
   const slowest = (sorted.at(-1) ?? Number.NaN).toFixed(2);
-  return `${what.padEnd(34)} p50 ${at(0.5)} ms, p95 ${at(0.95)} ms, least ${at(0)} ms, most ${slowest} ms\n`;
+  return `${what.padEnd(34)} p50 ${at(0.5)} ms, p95 ${at(0.95)} ms, min ${at(0)} ms, max ${slowest} ms\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
@@ -90,7 +90,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
       ),
     );
     process.stdout.write(lineOf("one synced write of this host", run.writes));
-    process.stdout.write(`processor time of this host: ${(run.cpuMs / run.claims.length).toFixed(2)} ms a claim\n`);
+    process.stdout.write(`CPU time of this host: ${(run.cpuMs / run.claims.length).toFixed(2)} ms per claim\n`);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -11,10 +11,10 @@ export interface FleetFigure {
 }
 
 const titles: Readonly<Record<FigureGroup, string>> = {
-  failover: "power cut to takeover",
-  release: "the same, in turns with the last release",
+  failover: "power cut to failover",
+  release: "power cut to failover, alternating with the last release",
   start: "start of one such guest, without Berth",
-  isolated: "owner cut off from its peers, not from the storage",
+  isolated: "owner partitioned from its peers, not from the storage",
   claim: "durable at a majority",
   duplicate: "heal to one copy",
 };
@@ -29,7 +29,7 @@ export function renderFleetFigures(figures: readonly FleetFigure[]): string {
         const range = `${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}`;
         return [name, duration(median(ms)), range, String(ms.length)];
       });
-    return rows.length === 0 ? "" : markdown([titles[group], "median", "least to most", "runs"], rows);
+    return rows.length === 0 ? "" : markdown([titles[group], "median", "min to max", "runs"], rows);
   });
   return groups.filter((table) => table !== "").join("\n");
 }

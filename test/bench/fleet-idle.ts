@@ -77,9 +77,9 @@ export async function measureGrowth(directory: string, { peers, guests }: IdleCa
   const size = `${guests} guests on ${peers + 1} agents`;
   const maxLoadRatio = (Math.max(...(await fleet.loads())) * (peers + 1)) / guests;
   return [
-    { what: `${size}: all run after`, limit: 120, seen: seconds, unit: "s" },
+    { what: `${size}: time until all run`, limit: 120, seen: seconds, unit: "s" },
     { what: `${size}: leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
-    { what: `${size}: fullest host beside the mean`, limit: 1.5, seen: maxLoadRatio, unit: "x" },
+    { what: `${size}: highest host load relative to the mean`, limit: 1.5, seen: maxLoadRatio, unit: "x" },
   ];
 }
 
@@ -114,7 +114,8 @@ class IdleFleet {
       const init = { stateDir, runFolder: this.#runDirectory, policy: policyOf(0), deadMan: index === 0 };
       this.#hosts.push(await IdleHost.boot(init));
       const areUp = async () => this.#hosts.slice(-bootConcurrency).every((host) => host.hasPolicy);
-      if ((index + 1) % bootConcurrency === 0) await this.#until(`${index + 1} agents begin`, 120_000, areUp);
+      if ((index + 1) % bootConcurrency === 0)
+        await this.#until(`${index + 1} agents have loaded the policy`, 120_000, areUp);
     }
     await this.#allLinked();
   }
@@ -139,7 +140,7 @@ class IdleFleet {
   async #allLinked(): Promise<void> {
     const { length } = this.#hosts;
     const linked = async () => this.#hosts.every((host) => host.isLeased && host.peersUp === length - 1);
-    await this.#until(`${length} agents hear each other`, 600_000, linked, () => "", 1_000);
+    await this.#until(`${length} agents reach each other`, 600_000, linked, () => "", 1_000);
   }
 
   async #untilAllRun(guests: number, withinMs: number): Promise<void> {

@@ -94,7 +94,9 @@ async function runCase(benchCase: FleetCase, quick: boolean, limitMs: number): P
   const status = await new Promise<number | null>((resolve) => child.once("exit", resolve));
   clearTimeout(limit);
   const result = resultIn(directory);
-  const why = timedOut ? `ended after ${Math.round(limitMs / 1000)} s` : stderr.trim().split("\n").slice(-8).join("; ");
+  const why = timedOut
+    ? `timed out after ${Math.round(limitMs / 1000)} s`
+    : stderr.trim().split("\n").slice(-8).join("; ");
   if (status === 0) rmSync(directory, { recursive: true, force: true });
   const problem = status === 0 ? undefined : `${why || `status ${status}`}; logs in ${directory}`;
   return { ...(result && { result }), ...(problem !== undefined && { problem }) };
@@ -126,7 +128,7 @@ function failoverTargets(figures: readonly FleetFigure[]): readonly Target[] {
     .filter(({ group, program: name }) => group === "failover" && name.startsWith("berth"))
     .map(({ program: name, ms }) => {
       const seen = median(ms) / median(pacemaker.ms);
-      return { what: `power cut to takeover, ${name}`, limit: 1, seen, unit: "x pacemaker" };
+      return { what: `power cut to failover, ${name}`, limit: 1, seen, unit: "x pacemaker" };
     });
 }
 
@@ -137,14 +139,14 @@ function idleTargets(costs: readonly IdleCost[]): readonly Target[] {
   return [
     { what: `agent's memory, ${size}`, limit: 150, seen: cost.memoryMib, unit: "MiB" },
     { what: `agent and dead-man together, ${size}`, limit: 160, seen: cost.togetherMib, unit: "MiB" },
-    { what: `agent's processor, ${size}`, limit: 1.5, seen: cost.core * 100, unit: "% of a core" },
+    { what: `agent's CPU, ${size}`, limit: 1.5, seen: cost.core * 100, unit: "% of a core" },
   ];
 }
 
 export function renderCosts(costs: readonly IdleCost[]): string {
   if (costs.length === 0) return "";
-  const agents = ["agent's memory, median", "most", "of a core, median", "most"];
-  const titlesOf = ["peers", "guests", ...agents, "dead-man's memory", "of a core", "both together", "all run after"];
+  const agents = ["agent's memory, median", "max", "of a core, median", "max"];
+  const titlesOf = ["peers", "guests", ...agents, "dead-man's memory", "of a core", "combined", "until all run"];
   const rows = [...costs]
     .sort((a, b) => a.peers - b.peers || a.guests - b.guests)
     .map((cost) => [
@@ -162,10 +164,10 @@ export function renderCosts(costs: readonly IdleCost[]): string {
   return markdown(titlesOf, rows);
 }
 
-export const fleetNotes = `Three hosts in namespaces on one bridge; a power cut takes the cable first and then every process. Berth's guests are real QEMU
-guests that tell by themselves when they execute, and are timed from the cut to the first sign of life elsewhere. The others are
-flattered: Pacemaker moves an empty resource and its fence device answers at once, Keepalived moves an address and has two
-owners in a partition, etcd only hands over a lock, Serf only tells. Writes of etcd and of Berth's voters go to the same disk.
+export const fleetNotes = `Three hosts in namespaces on one bridge; a power cut disconnects the link and then kills every process. Berth's guests are real QEMU
+guests that tick while they execute, and are timed from the cut to the first tick on another host. The comparison favors the
+others: Pacemaker moves an empty resource and its fence device responds immediately, Keepalived moves an address and has two
+owners in a partition, etcd only hands over a lock, and Serf only detects the failure. etcd and Berth's voters write to the same disk.
 Idle hosts are processes on one machine that talk over loopback: agent, dead-man and libvirtd, whose guests are those of libvirt's test
 driver. Medians are over all hosts of the fleet.
 `;

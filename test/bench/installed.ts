@@ -51,7 +51,7 @@ export async function measureInstalled(
     const [bare, ...own] = figures.map(({ cpuSeconds }) => cpuSeconds);
     const targets = commands.map(([name, limit], index) => {
       return {
-        what: `processor time of ${name}`,
+        what: `CPU time of ${name}`,
         limit,
         seen: (own[index] ?? Number.NaN) / (bare ?? 0),
         unit: "x node",

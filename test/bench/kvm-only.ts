@@ -51,7 +51,7 @@ export async function measureKvmOnly(
       };
     });
     const pairs = {
-      "processor time of a cold pass": samples.map(({ cpuSeconds }) => cpuSeconds),
+      "CPU time of a cold pass": samples.map(({ cpuSeconds }) => cpuSeconds),
       "peak memory of a cold pass": samples.map(({ peakMib }) => peakMib),
       "memory of the dead-man": await Promise.all(programs.map(deadManKib)),
     };

@@ -76,7 +76,7 @@ try {
   // Rebuild the bundle that `npm ci` built, because the sources may have changed since.
   await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
   if (values.only.includes("host")) await benchHost();
-  if (values.only.includes("installed")) await benchPart("what a host gets", measureInstalled);
+  if (values.only.includes("installed")) await benchPart("the installed package", measureInstalled);
   if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
   if (values.only.includes("readiness")) await benchPart("readiness checks of an idle agent", measureReadiness);
   if (values.only === "checks" || values.only === "kvm") {
@@ -190,7 +190,7 @@ async function compareOnFleet(count: number, condition: GuestState, onlyPasses =
   if (count !== 1000) return;
   const [plain, compared] = samples;
   if (plain !== undefined && compared !== undefined) {
-    const what = `pass with XML compared, ${name}, beside one without`;
+    const what = `pass with XML compared, ${name}, relative to one without`;
     targets.push({ what, limit: 2, seen: compared.wallSeconds / plain.wallSeconds, unit: "x" });
   }
   if (!onlyPasses) await compareWarm(fleet, policy, name);
@@ -209,7 +209,7 @@ async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<
   figures.push({ program: "berth, warm pass in one process", wallSeconds: passSeconds, ...common });
   figures.push({ program: "one bulk stats call", wallSeconds: bulkStatsSeconds, ...common });
   targets.push({
-    what: `warm pass, ${name}, beside one bulk stats call`,
+    what: `warm pass, ${name}, relative to one bulk stats call`,
     limit: 5,
     seen: passSeconds / bulkStatsSeconds,
     unit: "x",
@@ -246,7 +246,7 @@ function addHostTargets(): void {
   const early = (cpuOf("1000 running", program) - cpuOf("10 running", program)) / 990;
   const late = (cpuOf("10000 running", program) - cpuOf("1000 running", program)) / 9000;
   targets.push({
-    what: "CPU of one more guest, 1000 to 10000 beside 10 to 1000",
+    what: "CPU per additional guest, 1000 to 10000 relative to 10 to 1000",
     limit: 1.5,
     seen: late / early,
     unit: "x",

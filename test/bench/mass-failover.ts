@@ -81,7 +81,7 @@ async function withPacemaker(guests: readonly string[]): Promise<number[]> {
   const { run } = fleet.host("h2").libvirtd;
   const waitForOutput = (text: string, ...command: [string, ...string[]]) =>
     fleet.until(
-      `${command[0]} says "${text}"`,
+      `${command[0]} prints "${text}"`,
       async () => (await run(...command).catch(() => undefined))?.stdout.includes(text) === true,
       { withinMs: 120_000, everyMs: 500 },
     );

@@ -28,7 +28,7 @@ interface Setting {
 
 const settings: readonly Setting[] = [
   { title: "256 MiB, 1 Gbit/s", mib: 256, rate: "1gbit", judged: true },
-  { title: "256 MiB, no limit but the processors", mib: 256, judged: false },
+  { title: "256 MiB, limited only by CPU", mib: 256, judged: false },
   { title: "1 MiB, no limit: the hand-over alone", mib: 1, judged: false },
   { title: "256 MiB, no limit, default beside virsh --tls", mib: 256, judged: true, likeForLike: "tls", speedMin: 1 },
   {

@@ -41,7 +41,7 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
   const socketPath = join(directory, "agent.sock");
   // Use the agent's V8 flags, which trade speed for memory.
   const execArgv = /dead-man\) m="([^"]+)"/.exec(readFileSync(launcher, "utf8"))?.[1]?.split(" ");
-  if (execArgv === undefined) throw new Error(`${launcher} no longer says how an agent's Node is started`);
+  if (execArgv === undefined) throw new Error(`cannot find the agent's Node options in ${launcher}`);
   const agent = fork(new URL("./views-agent.ts", import.meta.url), [directory, fleet], { execArgv });
   try {
     await once(agent, "message", { signal: AbortSignal.timeout(60_000) });

@@ -38,8 +38,8 @@ async function requestMoves(
     agentOf(fleet.host(from))
       .move(from, "start", { moves: [{ guest, to, boots: false }], tuning, operator: "chaos" })
       .then(
-        () => note(`${guest} is asked to move from ${from} to ${to}`),
-        (error: Error) => note(`${guest} is not asked to move: ${error.message}`),
+        () => note(`migration of ${guest} from ${from} to ${to} requested`),
+        (error: Error) => note(`migration request for ${guest} failed: ${error.message}`),
       );
   }
 }
@@ -51,5 +51,5 @@ async function movesEnded(fleet: Fleet, withinMs: number): Promise<void> {
       each?.claims.guests.every(({ phase }) => phase !== "moving" && phase !== "arriving"),
     );
   };
-  await fleet.until("no move is under way", isQuiet, { withinMs, sinceMs: nowMs(), everyMs: 250 });
+  await fleet.until("no migration is in progress", isQuiet, { withinMs, sinceMs: nowMs(), everyMs: 250 });
 }

@@ -109,7 +109,8 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const times = fleet.guests.map((guest) => timeToExactlyOne(record, guest, healedMs));
   const isEach = times.every((time) => time !== undefined);
   const settledMs = settled && isSteady && isEach ? Math.max(0, ...times) : undefined;
-  if (settled && isSteady && !isEach) problems.push(`not on exactly one host after calm:\n${fleet.describe(record)}`);
+  if (settled && isSteady && !isEach)
+    problems.push(`not on exactly one host although the fleet is steady:\n${fleet.describe(record)}`);
   return { number, plan: planned.join(" + "), sinceMs, settledMs, ...figures, outages, problems, notes };
 }
 
@@ -171,7 +172,7 @@ async function restartExitedDaemons(fleet: Fleet): Promise<readonly string[]> {
   for (const host of fleet.hosts) {
     for (const daemon of ["dead-man", "agent"] as const) {
       if (host.daemon(daemon).running) continue;
-      problems.push(`the ${daemon} of ${host.name} ended by itself: ${host.daemon(daemon).log().slice(-500)}`);
+      problems.push(`the ${daemon} of ${host.name} exited unexpectedly: ${host.daemon(daemon).log().slice(-500)}`);
       await host.start(daemon);
     }
   }

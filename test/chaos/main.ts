@@ -75,7 +75,7 @@ process.on("SIGINT", interrupt);
 console.log(
   `chaos: seed ${seed}, ${hosts} hosts, ${guests.length} guests, profile ${profile} (D_A ${grantMs(profiles[profile])} ms)`,
 );
-for (const path of missingForResourceFaults()) console.log(`there is no ${path}: faults that need it are not drawn`);
+for (const path of missingForResourceFaults()) console.log(`${path} is missing: faults that need it are skipped`);
 await Promise.all(Array.from({ length: Number(values.fleets) }, runFleets));
 if (!isInterrupted) await finish();
 
@@ -84,7 +84,7 @@ function interrupt(): void {
   if (isInterrupted) return;
   isInterrupted = true;
   process.on("uncaughtException", () => {});
-  console.log("interrupted; episodes under way do not count");
+  console.log("interrupted; episodes in progress do not count");
   void finish();
 }
 
@@ -120,14 +120,14 @@ async function runAndReport(fleet: Fleet, number: number, data: DataChanges | un
   windowsMs.push(...(data?.windowsMs.splice(0) ?? []));
   lagMaxMs = Math.max(lagMaxMs, (await fleet.recorder.look(nowMs())).lagMaxMs);
   const { plan, settledMs, notes, problems } = report;
-  const settled = settledMs === undefined ? "NOT SETTLED" : `calm after ${settledMs.toFixed(0)} ms`;
+  const settled = settledMs === undefined ? "NOT SETTLED" : `steady after ${settledMs.toFixed(0)} ms`;
   const lines = [`${number} (${((nowMs() - beganMs) / 1000).toFixed(0)} s): ${plan}: ${settled}`];
   if (problems.length > 0 || values.verbose) lines.push(...notes);
   if (problems.length > 0) {
     const options = `--profile ${profile} --hosts ${hosts} --guests ${guests.length}${values.moves ? " --moves" : ""}${values.data ? " --data" : ""}`;
     lines.push(
       ...problems.map((problem) => `PROBLEM ${problem}`),
-      `again: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 ${options}`,
+      `to reproduce: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 ${options}`,
       `it began at ${new Date(Date.now() - (nowMs() - report.sinceMs)).toISOString()}; logs are kept in ${await keepLogs(fleet)}`,
     );
   }
@@ -160,7 +160,7 @@ async function keepLogs(fleet: Fleet): Promise<string> {
 
 async function finish(): Promise<never> {
   for (const line of tally(reports, windowsMs)) console.log(line);
-  console.log(`recorder: at most ${lagMaxMs.toFixed(0)} ms late; a sign of life every 20 ms`);
+  console.log(`recorder lag: at most ${lagMaxMs.toFixed(0)} ms; guests tick every 20 ms`);
   console.log(`${((nowMs() - startedMs) / 60_000).toFixed(1)} minutes`);
   process.exitCode = reports.some(({ problems }) => problems.length > 0) ? 1 : isInterrupted ? 130 : 0;
   await Promise.allSettled([...running].map((fleet) => fleet.stop()));

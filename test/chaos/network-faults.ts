@@ -6,7 +6,7 @@ import { type Durations, type Fault, noCleanup } from "./fault.ts";
 export function networkFaults({ long, any }: Durations): readonly Fault[] {
   return [
     {
-      name: "cut off",
+      name: "partitioned",
       weight: 4,
       touches: "network",
       lasts: any,
@@ -14,7 +14,7 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      name: "heard by no host",
+      name: "outbound frames dropped",
       weight: 2,
       touches: "network",
       lasts: any,

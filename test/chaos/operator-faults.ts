@@ -12,7 +12,7 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
   return [
     {
       // Only a partitioned host has suspended copies of guests that run elsewhere.
-      name: "resume by hand, cut off",
+      name: "manual resume while partitioned",
       weight: 1,
       touches: "network",
       lasts: any,
@@ -20,7 +20,7 @@ export function operatorFaults({ long, any }: Durations, clock: boolean): readon
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
-      name: "start by hand",
+      name: "manual start",
       weight: 1,
       touches: "hand",
       lasts: [0, 0],
@@ -92,13 +92,13 @@ async function resumeOnWrongHost({ fleet, host, note, recordHookBypass: pastHook
     .until("a copy is left behind", isLeftBehind, { withinMs: failoverTimeoutMs, sinceMs: nowMs() })
     .catch(() => {});
   const [guest] = copies;
-  if (guest === undefined) return note(`${host.name} has no copy of a guest that is elsewhere: none to resume by hand`);
+  if (guest === undefined) return note(`${host.name} has no stale copy to resume manually`);
   pastHook(guest);
   const outcome = await host.libvirtd.virsh("resume", guest).then(
     () => "resumed",
-    () => "not resumed: libvirtd did not do it",
+    () => "not resumed: libvirtd refused",
   );
-  note(`${guest} by hand on ${host.name}: ${outcome}`);
+  note(`manual resume of ${guest} on ${host.name}: ${outcome}`);
 }
 
 /**
@@ -116,7 +116,7 @@ async function startOnWrongHost({ fleet, host, note }: FaultContext): Promise<vo
     () => true,
     () => false,
   );
-  const what = `start of ${guest} by hand on ${host.name}`;
+  const what = `manual start of ${guest} on ${host.name}`;
   note(`${what} ${started ? "WENT THROUGH" : "refused"} in ${(nowMs() - beganMs).toFixed(0)} ms`);
   if (!started || ownedBefore || (await ownsNow(host, guest))) return;
   throw new Error(`${what} was let through by the hook, and ${host.name} does not own it`);

@@ -97,7 +97,7 @@ test("excuses a termination followed by a boot elsewhere only if policy required
     ],
   };
   expect(causes(restarted)).toEqual(["end: none"]);
-  expect(causes({ ...restarted, condition: () => ({ unwanted: ["g1"] }) })).toEqual(["end: told by policy"]);
+  expect(causes({ ...restarted, condition: () => ({ unwanted: ["g1"] }) })).toEqual(["end: required by policy"]);
 });
 
 test("does not excuse the termination of a migrated copy unless the handover was interrupted", () => {

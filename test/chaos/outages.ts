@@ -97,7 +97,7 @@ function causeOfEnd(input: OutageInput, lifetime: ProcessLife, closeMs: number):
   const lastMs = last?.toMs;
   const isUnwanted = ({ unwanted }: HostCondition) => unwanted.includes(guest);
   if (wasEverTrue(input, host, Math.min(lastMs ?? closeMs, closeMs) - reactionMs, closeMs, isUnwanted))
-    return "told by policy";
+    return "required by policy";
   if (lastMs === undefined) return causeOfUnusedCopy(input, lifetime, closeMs);
   if (hasMigrated(record, lifetime, closeMs)) return "migration";
   if (ranElsewhere(record, lifetime, lastMs - toleranceMs, closeMs)) return "another host has it";

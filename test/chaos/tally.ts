@@ -15,14 +15,14 @@ export function tally(reports: readonly EpisodeReport[], windowsMs: readonly num
   return [
     `episodes: ${reports.length}; with problems: ${failed.length}${failed.length === 0 ? "" : ` (${failed.join(", ")})`}`,
     `overlap: ${overlaps.reduce((sum, { ms }) => sum + ms, 0).toFixed(0)} ms in ${overlaps.length} cases`,
-    `overlap after a resume by hand: ${spread(manual.map(({ ms }) => ms))}`,
-    `live moves: ${moves("begun")} begun, ${moves("completed")} completed`,
+    `overlap after a manual resume: ${spread(manual.map(({ ms }) => ms))}`,
+    `live migrations: ${moves("begun")} begun, ${moves("completed")} completed`,
     `snapshot or disk move to its record at a majority: ${spread(windowsMs)}`,
     `power cut to executing elsewhere: ${spread(reports.flatMap((r) => r.afterPowerCutMs))}`,
     `interruption of a guest that moved: ${spread(moved)}; the shortest ${moved.length === 0 ? "none" : `${Math.min(...moved).toFixed(0)} ms`}`,
     `pauses of guests that stayed: ${spread(reports.flatMap((r) => r.pausesMs))}`,
-    `last fault over to exactly one everywhere: ${spread(settled)}`,
-    "causes of pauses and ends:",
+    `end of the last fault until every guest has one copy: ${spread(settled)}`,
+    "causes of guest pauses and terminations:",
     ...[...causes].map(([cause, { length }]) => `  ${cause}: ${length}`).sort(),
   ];
 }

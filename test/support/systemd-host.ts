@@ -25,7 +25,7 @@ export function systemdHostProblem(): string | undefined {
   const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", probeScript], {
     encoding: "utf8",
   });
-  return tried.status === 0 ? undefined : `this machine lets no host be made: ${tried.stderr.trim()}`;
+  return tried.status === 0 ? undefined : `cannot create a systemd host on this machine: ${tried.stderr.trim()}`;
 }
 
 /** Probes what an unprivileged container refuses: the overlay and cgroup2 mounts, and creating a cgroup. */

@@ -29,7 +29,7 @@ holds() { # SENTENCE FLAGS...: exhaustive depth-first search
   figures
   if grep -q "errors: 0" out && ! grep -q "not completed\|depth too small\|reached -DMEMLIM\|out of memory" out; then
     echo "$sentence ($*): holds in all $states states, depth $depth, $megabytes MB, $seconds s"
-  else echo "$sentence ($*): VIOLATED, OR NOT SEARCHED WHOLE"; status=1; fi
+  else echo "$sentence ($*): VIOLATED, OR SEARCH INCOMPLETE"; status=1; fi
 }
 breaks() { # SENTENCE FLAGS...: breadth-first search for the shortest counterexample
   sentence=$1
@@ -41,30 +41,30 @@ breaks() { # SENTENCE FLAGS...: breadth-first search for the shortest counterexa
   else echo "$sentence ($*): NOT CAUGHT"; status=1; fi
 }
 model=$here/hold.pml
-holds "a hold, its end and another" -DASKS=3
-breaks "long leases are not written down" -DFORGETS
+holds "a hold, its end and a second hold" -DASKS=3
+breaks "long leases are not persisted" -DFORGETS
 breaks "a long lease from one voter" -DONEACK
-breaks "the host keeps what it gave back" -DNOCUT
-breaks "a late request replaces a later one" -DANYORDER
-breaks "an answer to an earlier request counts" -DOLDACK
-breaks "a lease that is given back ends at once" -DNOREST
-breaks "the voters are changed under a long lease" -DSEALS
+breaks "the host keeps a lease that it returned" -DNOCUT
+breaks "a delayed request replaces a later one" -DANYORDER
+breaks "a reply to an earlier request counts" -DOLDACK
+breaks "a returned lease ends immediately" -DNOREST
+breaks "the voters are changed during a long lease" -DSEALS
 model=$here/lease.pml
-holds "takeover" -DWARM -DTRIES0=0
-holds "takeover and a crash" -DWARM -DTRIES0=0 -DCRASHES=1
-holds "the former owner returns and takes over again" -DLATE -DTRIES1=0
+holds "failover" -DWARM -DTRIES0=0
+holds "failover and a crash" -DWARM -DTRIES0=0 -DCRASHES=1
+holds "the former owner returns and claims the guest again" -DLATE -DTRIES1=0
 holds "the same and a crash" -DLATE -DTRIES1=0 -DCRASHES=1 -DTF=1
 holds "the former owner returns with a frozen copy" -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
-holds "its new incarnation begins beside that copy" -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
-holds "release beside a claim" -DWARM -DRELEASES=1 -DPATIENT -DTF=1
-breaks "lease timed from the answer" -DACKTIME -DWARM -DTRIES0=0
-breaks "takeover without a fence" -DNOFENCE -DWARM -DTRIES0=0
+holds "its new incarnation begins while that copy exists" -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
+holds "a release concurrent with a claim" -DWARM -DRELEASES=1 -DPATIENT -DTF=1
+breaks "lease timed from the reply" -DACKTIME -DWARM -DTRIES0=0
+breaks "failover without a fence" -DNOFENCE -DWARM -DTRIES0=0
 breaks "D_A = T_fence" -DSHORT -DWARM -DTRIES0=0
 breaks "a lease from one voter" -DONEACK -DWARM -DTRIES0=0
 breaks "a voter restarts without quarantine" -DNOQUAR -DWARM -DTRIES0=0 -DCRASHES=1
 breaks "registers not durable" -DVOLATILE -DWARM -DTRIES0=0 -DCRASHES=1
-breaks "a release told before it is forgotten" -DTOLDFIRST -DWARM -DRELEASES=1 -DTF=1
-breaks "a new incarnation beside the old copy" -DEARLYINC -DLATE -DTRIES1=0 -DTF=1 -DPATIENT
+breaks "a release is sent before the claim is deleted" -DTOLDFIRST -DWARM -DRELEASES=1 -DTF=1
+breaks "a new incarnation while the old copy exists" -DEARLYINC -DLATE -DTRIES1=0 -DTF=1 -DPATIENT
 breaks "a thaw without a lease" -DTHAWUNLEASED -DWARM -DTRIES0=0
 breaks "a thaw without the claim" -DTHAWUNOWNED -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
 exit $status

@@ -68,7 +68,7 @@ export function checkProfile(p: Profile, grant: number = grantMs(p)): readonly P
     return [{ code: "PROFILE_NOT_FINITE", message: "Every time must be a positive number of milliseconds." }];
   if (p.rho < 0 || p.rho >= 0.1) fault("PROFILE_RHO", "The clock rate error rho must be at least 0 and below 0.1.");
   if (p.renewMs * 2 > p.fenceMs)
-    fault("PROFILE_RENEW_TOO_SLOW", "T_fence must hold two renewals, or one lost message pauses every guest.");
+    fault("PROFILE_RENEW_TOO_SLOW", "T_fence must cover two renewals, or one lost message pauses every guest.");
   if (p.killMs > p.stopMs) fault("PROFILE_KILL_AFTER_STOP", "K1 (kill) must not be later than K (watchdog stop).");
   if (p.pollMs > p.killMs) fault("PROFILE_POLL_TOO_SLOW", "The dead-man must poll at least once before K1.");
   if (faults.every((f) => f.code !== "PROFILE_RHO") && grant < grantMs(p))

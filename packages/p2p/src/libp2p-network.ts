@@ -203,7 +203,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     this.#ups.clear();
     this.#downs.clear();
     await engine?.stop();
-    this.#tally.info("stopped", `${this.self} has left the network`);
+    this.#tally.info("stopped", `${this.self} has disconnected from its peers`);
   }
 
   send(host: HostId, message: Message): SendOutcome {
@@ -347,7 +347,11 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const { hostId } = member;
     this.#tally.count("received");
     if (message.fleet !== this.#init.fleet) {
-      this.#tally.warn("wrong-fleet", `a ${message.kind} of ${hostId} belongs to fleet ${message.fleet}`, hostId);
+      this.#tally.warn(
+        "wrong-fleet",
+        `a ${message.kind} message from ${hostId} belongs to fleet ${message.fleet}`,
+        hostId,
+      );
     } else if (!isAllowed(this.#roleOf(member), message)) {
       this.#tally.warn("role-refused", `${hostId} is an observer and sent a ${message.kind}`, hostId);
     } else {

@@ -111,7 +111,7 @@ function row(title: string, samples: readonly number[], more = ""): void {
   row("round trip over the message stream, one at a time", one.ms, `${one.perSecond.toFixed(0)}/s`);
   // Stay within the member's burst limit, because excess messages are dropped and never echoed.
   const many = await roundTrips(bench, 3_000, 32);
-  row("round trip, 32 under way", many.ms, `${many.perSecond.toFixed(0)}/s`);
+  row("round trip, 32 in flight", many.ms, `${many.perSecond.toFixed(0)}/s`);
 }
 for (const fenceMs of rounds > 0 ? [4_000, 2_000] : []) {
   const times = {
@@ -129,9 +129,9 @@ for (const fenceMs of rounds > 0 ? [4_000, 2_000] : []) {
     times.healed.push(await bench.until("up", () => bench.heal()));
     times.killed.push(await bench.until("down", () => bench.child.signal("SIGKILL")));
   }
-  row(`T_fence ${fenceMs}: kill -9 noticed`, times.killed);
+  row(`T_fence ${fenceMs}: kill -9 detected`, times.killed);
   row(`T_fence ${fenceMs}: SIGSTOP noticed`, times.stopped);
   row(`T_fence ${fenceMs}: back after SIGCONT`, times.continued);
-  row(`T_fence ${fenceMs}: cut wire noticed`, times.cut);
-  row(`T_fence ${fenceMs}: back after the heal`, times.healed);
+  row(`T_fence ${fenceMs}: partition detected`, times.cut);
+  row(`T_fence ${fenceMs}: back after the partition`, times.healed);
 }

@@ -24,7 +24,7 @@ const pauseMs = fleet.host(0).network.links?.heartbeatIntervalMs ?? 0;
 console.log(
   `${hosts} hosts, a heartbeat each ${pauseMs.toFixed(0)} ms: ${(cpuShare * 100).toFixed(2)} % of a core for each host, ` +
     `${((sent() - before.sent) / seconds / hosts).toFixed(0)} frames/s, ${suspected() - before.suspected} suspicions, ` +
-    `whole ${isFullyConnected()}, ${(process.memoryUsage().rss / 1_048_576).toFixed(0)} MiB for all`,
+    `fully connected ${isFullyConnected()}, ${(process.memoryUsage().rss / 1_048_576).toFixed(0)} MiB in total`,
 );
 
 async function measureFor(ms: number): Promise<void> {

@@ -245,7 +245,7 @@ class PlanCheck {
   /** A launch request must not set the number of instances. */
   #checkRequest(name: string, text: string): void {
     if (!/"(?:Min|Max)Count"/.test(text)) return;
-    this.add("DEFINES_ANOTHER", name, "the request says how many instances it wants");
+    this.add("DEFINES_ANOTHER", name, "the request sets an instance count (MinCount or MaxCount)");
   }
 
   #checkDefinition(name: string, xml: string, element: string, observedUuid: string | undefined): void {

@@ -92,7 +92,7 @@ class PowerTransitions {
       case "crashed":
         return [this.#clear()];
       case "asleep":
-        return [this.#destroy("it sleeps, could wake by itself, and may not run here")];
+        return [this.#destroy("it is in a sleep state from which it could wake, and may not run here")];
       case "shutting-down":
         return [this.#shutdown("it is shutting down")];
     }

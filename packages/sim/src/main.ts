@@ -13,24 +13,24 @@ import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 
 /** The simulator's command line. Exit codes: 0 success, 1 a violation, 64 invalid usage. */
 const usage = `usage: npm run sim -- [options]
-  --seed N [--hosts H]           one fleet, with a readable log
-  --seed S --seeds K             K fleets from seed S; stops at the first violation, with the line that replays it
-  --profile P --timing T         fix what the seed would draw (fast lan lan-watchdog standard wan; ordinary adversarial)
-  --rare                         a copied disk, a host confirmed dead or a reset quorum in every fleet
-  --lasting                      one host of every fleet does not come back, and the others must have everything
-  --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
-  --maintenance                  live moves, holds and profile changes, with the faults in their midst
-  --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
-  --stores                       hosts that lose only their storage, and guests that fail over for it
-  --former                       guests that leave policy and return, with their registers deleted meanwhile
-  --mixed                        each seed draws which of the six options above apply
-  --replicas                     disks with a replica on each of two hosts: cut links, failed disks, resyncs
-  --keep-going                   with --seeds: continues after a violation, and lists all failing seeds at the end
-  --shorten                      with --seed: prints the shortest trace of its violation instead of the log
-  --jobs J                       threads; all cores when there are many seeds
-  --scenario NAME|all [--update] run one story and compare its log with the golden one (or write it)
-  --mutant NAME|all              run one weakened protocol until the oracle catches it
-  --list                         names of scenarios, mutants and measurements
+  --seed N [--hosts H]           run one fleet and print its log
+  --seed S --seeds K             run K fleets from seed S; stop at the first violation and print its replay command
+  --profile P --timing T         fix the profile (fast lan lan-watchdog standard wan) or timing (ordinary adversarial)
+  --rare                         add a cloned host, a host confirmed dead or a quorum reset to every fleet
+  --lasting                      lose one host of every fleet permanently
+  --people                       add class guards, removed and renamed guests, virsh commands and unreadable policy
+  --maintenance                  add live migrations, holds and profile changes that overlap with faults
+  --data                         add snapshots, disk moves, firmware writes, stale copies and missing prerequisites
+  --former                       add guests that leave policy and return after their registers were deleted
+  --mixed                        let each seed choose which of the six options above apply
+  --stores                       add hosts that lose only their storage, so that their guests fail over
+  --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
+  --keep-going                   with --seeds: continue after a violation and list all failing seeds at the end
+  --shorten                      with --seed: print the shortest trace of the violation instead of the log
+  --jobs J                       number of threads; default: all cores when there are many seeds
+  --scenario NAME|all [--update] run a scenario and compare its log with the golden log (or rewrite that)
+  --mutant NAME|all              run a weakened protocol until the oracle catches it
+  --list                         list scenarios, mutants and measurements
   measure NAME|all               ${measurementNames.join(", ")}`;
 
 // Exit when the reader closes the pipe, as in `measure outages | head`.
@@ -136,7 +136,7 @@ function oneSeed(seed: number): number {
     `trace ${result.traceHash}: ${result.events} events in ${(result.virtualMs / 1000).toFixed(0)} virtual seconds`,
     0,
   );
-  if (result.violation === undefined) return print("the promise held", 0);
+  if (result.violation === undefined) return print("no violation", 0);
   return print(`${result.violation.code}: ${result.violation.text}`, 1);
 }
 
@@ -169,12 +169,12 @@ async function seeds(count: number): Promise<number> {
   const days = (totals.virtualMs / 86_400_000).toFixed(2);
   const verdict = failures.length === 0 ? "no violation" : `${failures.length} with a violation`;
   print(
-    `${totals.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${totals.takeovers} takeovers, ${totals.events} events: ${verdict}; ${speed(totals)}, ${duration(totals.realMs / 1000)}`,
+    `${totals.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${totals.takeovers} failovers, ${totals.events} events: ${verdict}; ${speed(totals)}, ${duration(totals.realMs / 1000)}`,
     0,
   );
   if (totals.data.windowsMs.length > 0) print(windowText(totals), 0);
   const causes = Object.entries(totals.causes).map(([cause, times]) => `  ${cause}: ${times}`);
-  print(["causes of pauses and ends:", ...causes.sort()].join("\n"), 0);
+  print(["causes of guest pauses and terminations:", ...causes.sort()].join("\n"), 0);
   if (failures.length === 0) return 0;
   return print(
     [...failures.map(failureText), `replay: npm run sim -- --seed SEED${replayFlags()} --shorten`].join("\n"),
@@ -232,7 +232,7 @@ function windowText({ data }: ManySeeds): string {
   const sorted = data.windowsMs.toSorted((a, b) => a - b);
   const at = (share: number) => `${Math.round(sorted[Math.ceil(share * sorted.length) - 1] ?? 0)} ms`;
   const sizes = `median ${at(0.5)}, 90th percentile ${at(0.9)}, longest ${at(1)}`;
-  return `${sorted.length} changes of data until a majority had their record: ${sizes}; ${data.staleInWindow} starts on older data inside such a window`;
+  return `time until a quorum had the state record, for ${sorted.length} data changes: ${sizes}; ${data.staleInWindow} starts on stale data within that window`;
 }
 
 function speed(totals: ManySeeds): string {

@@ -41,7 +41,7 @@ export async function unfinishedCopyProblem(
     const status = markers.get(marker);
     if (status?.is === "unknown") return `${file} cannot be inspected: ${status.why}`;
     if (status?.is === "present")
-      return `${file} is an unfinished copy from a live migration, and ${marker} names the host that has the original; remove both files, or only the mark if you know that the migration completed`;
+      return `${file} is an unfinished copy from a live migration, and ${marker} names the host that has the original; remove both files, or only the marker if you know that the migration completed`;
   }
   return undefined;
 }

@@ -114,7 +114,7 @@ it("a guest stays on exactly one host while its dead-man is stopped, and the sta
   incident.fault();
   const isReported = async () =>
     /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
-  await fleet.until("the status says so", isReported, { withinMs: 20_000 });
+  await fleet.until("the status reports the dead-man", isReported, { withinMs: 20_000 });
   await fleet.pass(grantMs(fleet.profile) + 2_000);
   owner.daemon("dead-man").signal("SIGCONT");
   await incident.finish({ guests: ["wired"], withinMs: 40_000 });
@@ -137,7 +137,7 @@ it("a network promised as deleted stays while a guest uses it", async () => {
     const { lastPass } = await owner.snapshot();
     return lastPass?.promises.some(({ name, promised }) => name === "lan" && promised === "delete") === true;
   };
-  await fleet.until("a pass knows that the network is to go", isSeen, { withinMs: 20_000 });
+  await fleet.until("a convergence run has seen the network's delete promise", isSeen, { withinMs: 20_000 });
   expect(await networksOf(owner)).toContain("lan");
 });
 

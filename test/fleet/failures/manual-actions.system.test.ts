@@ -31,7 +31,7 @@ describe("manual actions on the wrong host", () => {
   it("the hook refuses a start and names the owner; without the hook, the agent destroys the copy", async () => {
     const owner = await fleet.knownOwnerOf("g1");
     const wrong = anotherThan(owner);
-    const refused = await Incident.begin(fleet, `start by hand on ${wrong.name}, hook there`);
+    const refused = await Incident.begin(fleet, `manual start on ${wrong.name}, with the hook`);
     const refusal = await wrong.createByHand(fleet.xmlOf("g1")).then(
       () => "",
       (error: Error) => error.message,
@@ -49,7 +49,7 @@ describe("manual actions on the wrong host", () => {
       return hypervisorProblem === undefined && observation !== undefined && observation.ageMs < sinceStopMs;
     };
     await fleet.until("the agent has reconnected to libvirtd", hasReconnected, { withinMs: 60_000, everyMs: 100 });
-    const bare = await Incident.begin(fleet, `start by hand on ${wrong.name}, no hook there`);
+    const bare = await Incident.begin(fleet, `manual start on ${wrong.name}, without the hook`);
     const logged = wrong.daemon("agent").log().length;
     // virsh fails if the agent lists its guests during the start, because the agent then destroys the copy immediately.
     await wrong.createByHand(fleet.xmlOf("g1")).catch(() => undefined);
@@ -62,7 +62,7 @@ describe("manual actions on the wrong host", () => {
   it("a manually resumed copy on a partitioned host is paused again immediately", async () => {
     const owner = await fleet.ownerOf("g1");
     const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner.name);
-    const incident = await Incident.begin(fleet, `resume by hand on ${owner.name}, cut off`);
+    const incident = await Incident.begin(fleet, `manual resume on ${owner.name}, partitioned`);
     await fleet.partition([owner.name], others);
     await fleet.until("g1 is elsewhere", (r) => others.includes(executingOn(r, "g1").join()), { withinMs: 30_000 });
     await owner.libvirtd.virsh("resume", "g1");

@@ -45,7 +45,7 @@ it.each([
       everyMs: 500,
     });
     const areReady = async () => (await Promise.all(fleet.hosts.map((host) => host.isReady(names)))).every(Boolean);
-    await fleet.until("each host hears all others", areReady, { withinMs: 90_000 });
+    await fleet.until("each host reaches all others", areReady, { withinMs: 90_000 });
     const record = await fleet.settled(["web1"], { withinMs: 60_000 });
     expect(record.processes.filter(({ guest }) => guest === "web1")).toHaveLength(1);
   },

@@ -57,7 +57,7 @@ describe("a guest has exactly one copy", () => {
   it("when another host is partitioned: the owner is in the majority and the guest keeps running", async () => {
     const owner = await fleet.ownerOf("pair");
     const other = othersThan(owner).find((name) => name !== "h3") ?? "";
-    const incident = await Incident.begin(fleet, `${other} cut off, pair on ${owner.name}`);
+    const incident = await Incident.begin(fleet, `${other} partitioned, pair on ${owner.name}`);
     incident.fault(await fleet.partition([other], othersThan(fleet.host(other))));
     await fleet.pass(grantMs(fleet.profile) + 2_000);
     await fleet.heal();
@@ -65,7 +65,7 @@ describe("a guest has exactly one copy", () => {
   });
 
   it("when only the link between two of three hosts is cut: both reach the third, and no guest pauses", async () => {
-    const incident = await Incident.begin(fleet, "h1 and h2 cut apart, h3 hears both");
+    const incident = await Incident.begin(fleet, "link between h1 and h2 cut, h3 reaches both");
     incident.fault(await fleet.partition(["h1"], ["h2"]));
     await fleet.pass(grantMs(fleet.profile) + 2_000);
     await fleet.heal();
@@ -102,7 +102,7 @@ describe("a guest in gossip mode", () => {
   it("runs on both sides of a partition; after the heal the older copy stays and the other is suspended, then destroyed", async () => {
     fleet.setPolicy([...guests, { name: "twin", meta: ["mode=gossip", "on_isolated=run"] }]);
     const first = await fleet.ownerOf("twin");
-    const incident = await Incident.begin(fleet, `twin in gossip mode, ${first.name} cut off`);
+    const incident = await Incident.begin(fleet, `twin in gossip mode, ${first.name} partitioned`);
     await fleet.partition([first.name], othersThan(first));
     const runsTwice = (record: RunRecord) => executingOn(record, "twin").length === 2;
     const twice = await fleet.until("each side executes twin", runsTwice, { withinMs: 60_000 });

@@ -121,7 +121,7 @@ export class ComposeFleet {
 
   /** @throws Error if no events were recorded, because an empty result would then prove nothing */
   overlaps(): readonly Overlap[] {
-    if (this.#recorder.events.length === 0) throw new Error("no node told of any guest's life");
+    if (this.#recorder.events.length === 0) throw new Error("no node reported any lifecycle event");
     return overlapsOf(spansOf(this.#recorder.events, Date.now()));
   }
 

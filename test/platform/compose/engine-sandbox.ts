@@ -76,7 +76,7 @@ export class EngineSandbox {
     const endMs = performance.now() + 60_000;
     while (spawnSync("docker", ["version"], { env: { ...process.env, ...this.environment } }).status !== 0) {
       if (daemon.exitCode !== null || performance.now() > endMs) {
-        throw new Error(readFileSync(logFile, "utf8").trim().split("\n").at(-1) ?? "dockerd said nothing");
+        throw new Error(readFileSync(logFile, "utf8").trim().split("\n").at(-1) ?? "dockerd logged nothing");
       }
       await delay(100);
     }

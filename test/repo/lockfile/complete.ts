@@ -21,4 +21,4 @@ const withEngines = packagesWithEngines(lockfile);
 for (const path of withEngines) delete lockfile.packages[path]?.engines;
 lockfile.packages = Object.fromEntries(Object.entries(lockfile.packages).sort(([a], [b]) => (a < b ? -1 : 1)));
 writeFileSync(lockfilePath, `${JSON.stringify(lockfile, null, 2)}\n`);
-process.stdout.write(`${missing.length} optional packages added, ${withEngines.length} relieved of engines\n`);
+process.stdout.write(`${missing.length} optional packages added, engines removed from ${withEngines.length}\n`);

@@ -133,7 +133,9 @@ export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPat
       (await clientOf(bed, owner).list("guests")).items.some(
         ({ condition, condition_reason: why }) => condition === "storage-lost" && why?.includes("writes in flight"),
       );
-    await until("the guest has lost its storage, and says why it stays", reportsReason, { everyMs: 2_000 });
+    await until("the guest has lost its storage, and the status reports why it stays", reportsReason, {
+      everyMs: 2_000,
+    });
     // Allow time for the failover delay and for one more storage probe by the standby.
     const endMs = performance.now() + (storageFailoverAfter + 15) * 1_000;
     await until("the time for a failover has passed", () => performance.now() > endMs);

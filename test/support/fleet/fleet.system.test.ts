@@ -26,7 +26,7 @@ describe("a fleet of private hosts without Berth", () => {
       return `${event} ${quantile(ms, 0.5).toFixed(1)} ms p50, ${(ms.at(-1) ?? 0).toFixed(1)} max`;
     });
     console.log(
-      `libvirt's events after the guest's own signs: ${late.join("; ")}; recorder ${alone.lagMaxMs.toFixed(0)} ms late`,
+      `delay of libvirt events after guest ticks: ${late.join("; ")}; recorder lag ${alone.lagMaxMs.toFixed(0)} ms`,
     );
     expect(eventLateness(alone).suspended).toHaveLength(3);
     expect(overlapMs(alone.spans)).toBe(0);

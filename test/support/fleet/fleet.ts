@@ -248,7 +248,7 @@ export class Fleet {
     const awake = this.hosts.filter(({ isAwake }) => isAwake);
     const ready = async () =>
       (await Promise.all(awake.map((host) => host.isReady(awake.map(({ name }) => name))))).every((is) => is);
-    await this.until("every agent hears all others and holds a lease", ready, {
+    await this.until("every agent reaches all others and holds a lease", ready, {
       withinMs,
       sinceMs: nowMs(),
       everyMs: 100,

@@ -109,7 +109,7 @@ export class Incident {
       const host = text.split(" ").at(-1) ?? "";
       return !fenced.includes(host) && ![...required, ...mayEnd].includes(text);
     });
-    expect(needless, `${this.#title}: destroyed without need`).toEqual([]);
+    expect(needless, `${this.#title}: destroyed unnecessarily`).toEqual([]);
   }
 
   /** Returns the hosts whose incarnation has changed, because they were fenced or rebooted. */
@@ -145,7 +145,9 @@ export class Incident {
     const gaps = handOversOf(record.spans).filter(({ firstMs }) => firstMs >= this.sinceMs);
     if (gaps.length > 0) {
       const closest = Math.min(...gaps.map(({ lastMs, firstMs }) => firstMs - lastMs));
-      text.push(`${gaps.length} moved, ${closest.toFixed(0)} ms between the last sign there and the first here`);
+      text.push(
+        `${gaps.length} moved, ${closest.toFixed(0)} ms between the last tick on the old host and the first on the new one`,
+      );
     }
     const pauses = pausesOf(record.spans, this.sinceMs).map(({ guest, ms }) => `${guest} ${ms.toFixed(0)}`);
     if (pauses.length > 0) text.push(`paused ms: ${pauses.join(", ")}`);

@@ -42,9 +42,9 @@ export async function route(fleet: Fleet, guest: string): Promise<[from: FleetHo
   await fleet.calm([guest]);
   const plan = () => agentOf(from).move(from.name, "plan", { guest, to: to.name });
   await fleet
-    .until("it can go live", async () => (await plan()).how === "live", { withinMs: 20_000 })
+    .until("a live migration is possible", async () => (await plan()).how === "live", { withinMs: 20_000 })
     .catch(async () => {
-      throw new Error(`${guest} cannot go live: ${(await plan()).reason}`);
+      throw new Error(`${guest} cannot be live-migrated: ${(await plan()).reason}`);
     });
   return [from, to, third];
 }

@@ -43,7 +43,7 @@ export class Replay {
     const { status, output } = await this.#stage.run(host, typed);
     const captures = status === exitCode ? matchShown(shown, output) : undefined;
     if (captures === undefined) {
-      const wanted = `the page says ${exitCode}, and\n${shown.join("\n")}`;
+      const wanted = `the page expects exit code ${exitCode} and the output\n${shown.join("\n")}`;
       throw new Error(
         `${this.#page}:${line}: ${host}# ${command}\nended with ${status}, and printed\n${output}\n${wanted}`,
       );

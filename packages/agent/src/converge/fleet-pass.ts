@@ -174,7 +174,7 @@ export class FleetPass {
     const ownership = (name: GuestId): Ownership =>
       guests.has(name)
         ? this.#holds(name, this.#deps.ownership.guest(name)?.claim?.epoch ?? 0, 0)
-        : { kind: "elsewhere", reason: "not asked for" };
+        : { kind: "elsewhere", reason: "not part of this request" };
     // A start only needs networks to come up. Stopping or deleting a network is left to the full convergence run, which
     // checks for attached guests.
     const pass = this.#pass(this.#preparedCaches, ownership, (item) =>

@@ -189,7 +189,7 @@ export class ActionExecutor {
   }
 
   #requireInProgress(action: Action): void {
-    if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "it was already reported as failed");
+    if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "the action was already reported as failed");
   }
 
   /** Call immediately before the hypervisor call, since any earlier step may have been slow. */

@@ -171,7 +171,10 @@ export class ReplicaController implements Service {
         ownership.guest(waiting)?.phase !== "starting")
     )
       return { kind: "refused", why: `${waiting}: ${replicas.obstacle(resource)}` };
-    return { kind: "pending", why: `no quorum has recorded yet that ${waiting} writes on ${home.self} alone` };
+    return {
+      kind: "pending",
+      why: `no quorum has recorded yet that ${waiting} writes only to the replica on ${home.self}`,
+    };
   }
 
   /** A guest's resources may be unknown just after the agent starts, or while the guest is being adopted. */

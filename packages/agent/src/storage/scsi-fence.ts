@@ -69,7 +69,8 @@ export class ScsiFence implements Service {
     const preemption = { formerOwners: incarnations.filter(({ host }) => formerOwners.includes(host)), requireClaim };
     const secured = new Map<string, Promise<void>>();
     return async (device) => {
-      if (device.layers === undefined) throw new AgentError("OPERATION_FAILED", "a device below it has disappeared");
+      if (device.layers === undefined)
+        throw new AgentError("OPERATION_FAILED", "an underlying block device has disappeared");
       for (const unit of isOnScsiUnits(device) ? scsiUnitsOf(device) : []) {
         const name = [unit.id, ...unit.paths].join();
         if (!secured.has(name)) secured.set(name, this.#reservations.secure(unit, preemption));

@@ -69,7 +69,7 @@ export class WriteAheadLog {
     for (const file of this.#files) {
       const bytes = await file.readFile();
       if (bytes.length !== fileBytes)
-        return { kind: "damaged", why: `a journal has ${bytes.length} bytes, not ${fileBytes}` };
+        return { kind: "damaged", why: `a write-ahead log file has ${bytes.length} bytes, not ${fileBytes}` };
       for (const { page, entry } of readEntries(bytes, this.#diskId)) {
         entries.set(entry.commit, entry);
         if (entry.commit < last) continue;

@@ -55,7 +55,7 @@ it("reports a container as off if libvirt missed its exit, and corrects libvirt 
   driver.kill(named("brief"), undefined);
   await expect.poll(() => stateOf(hypervisor, "brief")).toBe("shutoff");
   const blind = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/no/groups") });
-  expect(await stateOf(blind, "brief"), "where no group was ever seen, libvirt is believed").toBe("running");
+  expect(await stateOf(blind, "brief"), "libvirt is trusted if no cgroup was ever seen").toBe("running");
   await hypervisor.perform(stepOf({ kind: "start-domain", domain: "brief", paused: false, discardSave: false }));
   expect(performed.mock.calls[0]?.[0].kind).toBe("destroy-domain");
   expect(await polledState("brief")).toBe("running");

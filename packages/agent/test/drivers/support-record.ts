@@ -28,9 +28,7 @@ export function checkOrRecordSupport(hypervisor: string, observed: ObservedSuppo
     return;
   }
   const written = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
-  expect(observed, `${hypervisor} does something else than docs/policy.md says: npm run support-table`).toEqual(
-    written,
-  );
+  expect(observed, `${hypervisor} does not behave as docs/policy.md documents: npm run support-table`).toEqual(written);
 }
 
 export function recordedSupport(): ReadonlyMap<string, ObservedSupport> {

@@ -10,7 +10,7 @@ import type { Proposal } from "./proposal.ts";
 import { heldBy, resourceHolder } from "./resource-claims.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
-export const tooManyUnfenced = "too many hosts may still reach its disks";
+export const tooManyUnfenced = "too many previous owners are not yet fenced from its disks";
 
 export function fenceFirst(
   claimant: Claiming,

@@ -46,17 +46,17 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, con
   const isRequested = context.leased && context.listed?.surrender === true;
   if (rules.mayThaw(context.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
   if (state.kind === "executing") {
-    if (isSurrendered) return { kind: "kill", why: "surrendered for failover, and no longer frozen" };
+    if (isSurrendered) return { kind: "kill", why: "released for failover, but its process was thawed" };
     // Under a lease a kill is not required, and it could let the guest's writes land late.
     if (isRequested) return { kind: "freeze-again" };
     if (frozen.isConfirmed) return { kind: "forget" };
     return context.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
   }
   if (!rules.mayKillFrozen(state.storage) && (owned || !state.isOnReplica)) return { kind: "stay" };
-  if (!owned) return { kind: "kill", why: "frozen, and it is not to continue on this host" };
+  if (!owned) return { kind: "kill", why: "frozen, and this host no longer owns it" };
   if (context.leased) return { kind: "stay" };
-  if (context.mustGoDown) return { kind: "kill", why: "policy says down" };
+  if (context.mustGoDown) return { kind: "kill", why: "on_isolated requires it to be down" };
   const isSpared = context.listed?.onIsolated.kind === "hold" || context.nowMs - frozen.waitedMs < leaseGraceMs;
   if (isSpared || !rules.blocksSuccessor(state.holdsLocks)) return { kind: "stay" };
-  return { kind: "kill", why: "frozen, and its locks keep other hosts from storage that responds" };
+  return { kind: "kill", why: "frozen, and its disk locks block failover although the storage responds" };
 }

@@ -83,7 +83,7 @@ export function nextStep(watched: Watched, rules: Rules, nowMs: number, { killMs
   const stop: Step = { kind: "stop", sever: !drained && late >= severMs };
   // Suspend first, because the requests of a killed process may still reach the disk.
   if (mustGoDown(watched.guest, nowMs - watched.sinceMs))
-    return drained || overdue ? { kind: "kill", why: "policy says down" } : stop;
+    return drained || overdue ? { kind: "kill", why: "on_isolated requires it to be down" } : stop;
   const stopped = isHarmless(watched, rules);
   if (stopped && (watched.hasReleasedDisks || !rules.letsGoOfDisks())) return { kind: "clean" };
   if (stopped && overdue && watched.guest.onIsolated.kind === "hold") return { kind: "held" };

@@ -52,7 +52,7 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   if (event.kind === "arrival-over") {
     if (g.arrival?.ticket !== event.ticket) return;
     g.arrival.transferEndedMs ??= now.bootMs;
-    if (event.failed) drop(context, g, g.arrival, "the move failed", now);
+    if (event.failed) drop(context, g, g.arrival, "the migration failed", now);
     return;
   }
   if (refusesArrival(context, g.guest, event.from, now) !== undefined) return;

@@ -93,7 +93,7 @@ export const preferences: readonly Preference[] = [
       () =>
       ({ of }) =>
         Number(of.isHeld),
-    why: () => "the others are held",
+    why: () => "the other hosts are held",
   },
   ...affinity,
   {

@@ -94,7 +94,7 @@ function best(candidates: readonly HostLoad[], guest: PlacementGuest, rules: Pla
     if (costOf !== undefined) hostLoads = cheapest(hostLoads, costOf);
     if (hostLoads.length === 1) return { room: hostLoads[0], why: why(guest) };
   }
-  return { room: hostLoads[0], why: "it is first by name" };
+  return { room: hostLoads[0], why: "its name sorts first among equal hosts" };
 }
 
 function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly T[] {

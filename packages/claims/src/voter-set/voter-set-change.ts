@@ -112,7 +112,7 @@ export class VoterSetChange {
       this.#deps.outbox.log({
         level: "warning",
         code: "CHANGE_REFUSED",
-        text: "another voter change came first",
+        text: "the voter change was rejected: a competing change was chosen first",
       });
       return "handled";
     }

@@ -26,7 +26,7 @@ export function noteRenewal(
     deps.outbox.log({
       level: "warning",
       code: "VOTER_HELD_DOWN",
-      text: "most hosts were unreachable; no host is declared dead for 5 s",
+      text: "most hosts were unreachable: this voter fences no host for 5 s",
     });
   }
   state.lastRenewalAt.set(from, now);

@@ -52,7 +52,7 @@ export function onActivate(deps: VoterDependencies, request: Activate, now: Now)
   outbox.log({
     level: "info",
     code: "VOTER_ACTIVATED",
-    text: `voting in configuration ${next.number} after quarantine`,
+    text: `this voter joins configuration ${next.number}, and votes after its quarantine`,
   });
   return { ...header, active: true };
 }

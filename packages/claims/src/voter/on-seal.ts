@@ -13,7 +13,11 @@ export function onSeal(deps: VoterDependencies, request: Seal): SealReply | unde
   if (state.sealed === undefined) {
     state.sealed = request.next;
     outbox.persist({ kind: "voter-sealed", value: request.next });
-    outbox.log({ level: "info", code: "VOTER_SEALED", text: `sealed for configuration ${request.next.number}` });
+    outbox.log({
+      level: "info",
+      code: "VOTER_SEALED",
+      text: `this voter is sealed: its voter set is being replaced by configuration ${request.next.number}`,
+    });
   }
   const { fleet, cfg, life } = request;
   return { kind: "seal-reply", fleet, cfg, life, voter: state.disk, sealed: true };

@@ -85,7 +85,7 @@ describe("gossip batching", () => {
       batcher.add(push([entry("host", 1)]));
       for (let ms = 1; ; ms += 1) {
         nowMs += 1;
-        if (vi.getTimerCount() === 0) throw new Error("nothing waits");
+        if (vi.getTimerCount() === 0) throw new Error("no timer is pending");
         // The clock is ahead by the lateness only while the timer fires.
         nowMs += byMs;
         vi.advanceTimersByTime(1);

@@ -65,7 +65,7 @@ export class EmbeddedMover implements MigrationDriver {
   }
 
   async createDisk(): Promise<void> {
-    throw new AgentError("OPERATION_INVALID", "the embedded hypervisor takes no real disk");
+    throw new AgentError("OPERATION_INVALID", "the embedded hypervisor does not support real disks");
   }
 
   async begin({ bandwidth }: MigrationOptions): Promise<OutgoingMigration> {
@@ -117,7 +117,7 @@ export class EmbeddedMover implements MigrationDriver {
     const finish = async (_cookie: string, run: boolean) => {
       if (run) await this.#hypervisor.perform({ kind: "resume-domain", ...this.#step });
       const isComplete = (await received.promise) === this.#read(xml).memoryKib.maximum;
-      if (!isComplete) throw new AgentError("OPERATION_FAILED", "a part of its memory has not arrived");
+      if (!isComplete) throw new AgentError("OPERATION_FAILED", "part of the guest's memory did not arrive");
       this.#server?.close();
       return "";
     };

@@ -30,7 +30,7 @@ export class AutostartList {
     if (manager === undefined)
       throw new AgentError(
         "OPERATION_FAILED",
-        "the guest's host starts no guests by itself; in a cluster vSphere HA does",
+        "the guest's host has no autostart list; in a cluster, vSphere HA starts guests",
       );
     const entry = newElement("powerInfo", {}, [
       reference("key", guest),

@@ -28,7 +28,7 @@ export function readLogin(path: string): VsphereLogin {
   throw refused(
     path,
     "it does not contain a user and a password",
-    "write two lines: `user: NAME` and `password: 'WORD'`",
+    "write two lines: `user: NAME` and `password: 'PASSWORD'`",
   );
 }
 

@@ -122,7 +122,10 @@ function refuseChange(current: VirtualSwitch, wanted: VirtualSwitch): void {
       ? moved && `the VLAN of port group ${moved.name}`
       : "the NICs of a switch";
   if (what !== undefined)
-    throw new AgentError("CHANGE_WAITS", `${what} would cut off guests: change it in vSphere, or delete and create`);
+    throw new AgentError(
+      "CHANGE_WAITS",
+      `changing ${what} would disconnect guests: change it in vSphere, or delete and recreate the network`,
+    );
 }
 
 function switchSpec({ uplinks }: VirtualSwitch): XmlElement {

@@ -65,7 +65,7 @@ class LibvirtFenceDriver implements FenceDriver {
   async probe(): Promise<void> {
     const reason = await probeConnectionDestroy();
     if (reason === undefined) return;
-    const effect = "the last writes of a guest whose network storage hangs may come late";
+    const effect = "if a guest's network storage hangs, its last writes may arrive late";
     this.#degraded = [`connections to storage cannot be cut (${reason}): ${effect}`];
   }
 

@@ -80,7 +80,10 @@ export async function observeStates(
 /** `no-state` is also reported for a state that is newer than this client. */
 function stateOf(reported: DomainWithState["state"]): Pick<ObservedDomain, "state" | "unknownReason"> {
   if (reported !== undefined && reported.state !== "no-state") return { state: reported.state };
-  return { state: "unknown", unknownReason: "libvirt reports no state for it, or one that this release does not know" };
+  return {
+    state: "unknown",
+    unknownReason: "libvirt reports no state for it, or a state that this release does not know",
+  };
 }
 
 /** Maps libvirt's state and reason to a cause, for the reasons that affect how Berth reacts. */

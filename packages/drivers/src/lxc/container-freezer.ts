@@ -15,7 +15,7 @@ export async function freeze(group: ContainerGroup): Promise<void> {
     if (performance.now() - since > freezeDeadlineMs)
       throw new AgentError(
         "OPERATION_FAILED",
-        `'${group.machine}' has a process that does not stop: it waits for a disk`,
+        `'${group.machine}' has a process that cannot be frozen: it is blocked on a disk`,
       );
     await delay(pollMs);
   }

@@ -29,7 +29,7 @@ export class XenFenceDriver implements FenceDriver {
   }
 
   get degraded(): readonly string[] {
-    const own = this.up ? [] : [`guests of Xen can be neither paused nor ended (${this.#problem})`];
+    const own = this.up ? [] : [`Xen guests can be neither paused nor destroyed (${this.#problem})`];
     return [...own, ...this.#rest.degraded];
   }
 

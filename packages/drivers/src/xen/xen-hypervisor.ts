@@ -101,7 +101,7 @@ function asTransient({ id, name, uuid, state, memoryKib }: XenDomain): ObservedD
  */
 export function guestMemory(info: string, guests: readonly XenDomain[], spareKib = freemem() / 1024): GuestMemory {
   const freeMib = /^free_memory\s*: (\d+)$/m.exec(info)?.[1];
-  if (freeMib === undefined) throw new AgentError("OPERATION_FAILED", "xl info: it names no free_memory");
+  if (freeMib === undefined) throw new AgentError("OPERATION_FAILED", "xl info: the output has no free_memory");
   const isFixed = /^xen_commandline\s*:.*\bdom0[_-]mem=/m.test(info);
   const freeKib = Number(freeMib) * 1024 + (isFixed ? 0 : Math.floor(spareKib));
   return { freeKib, totalKib: guests.reduce((sum, { memoryKib }) => sum + memoryKib, freeKib) };

@@ -68,7 +68,9 @@ export class GapPulls {
       await stream.close({ signal });
     } catch (error) {
       // The origin lacks some of the batches or has disconnected. `GossipSequence` retries and eventually gives up.
-      stream?.abort(error instanceof Error ? error : new DOMException("pull ended", "AbortError"));
+      stream?.abort(
+        error instanceof Error ? error : new DOMException("the request for missed gossip was aborted", "AbortError"),
+      );
     } finally {
       this.#pulling.delete(member.hostId);
     }
@@ -98,7 +100,9 @@ export class GapPulls {
       }
       await stream.close({ signal });
     } catch (error) {
-      stream.abort(error instanceof Error ? error : new DOMException("pull ended", "AbortError"));
+      stream.abort(
+        error instanceof Error ? error : new DOMException("the request for missed gossip was aborted", "AbortError"),
+      );
     }
   }
 }

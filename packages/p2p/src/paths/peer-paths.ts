@@ -211,7 +211,7 @@ export class PeerPaths {
     try {
       return new PingChannel(connection, await connection.newStream(names.pings, { signal }), this.#deps);
     } catch (error) {
-      abortConnections([connection], "no stream for pings");
+      abortConnections([connection], "the ping stream could not be opened");
       throw error;
     }
   }

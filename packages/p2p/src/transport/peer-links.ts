@@ -98,7 +98,7 @@ export class PeerLinks {
 
   #onBeats(stream: Stream, connection: Connection): void {
     const link = this.all().find((candidate) => candidate.connection.id === connection.id);
-    if (link === undefined) stream.abort(new AgentError("ABORTED", "heartbeats without a message stream"));
+    if (link === undefined) stream.abort(new AgentError("ABORTED", "heartbeat stream opened without a message stream"));
     else link.attachHeartbeats(stream);
   }
 }

@@ -49,7 +49,7 @@ describe("the kernel's TCP table", () => {
     const server = createServer((socket) => held.push(socket.pause()));
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const address = server.address();
-    if (address === null || typeof address === "string") throw new RangeError("a port was asked for");
+    if (address === null || typeof address === "string") throw new RangeError("the server has no TCP port");
     const client = dial(address.port, "127.0.0.1");
     await new Promise((resolve) => client.write("heartbeat", resolve));
     const remote = multiaddr(`/ip4/127.0.0.1/tcp/${address.port}`);

@@ -232,7 +232,7 @@ describe("hostile input", () => {
     // passes on a retry.
     const isLinear = (): boolean => large < Math.max(32 * small, 250);
     for (let round = 0; round < 5 && !isLinear(); round += 1) large = Math.min(large, elapsed(40_000));
-    expect(isLinear(), `${large} ms for eight times what takes ${small} ms`).toBe(true);
+    expect(isLinear(), `${large} ms for eight times the input that takes ${small} ms`).toBe(true);
   });
 });
 

@@ -18,27 +18,27 @@ type Injectors = { readonly [K in FaultKind]: (fault: FaultShapes[K], context: I
 
 const networkFaults = {
   partition: ({ side, forMs }, { fleet }) =>
-    during(fleet, forMs, "the network is whole again", (by) => {
+    during(fleet, forMs, "the partition heals", (by) => {
       fleet.network.partition(side, by);
       if (by < 0) fleet.connectAll();
     }),
   "one-way": ({ from, to, forMs }, { fleet }) =>
-    during(fleet, forMs, "the one-way cut is over", (by) => {
+    during(fleet, forMs, "the one-way partition heals", (by) => {
       fleet.network.cut(from, to, by);
       if (by < 0) fleet.connectAll();
     }),
   deaf: ({ host, forMs }, { fleet }) =>
-    during(fleet, forMs, `${fleet.machineAt(host).name} hears again`, (by) => {
+    during(fleet, forMs, `${fleet.machineAt(host).name} can receive again`, (by) => {
       for (const other of fleet.machines) if (other.node !== host) fleet.network.cut(other.node, host, by);
       if (by < 0) fleet.connectAll();
     }),
   mute: ({ host, forMs }, { fleet }) =>
-    during(fleet, forMs, `${fleet.machineAt(host).name} is heard again`, (by) => {
+    during(fleet, forMs, `${fleet.machineAt(host).name} can send again`, (by) => {
       for (const other of fleet.machines) if (other.node !== host) fleet.network.cut(host, other.node, by);
       if (by < 0) fleet.connectAll();
     }),
   "streams-lost": ({ host, forMs }, { fleet }) =>
-    during(fleet, forMs, "its connections work again", (by) => {
+    during(fleet, forMs, "the host's TCP connections work again", (by) => {
       fleet.network.cutStreams(host, by);
       if (by < 0) fleet.connectAll();
     }),
@@ -48,15 +48,15 @@ const networkFaults = {
       if (by < 0) fleet.connectAll();
     }),
   "storage-cut": ({ hosts, forMs }, { fleet }) =>
-    during(fleet, forMs, "the storage is there again", (by) => {
+    during(fleet, forMs, "the storage is reachable again", (by) => {
       for (const host of hosts) fleet.machineAt(host).storage.cut(by);
     }),
   weather: ({ loss, duplicate, late, lateMs, forMs }, { fleet }) =>
-    during(fleet, forMs, "the network is good again", (by) => {
+    during(fleet, forMs, "network quality is back to normal", (by) => {
       fleet.network.quality = by > 0 ? { ...healthyLink, loss, duplicate, late, lateMs } : healthyLink;
     }),
   delay: ({ host, outMs, inMs, forMs }, { fleet }) =>
-    during(fleet, forMs, "its messages are in time again", (by) =>
+    during(fleet, forMs, "the host's messages are no longer delayed", (by) =>
       fleet.network.setDelay(host, by > 0 ? outMs : 0, by > 0 ? inMs : 0),
     ),
 } satisfies Partial<Injectors>;

@@ -8,16 +8,17 @@ interface Names {
 }
 
 const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) => string } = {
-  partition: (f, n) => `network splits: ${n.hosts(f.side)} on one side, the rest on the other, for ${seconds(f.forMs)}`,
-  "one-way": (f, n) => `${n.host(f.to)} no longer hears ${n.host(f.from)}, for ${seconds(f.forMs)}`,
-  deaf: (f, n) => `${n.host(f.host)} can send but hears no host, for ${seconds(f.forMs)}`,
-  mute: (f, n) => `${n.host(f.host)} hears but no host hears it, for ${seconds(f.forMs)}`,
+  partition: (f, n) =>
+    `network partition: ${n.hosts(f.side)} on one side, the rest on the other, for ${seconds(f.forMs)}`,
+  "one-way": (f, n) => `${n.host(f.to)} receives nothing from ${n.host(f.from)}, for ${seconds(f.forMs)}`,
+  deaf: (f, n) => `${n.host(f.host)} can send but not receive, for ${seconds(f.forMs)}`,
+  mute: (f, n) => `${n.host(f.host)} can receive but not send, for ${seconds(f.forMs)}`,
   outage: (f) => `the whole network is down, for ${seconds(f.forMs)}`,
-  "storage-cut": (f, n) => `${n.hosts(f.hosts)} and the guests' storage lose each other, for ${seconds(f.forMs)}`,
+  "storage-cut": (f, n) => `the guests' storage is unreachable from ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
   weather: (f) =>
-    `bad network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} doubled, ${percent(f.late)} late by up to ${seconds(f.lateMs)}`,
+    `degraded network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} duplicated, ${percent(f.late)} delayed by up to ${seconds(f.lateMs)}`,
   delay: (f, n) =>
-    `${n.host(f.host)} sends ${seconds(f.outMs)} late and hears ${seconds(f.inMs)} late, for ${seconds(f.forMs)}`,
+    `messages of ${n.host(f.host)} are delayed by ${seconds(f.outMs)} outbound and ${seconds(f.inMs)} inbound, for ${seconds(f.forMs)}`,
   "agent-crash": (f, n) => `the agent of ${n.host(f.host)} crashes and stays down for ${seconds(f.forMs)}`,
   "agent-stall": (f, n) => `the main thread of the agent of ${n.host(f.host)} is blocked for ${seconds(f.forMs)}`,
   "streams-lost": (f, n) => `only datagrams reach and leave ${n.host(f.host)} for ${seconds(f.forMs)}`,
@@ -30,41 +31,41 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "power-loss": (f, n) =>
     f.forMs < forEverMs
       ? `${n.host(f.host)} loses power; it is up again after ${seconds(f.forMs)}`
-      : `${n.host(f.host)} loses power for good`,
+      : `${n.host(f.host)} loses power permanently`,
   "fleet-power-cut": (f) =>
     `power cut for the whole fleet; the first host is back after ${seconds(f.forMs)}, each next one ${seconds(f.staggerMs)} later`,
-  freeze: (f, n) => `${n.host(f.host)} sleeps for ${seconds(f.forMs)} (its boot-time clock goes on)`,
-  "libvirtd-restart": (f, n) => `libvirtd of ${n.host(f.host)} restarts and is away for ${seconds(f.forMs)}`,
+  freeze: (f, n) => `${n.host(f.host)} is suspended for ${seconds(f.forMs)} (its boot-time clock advances)`,
+  "libvirtd-restart": (f, n) => `libvirtd of ${n.host(f.host)} restarts and is down for ${seconds(f.forMs)}`,
   "slow-hypervisor": (f, n) =>
     `libvirt calls on ${n.host(f.host)} take ${f.factor} times as long, for ${seconds(f.forMs)}`,
   hang: (f, n) => `every ${f.operation} on ${n.host(f.host)} hangs, for ${seconds(f.forMs)}`,
-  unkillable: (f, n) => `the process of ${n.guest(f.guest)} on ${n.host(f.host)} cannot be killed any more`,
+  unkillable: (f, n) => `the process of ${n.guest(f.guest)} on ${n.host(f.host)} becomes unkillable`,
   "hand-start": (f, n) => `an operator starts ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "hand-resume": (f, n) => `an operator resumes ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "hand-suspend": (f, n) => `an operator suspends ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "hand-save": (f, n) => `an operator saves the memory of ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "broken-policy": (f, n) => `the policy on ${n.host(f.host)} cannot be read, for ${seconds(f.forMs)}`,
   promise: (f, n) => `policy ${f.promised ? "promises" : "no longer promises"} ${n.guest(f.guest)}`,
-  rename: (f, n) => `policy now calls ${n.guest(f.guest)} ${n.guest(f.to)}`,
+  rename: (f, n) => `policy renames ${n.guest(f.guest)} to ${n.guest(f.to)}`,
   mode: (f, n) => `policy now wants ${n.guest(f.guest)} in ${f.mode} mode`,
   policy: (f, n) => `policy now wants ${n.guest(f.guest)} ${f.wanted}`,
   class: (f, n) => `the class of ${n.guest(f.guest)} now matches ${n.hosts(f.hosts) || "no host"}`,
   "add-host": (f, n) => `${n.host(f.host)} joins the fleet`,
-  "replace-voter": (f, n) => `an operator replaces voter ${n.host(f.out)} by ${n.host(f.by)}`,
+  "replace-voter": (f, n) => `an operator replaces voter ${n.host(f.out)} with ${n.host(f.by)}`,
   "change-profile": (f) => `an operator changes the profile to ${f.profile}`,
   drain: (f, n) => `an operator drains ${n.host(f.host)}`,
   undrain: (f, n) => `an operator ends the drain of ${n.host(f.host)}`,
-  release: (f, n) => `an operator hands ${n.guest(f.guest)} over to ${n.host(f.to)}`,
-  move: (f, n) => `an operator moves ${n.guest(f.guest)} live to ${n.host(f.to)}`,
-  stay: (f, n) => `an operator calls off the move of ${n.guest(f.guest)}`,
+  release: (f, n) => `an operator releases ${n.guest(f.guest)} to ${n.host(f.to)}`,
+  move: (f, n) => `an operator live-migrates ${n.guest(f.guest)} to ${n.host(f.to)}`,
+  stay: (f, n) => `an operator cancels the migration of ${n.guest(f.guest)}`,
   hold: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
   stop: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.endsMs === 0 ? "starts" : "stops"} ${n.guest(f.guest)}${f.endsMs ? ` for ${seconds(f.endsMs)}` : ""}`,
   "planned-restart": (f, n) =>
-    `the agent of ${n.host(f.host)} is stopped in order; the next starts after ${seconds(f.forMs)}`,
-  reboot: (f, n) => `${n.host(f.host)} is shut down in order; it is up again after ${seconds(f.forMs)}`,
-  "guest-crash": (f, n) => `${n.guest(f.guest)} does not stay up, for ${seconds(f.forMs)}`,
+    `the agent of ${n.host(f.host)} stops for a planned restart and starts again after ${seconds(f.forMs)}`,
+  reboot: (f, n) => `${n.host(f.host)} shuts down cleanly; it is up again after ${seconds(f.forMs)}`,
+  "guest-crash": (f, n) => `${n.guest(f.guest)} crashes repeatedly, for ${seconds(f.forMs)}`,
   snapshot: (f, n) => `an operator takes an external snapshot of ${n.guest(f.guest)}`,
   "disk-move": (f, n) => `an operator moves the disk of ${n.guest(f.guest)} to ${f.to} storage`,
   "firmware-write": (f, n) => `${n.guest(f.guest)} writes its firmware state`,
@@ -75,10 +76,11 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "accept-data": (f, n) => `an operator accepts the data of ${n.guest(f.guest)} on ${n.host(f.host)}`,
   "confirm-dead": (f, n) => `an operator confirms that ${n.host(f.host)} is dead`,
   "reset-quorum": (f, n) =>
-    `an operator founds a new voter set on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,
+    `an operator resets the quorum on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,
   "host-lost": (f, n) => `${n.host(f.host)} is lost: it loses power and never comes back`,
   clone: (f, n) => `${n.host(f.host)} comes up with a copy of the disk of ${n.host(f.of)}, identity included`,
-  "lost-fsync": (f, n) => `the disk of ${n.host(f.host)} says synced and is not (outside the assumptions)`,
+  "lost-fsync": (f, n) =>
+    `the disk of ${n.host(f.host)} acknowledges syncs without persisting them (outside the assumptions)`,
   drift: (f, n) => `the clock of ${n.host(f.host)} runs at ${f.rate} of true time (outside the assumptions)`,
   "both-stopped": (f, n) =>
     `agent and dead-man of ${n.host(f.host)} are both stopped for ${seconds(f.forMs)} (outside the assumptions)`,

@@ -190,7 +190,8 @@ export class Hypervisor {
   /** Creates a process that was already running before the fleet started, for adoption and duplicate tests. */
   addRunning(guest: string, startedAtMs: number): GuestProcess {
     const process = this.#create(guest, startedAtMs, false);
-    if (process === undefined) throw new TypeError(`${guest} runs elsewhere, on a disk that only one can open`);
+    if (process === undefined)
+      throw new TypeError(`${guest} already runs elsewhere, and its disk can be opened only once`);
     this.setPaused(process, false);
     return process;
   }

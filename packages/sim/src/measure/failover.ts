@@ -57,6 +57,6 @@ export function reportFailover(print: (line: string) => void, seeds = 60): boole
   print(
     `Failover, from power cut to executing elsewhere (5 hosts, 3 voters, 6 guests, starts of 0.4 s, seeds 1 to ${seeds})`,
   );
-  print(table(["profile", "guests moved", "p50", "p95", "max", "target p50 / p95"], rows));
+  print(table(["profile", "failovers", "p50", "p95", "max", "target p50 / p95"], rows));
   return met;
 }

@@ -90,8 +90,8 @@ export function reportGrowth(print: (line: string) => void, hosts: number, count
   print(
     `${hosts} hosts, 70 % of their memory promised to ${count} guests of 1 to 16 GiB (5 voters, profile lan, starts of 0.4 s)`,
   );
-  const head = ["what", "guests", "all run after", "asked for each", "fullest / mean", "paused"];
-  print(table(head, [row("promised in one step", promised), row("a tenth of the hosts lost", rackLost)]));
+  const head = ["what", "guests", "all running after", "prepares per guest", "fullest / mean", "paused"];
+  print(table(head, [row("all added to policy at once", promised), row("a tenth of the hosts lost", rackLost)]));
   for (const { text } of violations) print(text);
   return violations.length === 0 && [promised, rackLost].every(({ ms, paused }) => ms <= limitMs && paused === 0);
 }

@@ -143,7 +143,7 @@ export function reportIdle(print: (line: string) => void): boolean {
       rates.rate(name, false).toFixed(2),
     ]);
     print(`One idle host of ${hosts} with ${guests} guests in all, per second (profile ${profile}, ${voters} voters)`);
-    print(table(["what", "a voter", "no voter"], rows));
+    print(table(["what", "voter", "non-voter"], rows));
     print("");
   }
   return true;

@@ -55,7 +55,7 @@ function reportSpeed(print: (line: string) => void): boolean {
   measureSpeed(60_000);
   const { speed, events } = measureSpeed(600_000);
   print(
-    `Speed: ${Math.round(speed)} virtual seconds per real second on one core (5 hosts, 6 guests, ${events} events in 600 s; wanted ${targetSpeed})`,
+    `Speed: ${Math.round(speed)} virtual seconds per real second on one core (5 hosts, 6 guests, ${events} events in 600 s; target ${targetSpeed})`,
   );
   return speed >= targetSpeed;
 }

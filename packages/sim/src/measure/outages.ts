@@ -10,7 +10,7 @@ import { inSeconds, summarize, table } from "./statistics.ts";
 const outagesMs = [1000, 5000, 30_000, 120_000];
 const shapes: readonly { readonly name: string; readonly fault: (forMs: number) => FaultBody }[] = [
   { name: "whole network", fault: (forMs) => ({ kind: "outage", forMs }) },
-  { name: "one host cut off", fault: (forMs) => ({ kind: "partition", side: [4], forMs }) },
+  { name: "one host partitioned", fault: (forMs) => ({ kind: "partition", side: [4], forMs }) },
 ];
 
 interface OutageCost {
@@ -54,9 +54,7 @@ function outageCost(profile: ProfileName, fault: FaultBody, seed: number): Outag
 }
 
 export function reportOutages(print: (line: string) => void, seeds = 20): boolean {
-  print(
-    `Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`,
-  );
+  print(`Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): downtime per guest, and failovers`);
   const rows: string[][] = [];
   for (const profile of ["fast", "lan", "standard"] as const) {
     for (const { name, fault } of shapes) {
@@ -68,6 +66,6 @@ export function reportOutages(print: (line: string) => void, seeds = 20): boolea
       }
     }
   }
-  print(table(["profile", "outage", "lasts", "paused p50", "p95", "max", "guests that moved"], rows));
+  print(table(["profile", "outage", "lasts", "paused p50", "p95", "max", "failovers"], rows));
   return true;
 }

@@ -20,7 +20,7 @@ const cutAfterMs = 2000;
 const outsideFaults: readonly AssumptionViolation[] = [
   {
     name: "lost fsync",
-    assumption: "what a disk calls synced survives a power loss",
+    assumption: "synced data survives a power loss",
     faults: (spec) => [
       ...spec.voters.map((host) => ({ kind: "lost-fsync" as const, host })),
       ...spec.guests.map((_, guest) => ({ kind: "release" as const, guest, to: guest % 3 })),
@@ -51,23 +51,23 @@ const outsideFaults: readonly AssumptionViolation[] = [
   },
   {
     name: "agent and dead-man both stopped, no watchdog",
-    assumption: "one of the two lives, or a watchdog device resets the host",
+    assumption: "the agent or the dead-man runs, or a watchdog device resets the host",
     faults: (_, random) => [{ kind: "both-stopped", host: random.below(3), forMs: 30_000 }],
   },
   {
     name: "host paused with its clocks",
-    assumption: "the boot-time clock goes on whatever happens to the host",
+    assumption: "the boot-time clock keeps advancing whatever happens to the host",
     faults: (_, random) => [{ kind: "blind-freeze", host: random.below(3), forMs: 30_000 }],
   },
   {
-    name: "host sleeps (its boot-time clock goes on)",
-    assumption: "none: it wakes up with its guests, and the dead-man's first look suspends them",
+    name: "host suspended (its boot-time clock advances)",
+    assumption: "none: the host wakes with its guests running, and the dead-man's first poll suspends them",
     faults: (_, random) => [{ kind: "freeze", host: random.below(3), forMs: 30_000 }],
   },
   {
-    name: "host sleeps and wakes with unkillable processes, watchdog device",
+    name: "host resumes from suspension with unkillable processes, watchdog device",
     assumption:
-      "what runs on a host that wakes can be stopped: D_A's share for the watchdog device passed in its sleep",
+      "guests can be stopped when a host wakes, because the watchdog device's share of D_A elapsed during the suspension",
     profile: "lan-watchdog",
     faults: (spec, random) => {
       const host = random.below(3);

@@ -73,9 +73,17 @@ export function reportStart(print: (line: string) => void, seeds = 20): boolean 
       rows.push([kind, inSeconds(withinMs), `${fewest} to ${most}`, ...times, `${moved} of ${seeds * guestCount}`]);
     }
   print(
-    `A whole fleet starts (5 hosts, 3 voters, ${guestCount} guests, profile lan, starts of 0.4 s, seeds 1 to ${seeds}); wanted: ${spreadTargets.least} to ${spreadTargets.most} guests on each host`,
+    `A whole fleet starts (5 hosts, 3 voters, ${guestCount} guests, profile lan, starts of 0.4 s, seeds 1 to ${seeds}); target: ${spreadTargets.least} to ${spreadTargets.most} guests on each host`,
   );
-  const head = ["start", "hosts within", "guests on a host", "executing p50", "p95", "max", "guests that moved"];
+  const head = [
+    "start",
+    "hosts start within",
+    "guests per host",
+    "executing p50",
+    "p95",
+    "max",
+    "guests on a different host",
+  ];
   print(table(head, rows));
   return met;
 }

@@ -64,7 +64,7 @@ export function runMutant(mutant: Mutant): MutantOutcome {
     const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioDirectory(name), mutant.world).failures[0]]);
     return {
       caught: ends.every(([, failure]) => failure !== undefined),
-      text: ends.map(([name, failure]) => `${name}: ${failure ?? "ends as expected"}`).join("; "),
+      text: ends.map(([name, failure]) => `${name}: ${failure ?? "no violation"}`).join("; "),
     };
   }
   for (const [index, spec] of mutant.directed.entries()) {

@@ -4,7 +4,7 @@ export const clockMutants: readonly Mutant[] = [
   withRules(
     {
       name: "lease-from-ack",
-      weakens: "the lease is timed from the answer, not from the sending",
+      weakens: "the lease is timed from the reply instead of from the request",
       seeds: 200,
       generatorOptions: { timing: "adversarial", kinds: ["delay", "mute", "partition", "one-way", "weather"] },
     },
@@ -20,13 +20,13 @@ export const clockMutants: readonly Mutant[] = [
     { grantMs: (profile) => profile.fenceMs },
   ),
   withRules(
-    { name: "no-quarantine", weakens: "a voter that restarts answers at once", seeds: 200 },
+    { name: "no-quarantine", weakens: "a restarted voter responds immediately, without a quarantine", seeds: 200 },
     { quarantineMs: () => 0 },
   ),
   withRules(
     {
       name: "monotonic-holder",
-      weakens: "the holder trusts the clock that stands still while the host sleeps",
+      weakens: "the holder uses the clock that stops while the host is suspended",
       seeds: 200,
     },
     { holderPassed: (deadline, now) => now.monoMs >= deadline.monoMs },

@@ -35,7 +35,7 @@ export const collectionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "deleted-at-a-majority",
-      weakens: "a register is deleted although a voter is silent",
+      weakens: "a register is deleted although a voter has not responded",
       seeds: 0,
       directed: [retired([{ atMs: 12_000, kind: "power-loss", host: 3, forMs: 60_000 }, ...returns(70_000)])],
     },

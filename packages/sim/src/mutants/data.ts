@@ -43,7 +43,7 @@ export const dataMutants: readonly Mutant[] = [
   withRules(
     {
       name: "start-requires-nothing",
-      weakens: "a start makes do with the record that its host has",
+      weakens: "a start uses whichever state record its host has",
       seeds: 0,
       directed: [recordIsMissed],
     },
@@ -71,7 +71,7 @@ export const dataMutants: readonly Mutant[] = [
   withRules(
     {
       name: "resumes-unrecorded",
-      weakens: "a guest that was started on other data is resumed before a majority knows",
+      weakens: "a guest that was started on different data is resumed before a majority has the record's version",
       seeds: 0,
       // The agent may also restart during the start, or between the record and its confirmation.
       directed: [[], [20_100], [20_700]].map((restarts) =>
@@ -106,7 +106,7 @@ export const dataMutants: readonly Mutant[] = [
   withRules(
     {
       name: "plan-without-ready",
-      weakens: 'the plan lacks its rule "ready"',
+      weakens: 'placement lacks the rule "ready"',
       seeds: 0,
       // Only one of three hosts can start the guest, and it must not wait for the other two to try first.
       directed: [

@@ -17,7 +17,7 @@ export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "fence-is-forgotten",
-      weakens: "a second takeover before the first start forgets the host that is still to be kept from the disk",
+      weakens: "a second failover before the first start forgets the host that must still be fenced from the disk",
       seeds: 0,
       // h2 claims the guest but cannot reach the storage, so it can neither fence nor start. Then h3 claims the guest.
       directed: [20_000, 20_030, 20_060, 20_090].map((atMs) =>
@@ -56,7 +56,7 @@ export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "earlier-life-counts",
-      weakens: "answers to an earlier life are accepted",
+      weakens: "replies to an earlier agent run are accepted",
       seeds: 0,
       directed: [
         directedFleet([
@@ -73,7 +73,7 @@ export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "told-before-forgotten",
-      weakens: "a release is told to the voters before it is durably forgotten",
+      weakens: "a release is proposed to the voters before the claim is durably forgotten",
       seeds: 0,
       directed: [25_000, 25_500, 24_500].map((atMs) =>
         directedFleet([
@@ -89,7 +89,7 @@ export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "paused-is-stopped",
-      weakens: "a suspended guest counts as stopped although a resume is under way",
+      weakens: "a suspended guest counts as stopped although a resume is in progress",
       seeds: 0,
       directed: [resumeHangs],
     },
@@ -98,7 +98,7 @@ export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "older-is-granted",
-      weakens: "an incarnation older than the known one is granted a lease where it was not fenced by name",
+      weakens: "an incarnation older than the known one is granted a lease unless it was explicitly fenced",
       seeds: 0,
       // A clone is partitioned from one voter after another, so that one voter admits incarnation 3 and never sees 2.
       directed: withVariedTimings(generateFleet(561, { rare: true })),
@@ -108,7 +108,7 @@ export const directedMutants: readonly Mutant[] = [
   mutant(
     {
       name: "resume-after-deadline",
-      weakens: "a resume that waited in the agent is begun although the lease it was decided under is over",
+      weakens: "a resume that was queued in the agent is started although its lease has expired",
       seeds: 0,
       // The resume is queued behind an unrelated slow sync, and the agent is stopped before that sync completes.
       directed: [24_100, 24_150].map((atMs) =>
@@ -127,7 +127,7 @@ export const directedMutants: readonly Mutant[] = [
   mutant(
     {
       name: "resume-is-denied",
-      weakens: "a resume that may still land is told as one that was too late to begin",
+      weakens: "a resume that may still take effect is reported as too late to start",
       seeds: 0,
       directed: [resumeHangs],
     },
@@ -136,7 +136,7 @@ export const directedMutants: readonly Mutant[] = [
   mutant(
     {
       name: "acts-before-feed",
-      weakens: "acts are begun before the dead-man's file says that a resume is under way",
+      weakens: "actions are started before the dead-man's file shows that a resume is in progress",
       seeds: 0,
       directed: [
         directedFleet([
@@ -151,7 +151,7 @@ export const directedMutants: readonly Mutant[] = [
   mutant(
     {
       name: "send-before-persist",
-      weakens: "answers leave before their records are on the disk",
+      weakens: "replies are sent before their records are durable",
       seeds: 0,
       directed: [
         directedFleet([1, 2, 3].map((host) => ({ atMs: 3500, kind: "slow-disk", host, slowMs: 1500, forMs: 20_000 }))),
@@ -162,7 +162,7 @@ export const directedMutants: readonly Mutant[] = [
   mutant(
     {
       name: "wiped-voter-keeps-its-name",
-      weakens: "a voter whose disk was wiped answers under its old identity",
+      weakens: "a voter whose disk was wiped responds under its old identity",
       seeds: 0,
       directed: [
         directedFleet([

@@ -9,14 +9,14 @@ export const guestMutants: readonly Mutant[] = [
   mutant(
     {
       name: "no-recheck",
-      weakens: "a guest is resumed after its start without another look at lease, claim and time",
+      weakens: "a started guest is resumed without rechecking lease, claim and time",
       seeds: 400,
       generatorOptions: { kinds: ["slow-hypervisor", "hang", "power-loss", "partition", "freeze"] },
     },
     { builds: buildsWith({ mayResume: () => true, mustSuspend: () => false }), loop: { ignoresNotAfter: true } },
   ),
   withRules(
-    { name: "released-while-alive", weakens: "a release is told before the process is confirmed gone", seeds: 200 },
+    { name: "released-while-alive", weakens: "a release is proposed before the process is confirmed gone", seeds: 200 },
     { confirmedGone: () => true },
   ),
   withRules(

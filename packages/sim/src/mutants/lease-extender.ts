@@ -9,7 +9,7 @@ export const leaseExtenderMutants: readonly Mutant[] = [
   mutant(
     {
       name: "extension-unreported",
-      weakens: "a voter fences a host whose lease its keeper is extending",
+      weakens: "a voter fences a host whose lease its lease extender is still extending",
       seeds: 0,
       directed: [directedFleet([anyHost, ownerStalls])],
     },
@@ -18,7 +18,7 @@ export const leaseExtenderMutants: readonly Mutant[] = [
   mutant(
     {
       name: "extension-after-seal",
-      weakens: "the keeper of a sealed voter goes on extending leases",
+      weakens: "the lease extender of a sealed voter keeps extending leases",
       seeds: 0,
       directed: [directedFleet([anyHost, ownerStalls, { atMs: 25_000, kind: "replace-voter", out: 3, by: 4 }])],
     },

@@ -25,7 +25,7 @@ export const lostStoreMutants: readonly Mutant[] = [
   withRules(
     directed(
       "leaves-at-first-answer",
-      "a guest fails over as soon as another host is back from an outage of the storage",
+      "a guest fails over as soon as another host recovers from a storage outage",
       fleetWithStoreProbes(storageCut([0], 44_000), storageCut(others, 40_000)),
     ),
     { leavesLostStore: (overlapMs) => overlapMs !== undefined },
@@ -33,7 +33,7 @@ export const lostStoreMutants: readonly Mutant[] = [
   withRules(
     directed(
       "leaves-for-no-host",
-      "a guest is given up although no host reaches its storage",
+      "a guest is released although no host reaches its storage",
       fleetWithStoreProbes(ownerCut, storageCut(others, 60_000)),
     ),
     { leavesLostStore: () => true },
@@ -57,7 +57,7 @@ export const lostStoreMutants: readonly Mutant[] = [
   withRules(
     directed(
       "released-before-frozen",
-      "a guest is given up for its storage before the dead-man has confirmed the freeze",
+      "a guest that lost its storage is released before the dead-man has confirmed the freeze",
       fleetWithStoreProbes(
         ownerCut,
         { atMs: 30_000, kind: "deadman-stop", host: 0, forMs: 40_000 },

@@ -5,7 +5,7 @@ export const manualActionMutants: readonly Mutant[] = [
   mutant(
     {
       name: "guarded-is-unknown",
-      weakens: "a host where a promise's class guard does not hold has never heard of the guest",
+      weakens: "a host where a promise's class guard is false does not know the guest",
       seeds: 400,
       generatorOptions: { people: true },
     },
@@ -14,7 +14,7 @@ export const manualActionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "old-incarnation-is-awaited",
-      weakens: "a claim of an incarnation that its host has given up is left to that host",
+      weakens: "a claim of an incarnation that its host has abandoned is left to that host",
       seeds: 400,
       generatorOptions: { people: true },
     },
@@ -23,7 +23,7 @@ export const manualActionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "identity-is-not-claimed",
-      weakens: "a claim takes neither the guest's UUID nor its disks",
+      weakens: "a claim covers neither the guest's UUID nor its disks",
       seeds: 400,
       generatorOptions: { people: true },
     },
@@ -32,7 +32,7 @@ export const manualActionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "own-pause-is-a-persons",
-      weakens: "every pause is taken for an operator's",
+      weakens: "every pause is attributed to an operator",
       seeds: 400,
       generatorOptions: { people: true },
     },
@@ -41,7 +41,7 @@ export const manualActionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "former-name-is-forgotten",
-      weakens: "a renamed guest starts before the host that had it under its old name is kept from its disk",
+      weakens: "a renamed guest starts before its owner under the old name is fenced from its disk",
       seeds: 0,
       directed: [generateFleet(74451, { people: true })],
     },
@@ -50,7 +50,7 @@ export const manualActionMutants: readonly Mutant[] = [
   withRules(
     {
       name: "stray-runs-on",
-      weakens: "a guest that policy dropped, started by hand on a second host, runs there too",
+      weakens: "a guest that was removed from policy and started manually on a second host keeps running there",
       seeds: 0,
       directed: [generateFleet(63300, { people: true })],
     },

@@ -11,7 +11,7 @@ export const outageMutants: readonly Mutant[] = [
   withRules(
     {
       name: "pauses-early",
-      weakens: "a host gives its lease up with half of it left",
+      weakens: "a host treats its lease as expired with half of it left",
       seeds: 0,
       directed: [directedFleet([outage(2_000)])],
     },
@@ -20,7 +20,7 @@ export const outageMutants: readonly Mutant[] = [
   withRules(
     {
       name: "needs-every-voter",
-      weakens: "a lease takes all voters, so the loss of one pauses every guest",
+      weakens: "a lease requires all voters, so the loss of one pauses every guest",
       seeds: 0,
       directed: [directedFleet([{ atMs: 20_000, kind: "power-loss", host: 3, forMs: 10_000 }])],
     },
@@ -56,7 +56,7 @@ export const outageMutants: readonly Mutant[] = [
   mutant(
     {
       name: "restart-without-long-lease",
-      weakens: "an agent that is stopped in order leaves its guests only the rest of the lease",
+      weakens: "a planned restart leaves the guests only the rest of the ordinary lease",
       seeds: 0,
       directed: [directedFleet([{ atMs: 20_000, kind: "planned-restart", host: 0, forMs: 10_000, graceMs: 60_000 }])],
     },
@@ -65,7 +65,7 @@ export const outageMutants: readonly Mutant[] = [
   withRules(
     {
       name: "migrated-copy-is-dropped",
-      weakens: "a guest boots at the destination of a flawless migration",
+      weakens: "a guest is rebooted at the destination of a successful migration",
       seeds: 0,
       directed: [directedFleet([anyHost, { atMs: 20_000, kind: "move", guest: 0, to: 1 }])].map((spec) => ({
         ...spec,

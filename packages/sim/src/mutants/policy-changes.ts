@@ -6,7 +6,7 @@ export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "mode-change-unprotects",
-      weakens: "a guest that was in gossip mode is on no dead-man's list until it is claimed",
+      weakens: "the dead-man does not protect a guest that left gossip mode until it is claimed",
       seeds: 0,
       // The agent stops after it receives the change (within 3 s) and before it claims the guest (3 s later).
       directed: [21_500, 22_000, 22_500, 23_000, 23_500, 24_000, 24_500, 25_000].map((atMs) => {
@@ -22,7 +22,8 @@ export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "adoption-unprotected",
-      weakens: "a guest that is being adopted is on no dead-man's list until its host learns that the claim was chosen",
+      weakens:
+        "the dead-man does not protect a guest that is being adopted until its host learns that the claim was chosen",
       seeds: 0,
       // The voters accept the claim, and their replies take longer than the lease.
       directed: [4_500, 5_000, 5_500].map((atMs) => {
@@ -38,7 +39,7 @@ export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "dropped-stays-paused",
-      weakens: "a guest that policy no longer names is not resumed when its host has a lease again",
+      weakens: "a guest that was removed from policy is not resumed when its host regains its lease",
       seeds: 0,
       directed: [
         directedFleet([
@@ -52,7 +53,7 @@ export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "old-memory-goes-on",
-      weakens: "memory that was saved before another host ran the guest is used again",
+      weakens: "memory that was saved before another host ran the guest is restored",
       seeds: 0,
       directed: [
         directedFleet([
@@ -68,7 +69,7 @@ export const policyChangeMutants: readonly Mutant[] = [
   mutant(
     {
       name: "zombie-is-gone",
-      weakens: "a process counts as gone while a thread of it waits in the kernel for the storage",
+      weakens: "a process counts as gone while one of its threads is blocked on storage in the kernel",
       seeds: 0,
       directed: [
         kernelsDisk(

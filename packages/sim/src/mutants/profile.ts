@@ -36,7 +36,7 @@ export const profileMutants: readonly Mutant[] = [
   withRules(
     {
       name: "restart-ends-long-quarantine",
-      weakens: "a voter that restarts during the quarantine for the longer profile takes it for served",
+      weakens: "a voter that restarts during the quarantine for the longer profile treats it as complete",
       seeds: 0,
       directed: shortenedWithoutOwner(
         [1, 2, 3].map((host) => ({ atMs: 62_000, kind: "agent-crash", host, forMs: 200 }) as const),

@@ -2,7 +2,7 @@ import { type Mutant, withRules } from "./mutant.ts";
 
 export const quorumMutants: readonly Mutant[] = [
   withRules(
-    { name: "acks-counted", weakens: "answers are counted, not voters", seeds: 200 },
+    { name: "acks-counted", weakens: "replies are counted instead of distinct voters", seeds: 200 },
     { isQuorum: (voters, answers) => answers.length >= Math.floor(voters.length / 2) + 1 },
   ),
   withRules(
@@ -12,7 +12,7 @@ export const quorumMutants: readonly Mutant[] = [
   withRules(
     {
       name: "registers-not-durable",
-      weakens: "a voter answers before its registers are on the disk, and forgets them",
+      weakens: "a voter replies without persisting its registers, and loses them",
       seeds: 100,
     },
     { isDurable: (record) => record.kind !== "voter-register" },
@@ -22,7 +22,7 @@ export const quorumMutants: readonly Mutant[] = [
     { isDurable: (record) => record.kind !== "voter-host" },
   ),
   withRules(
-    { name: "no-fence", weakens: "a takeover without the incarnation fence", seeds: 100 },
+    { name: "no-fence", weakens: "a failover does not fence the owner's incarnation", seeds: 100 },
     { needsFence: () => false },
   ),
   withRules(
@@ -30,7 +30,11 @@ export const quorumMutants: readonly Mutant[] = [
     { mayFence: (lease) => !lease.quarantined && !lease.heldDown },
   ),
   withRules(
-    { name: "fence-in-quarantine", weakens: "a voter fences while it does not know what it granted", seeds: 200 },
+    {
+      name: "fence-in-quarantine",
+      weakens: "a voter fences during its quarantine, when it does not know which leases it granted",
+      seeds: 200,
+    },
     { mayFence: (lease) => !lease.live && !lease.heldDown },
   ),
   withRules(
@@ -42,7 +46,7 @@ export const quorumMutants: readonly Mutant[] = [
     { mayPromise: () => true },
   ),
   withRules(
-    { name: "accept-any", weakens: "a voter accepts below what it promised", seeds: 400 },
+    { name: "accept-any", weakens: "a voter accepts a ballot below its promise", seeds: 400 },
     { mayAccept: () => true },
   ),
   withRules(
@@ -54,13 +58,13 @@ export const quorumMutants: readonly Mutant[] = [
     { nextEpoch: (current) => Math.max(1, current) },
   ),
   withRules(
-    { name: "one-life", weakens: "a restart does not begin another life", seeds: 400 },
+    { name: "one-life", weakens: "a restart does not increase the agent run number", seeds: 400 },
     { nextLife: (previous) => Math.max(1, previous) },
   ),
   withRules(
     {
       name: "copies-count-in-step",
-      weakens: "two machines with copies of one disk count their lives side by side and take each other's answers",
+      weakens: "two machines cloned from one disk use the same agent run numbers and accept each other's replies",
       seeds: 200,
       generatorOptions: { rare: true },
     },

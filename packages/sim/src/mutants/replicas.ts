@@ -40,7 +40,7 @@ function weakened(
 export const replicaMutants: readonly Mutant[] = [
   weakened(
     "handler-answers-early",
-    "the fence-peer handler answers before a majority has the mark",
+    "the fence-peer handler returns before a majority has the stale mark",
     [mirrored([{ atMs: 20_000, kind: "mute", host: 0, forMs: forEverMs }, cut(20_000), lost(23_000)])],
     { answersHandler: () => true },
   ),
@@ -54,14 +54,14 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "clears-before-resync",
-    "the mark is cleared although no resync has ended",
+    "the stale mark is cleared although no resync has finished",
     [mirrored([cut(20_000), lost(26_000)])],
     {},
     { clearsEarly: true },
   ),
   weakened(
     "clears-from-old-observation",
-    "an observation from before the mark clears it",
+    "an observation from before the stale mark clears it",
     [mirrored([cut(21_000), lost(24_500)])],
     {},
     { observesOutsideQueue: true },
@@ -81,7 +81,7 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "discards-current-replica",
-    "after a split brain the current replica gives way",
+    "after a split brain the current replica is discarded",
     [
       mirrored([
         { atMs: 20_000, kind: "partition", side: [0], forMs: 20_000 },
@@ -93,7 +93,7 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "earlier-mark-counts",
-    "a mark from an earlier claim lets the guest write",
+    "a stale mark from an earlier claim lets the guest write",
     // h1 releases the guest while h2's replica is marked stale. h2 clears the mark in a record that no host receives,
     // and h1's messages are lost once it has started the guest again.
     [
@@ -122,7 +122,7 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "replicas-survive-reset",
-    "what a record says about replicas still counts after reset-quorum",
+    "a record's replica state is still trusted after reset-quorum",
     [
       mirrored([
         ...[droppedToPeer(19_900), cut(20_000)],
@@ -134,7 +134,7 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "replicas-without-version",
-    "what a record says about replicas counts although an earlier release has dropped its version",
+    "a record's replica state is trusted although an earlier release has dropped its version",
     // h3 claims the guest and cannot start it. h2 requests the records that it has missed only every 30 s.
     [
       mirrored([allowed(31_000, 0, 2), droppedToPeer(34_900), cut(35_000), lost(37_000), allowed(46_000, 1)], {
@@ -145,7 +145,7 @@ export const replicaMutants: readonly Mutant[] = [
   ),
   weakened(
     "migrates-after-mark",
-    "a migration goes on after the source has marked the destination's replica",
+    "a migration continues after the source has marked the destination's replica as stale",
     [mirrored([moveToPeer, cut(21_500)], peerIsSlow)],
     { migrates: () => true },
   ),

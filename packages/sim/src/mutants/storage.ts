@@ -42,7 +42,7 @@ const freezeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "signalled-is-frozen",
-      weakens: "a process counts as frozen once it was signalled",
+      weakens: "a process counts as frozen as soon as the signal was sent",
       seeds: 0,
       directed: Array.from({ length: 80 }, (_, seed) => ({ ...suspendHangs(10_000), seed, tailMs: 15_000 })),
     },
@@ -94,7 +94,7 @@ export const storageMutants: readonly Mutant[] = [
   withRules(
     {
       name: "paused-is-drained",
-      weakens: "a guest that is told to be paused counts as stopped, with writes under way",
+      weakens: "a guest that is reported as paused counts as stopped, although it has writes in flight",
       seeds: 400,
       generatorOptions: isolationFaults,
     },
@@ -112,7 +112,7 @@ export const storageMutants: readonly Mutant[] = [
   withRules(
     {
       name: "starts-unfenced",
-      weakens: "a guest is started before its old host is kept from its disk",
+      weakens: "a guest is started before its previous host is fenced from its disk",
       seeds: 400,
       generatorOptions: { ...isolationFaults, profile: "lan" },
     },
@@ -121,7 +121,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     {
       name: "held-is-failed",
-      weakens: "a start that meets another host's lock counts as failed, and the guest is given up",
+      weakens: "a start that hits another host's lock counts as failed, and the guest is released",
       seeds: 0,
       // The storage revokes a failed host's lock after 14 s. The guest must run soon after that.
       directed: [20_000, 20_500].map((atMs) => {
@@ -135,7 +135,7 @@ export const storageMutants: readonly Mutant[] = [
   mutant(
     {
       name: "destroyed-and-writing",
-      weakens: "an agent tells that a guest is destroyed while the kernel has still to write for it",
+      weakens: "an agent reports a guest as destroyed while the kernel still has its writes in flight",
       seeds: 400,
       generatorOptions: { kinds: ["storage-cut", "release", "policy", "class", "drain"], storage: true },
     },

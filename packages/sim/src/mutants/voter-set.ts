@@ -146,7 +146,7 @@ export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {
       name: "copied-fence-stands-at-once",
-      weakens: "a fence that came with the copy for a new voter set counts in its quarantine already",
+      weakens: "a fence that was copied to a new voter set takes effect before the quarantine ends",
       seeds: 0,
       directed: [43_820, 43_900, 44_080, 44_740, 44_840, 44_940].map(copiedMinorityFence),
     },
@@ -155,7 +155,7 @@ export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {
       name: "sealed-answers",
-      weakens: "a sealed voter goes on granting and accepting",
+      weakens: "a sealed voter keeps granting and accepting",
       seeds: 0,
       directed: withVariedTimings(partitionedWhenSealed),
     },
@@ -182,7 +182,7 @@ export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {
       name: "completes-for-ever",
-      weakens: "a host goes on completing a change of voters although the new set grants it a lease",
+      weakens: "a host keeps trying to complete a change of voters although the new set grants it a lease",
       seeds: 0,
       directed: [outageAfterChange],
     },
@@ -191,7 +191,7 @@ export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {
       name: "reset-fences-the-dead-only",
-      weakens: "a reset-quorum lets the surviving hosts go on under claims that its founder may not know",
+      weakens: "reset-quorum lets the surviving hosts continue under claims that the resetting host may not know",
       seeds: 0,
       directed: [generateFleet(1387, { rare: true }), generateFleet(1740, { rare: true })],
     },
@@ -200,7 +200,7 @@ export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {
       name: "reset-keeps-ballots",
-      weakens: "what a voter accepted under the lost majority outranks what the majority of a new set chooses",
+      weakens: "a value accepted under the lost majority outranks the value that the new voter set chooses",
       seeds: 0,
       directed: withVariedTimings(resetByLaggard),
     },

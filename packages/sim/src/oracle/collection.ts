@@ -37,7 +37,10 @@ export class CollectionOracle {
     const { promised, acceptedBallot, value } = record.value;
     const erased = this.#erased.get(`${voter}\n${guest}`);
     if (erased !== undefined && compareBallots(promised, erased) < 0)
-      this.#deps.report("PROMISE_BROKEN", `${voter} takes ballot ${promised.n} for ${guest}, erased at ${erased.n}`);
+      this.#deps.report(
+        "PROMISE_BROKEN",
+        `${voter} promises ballot ${promised.n} for ${guest}, which was erased at ballot ${erased.n}`,
+      );
     if (erased !== undefined && value === undefined && compareBallots(promised, erased) === 0)
       this.#cleared.set(guest, erased);
     if (acceptedBallot === undefined || value === undefined || !isTombstone(value)) return;

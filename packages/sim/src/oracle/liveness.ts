@@ -15,11 +15,11 @@ const voterChangeRequestsMax = 4;
  * resume it nor confirm it gone, and no other host may run it. In that case the owner must have raised an alarm.
  */
 export function livenessViolation(fleet: Fleet): string[] {
-  if (resetIsMissing(fleet)) return ["the new voter set that the operator asked for does not answer"];
+  if (resetIsMissing(fleet)) return ["the quorum reset that the operator requested has not happened"];
   if (!hasQuorum(fleet)) return [];
   const missing: string[] = [];
   if (fleet.operator.unheard >= voterChangeRequestsMax)
-    missing.push("the change of voters that the operator asks for does not happen");
+    missing.push("the change of voters that the operator requested has not happened");
   for (const [index, guest] of fleet.spec.guests.entries()) {
     const problem = checkGuest(fleet, guest, index) ?? replicaProblem(fleet, guest, index);
     if (problem !== undefined) missing.push(problem);
@@ -46,7 +46,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const executing = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node).name);
   const names = holders.map(({ name }) => name).join(" and ");
   if (desired.wanted === "down") {
-    return holders.length === 0 || stuck ? undefined : `${guest.name} is wanted down and exists on ${names}`;
+    return holders.length === 0 || stuck ? undefined : `${guest.name} should be down but exists on ${names}`;
   }
   const eligible = fleet.machines.filter(
     (machine) => desired.eligible.includes(machine.node) && isHealthy(fleet, machine),
@@ -91,7 +91,9 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   const isExplained = reasons.some((reason) =>
     /missing|data is on|out of date|only on|last start here failed/.test(reason),
   );
-  return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
+  return eligible.length === 0 || isExplained
+    ? undefined
+    : `${guest} stays off without an explanation; reported reasons: ${reasons.join(" / ")}`;
 }
 
 /** A guest removed from policy must keep running: an owner that paused it for lack of a lease must resume it. */
@@ -102,7 +104,7 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   if (machine === undefined || process === undefined || !isHealthy(fleet, machine)) return undefined;
   const isLeftPaused =
     process.paused && !process.pausedManually && !process.unkillable && !process.isDying && !process.startedManually;
-  return isLeftPaused ? `${guest} is promised no more, and stays paused on ${owner}` : undefined;
+  return isLeftPaused ? `${guest} was removed from policy, and stays paused on ${owner}` : undefined;
 }
 
 export function isPausedManually(machine: Machine, guest: string): boolean {

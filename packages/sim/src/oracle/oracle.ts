@@ -130,7 +130,10 @@ export class Oracle {
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
     if (known?.kind === "voter-host" && message.inc <= known.value.fenced) {
-      this.report("FENCED_GRANTED", `${from.name} grants ${to} inc ${message.inc}, which its disk has as fenced`);
+      this.report(
+        "FENCED_GRANTED",
+        `${from.name} grants ${to} inc ${message.inc}, although its disk records that incarnation as fenced`,
+      );
     }
   }
 
@@ -274,7 +277,7 @@ export class Oracle {
       const overdue = Math.round(nowMs - end);
       this.report(
         "RUN_PAST_DEADLINE",
-        `${late} executes on ${machine.name} ${overdue} ms after lease, K and W were over`,
+        `${late} executes on ${machine.name} ${overdue} ms after its lease plus K and W ended`,
       );
       return;
     }

@@ -32,15 +32,15 @@ const completionMs = 5_000;
 /** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
   "no quorum": (disruption) => disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption),
-  "told by policy": (disruption) =>
+  "required by policy": (disruption) =>
     disruption.kind === "end" && promises(disruption).some(({ wanted }) => wanted === "down"),
-  "told by on_isolated": (disruption) =>
+  "required by on_isolated": (disruption) =>
     disruption.kind === "end" && promises(disruption).some((promise) => goesDown(disruption, promise)),
-  "told while it was frozen": ({ request: order, copy }) => order === "kill" && copy.isEndDeferred === true,
-  "told by an operator": (disruption) =>
+  "required by policy while frozen": ({ request: order, copy }) => order === "kill" && copy.isEndDeferred === true,
+  "requested by an operator": (disruption) =>
     disruption.kind === "end" &&
     (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
-  "told to make room": (disruption) =>
+  "preempted for capacity": (disruption) =>
     disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),
   "handed to another host": (disruption) =>
     disruption.kind === "end" &&

@@ -283,7 +283,10 @@ export class OutageOracle implements OutageEvidence {
       if (!copy.isEnding) this.causes[name] = (this.causes[name] ?? 0) + 1;
       copy.isEnding ||= kind === "end";
     } else if (kind === "end")
-      this.fleet.oracle.report("ENDED_WITHOUT_CAUSE", `${order} of ${where}: not asked for, and not for another host`);
+      this.fleet.oracle.report(
+        "ENDED_WITHOUT_CAUSE",
+        `${order} of ${where} was not requested, and no other host can run the guest`,
+      );
     else {
       const what = kind === "pause" ? "is paused" : "stays paused";
       this.fleet.oracle.report("PAUSED_WITHOUT_CAUSE", `${where} ${what} although its host can reach a quorum`);

@@ -61,7 +61,9 @@ export class ReplicaOracle {
     const isMarked = this.#usableRecords().some(
       ({ replicas }) => hasSoleReplica(replicas) || replicas?.[0]?.stale !== undefined,
     );
-    return isMarked ? `the replicas of ${mirror.guest} are in sync, and its record says otherwise` : undefined;
+    return isMarked
+      ? `the replicas of ${mirror.guest} are in sync, but its record still marks one as stale`
+      : undefined;
   }
 
   #usableRecords(): StateRecord[] {

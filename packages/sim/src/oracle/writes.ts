@@ -36,7 +36,7 @@ export class WriteOracle {
   began(process: GuestProcess, disk: string, exempt: boolean): void {
     const { copiedAfter, restoredFrom, executions, guest } = process;
     if (!exempt && executions === 1 && copiedAfter !== undefined && copiedAfter !== restoredFrom?.executions)
-      this.#report("STALE_MEMORY", `${guest} goes on from memory that is older than its disk`);
+      this.#report("STALE_MEMORY", `${guest} resumes from memory that is older than its disk`);
     const before = process.restoredFrom === undefined ? undefined : this.#runs.get(process.restoredFrom);
     const run = this.#runs.get(process) ?? before;
     if (run !== undefined) {
@@ -73,7 +73,8 @@ export class WriteOracle {
   #writes(process: GuestProcess, name: string): void {
     const { writers } = this.#log(name);
     for (const { guest } of writers)
-      if (guest !== process.guest) this.#report("TWO_WRITERS", `${guest} and ${process.guest} both write on one disk`);
+      if (guest !== process.guest)
+        this.#report("TWO_WRITERS", `${guest} and ${process.guest} both write to the same disk`);
     writers.add(process);
   }
 

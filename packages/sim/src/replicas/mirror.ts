@@ -229,7 +229,7 @@ export class Mirror {
     }
     replica.handler = undefined;
     const isOutdated = handler.answer === "recorded" && handler.session === this.#session;
-    this.#ports.log(replica.node, `its handler exits: ${handler.answer}`);
+    this.#ports.log(replica.node, `fence-peer handler exits: ${handler.answer}`);
     replica.knowsPeerOutdated ||= isOutdated;
     handler.done(isOutdated);
   }

@@ -62,7 +62,7 @@ function firstDifference(golden: string, now: string): string | undefined {
   const found = now.split("\n");
   const at = wanted.findIndex((line, index) => line !== found[index]);
   const line = at < 0 ? wanted.length : at;
-  return `the journal differs from log.golden in line ${line + 1}\n  golden: ${wanted[line] ?? "(end)"}\n  now:    ${found[line] ?? "(end)"}`;
+  return `the log differs from log.golden in line ${line + 1}\n  golden: ${wanted[line] ?? "(end)"}\n  now:    ${found[line] ?? "(end)"}`;
 }
 
 function checkExpectation(world: World, expectation: Expectation): string | undefined {
@@ -71,7 +71,7 @@ function checkExpectation(world: World, expectation: Expectation): string | unde
       return undefined;
     case "whole": {
       const missing = livenessViolation(world);
-      return missing.length === 0 ? undefined : `the fleet is not whole: ${missing.join("; ")}`;
+      return missing.length === 0 ? undefined : `the fleet has not recovered: ${missing.join("; ")}`;
     }
     case "on": {
       const nodes = world.oracle.executions.copiesOf(expectation.guest).map(({ node }) => node);

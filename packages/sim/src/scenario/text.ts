@@ -69,7 +69,7 @@ export class Tokens {
   }
 
   end(): void {
-    if (!this.done) this.fail(`"${this.next}" is too much`);
+    if (!this.done) this.fail(`unexpected "${this.next}" at the end`);
   }
 
   number(): number {

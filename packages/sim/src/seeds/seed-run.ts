@@ -42,8 +42,8 @@ export function describeFailure(failure: SeedFailure, command: string, world: Wo
     ...shortest.faults.map(
       (fault) => `  ${(fault.atMs / 1000).toFixed(3).padStart(9)} s  ${faultText(shortest, fault)}`,
     ),
-    ...(shortest.last ?? []).map((fault) => `      then, for good: ${faultText(shortest, fault)}`),
-    "its last lines:",
+    ...(shortest.last ?? []).map((fault) => `      then, permanently: ${faultText(shortest, fault)}`),
+    "last lines of the log:",
     ...log.lines.slice(-40).map((line) => `  ${renderLine(line)}`),
     `replay: ${command}`,
   ];

@@ -73,7 +73,7 @@ export class Migration {
   #begin(phase: Phase): void {
     const { queue, spec } = this.#fleet;
     this.#dueMs = queue.nowMs + durationsMs[phase] * (spec.timing === "steady" ? 1 : this.#random.between(0, 2));
-    if (phase !== "offer") this.#fleet.log(this.#from.name, `move of ${this.#action.guest}: ${phase}`);
+    if (phase !== "offer") this.#fleet.log(this.#from.name, `migration of ${this.#action.guest}: ${phase}`);
     this.#schedulePoll();
   }
 
@@ -84,10 +84,10 @@ export class Migration {
   #poll(): void {
     const source = this.#source;
     const lateMs = this.#fleet.queue.nowMs - this.#dueMs;
-    const broken = this.#broken() ?? (lateMs >= timeoutMs ? "the link is silent" : undefined);
+    const broken = this.#broken() ?? (lateMs >= timeoutMs ? "the link timed out" : undefined);
     if (this.#from.frozen) this.#sleptMs = this.#fleet.queue.nowMs;
     if (this.#from.frozen) this.#schedulePoll();
-    else if (broken !== undefined || source === undefined) this.#fail(broken ?? "it is off");
+    else if (broken !== undefined || source === undefined) this.#fail(broken ?? "the guest is off");
     else if (lateMs < 0 || !this.#isLinked()) this.#schedulePoll();
     else {
       const failure = this.#finish(phases[this.#phase++] ?? "answer", source);
@@ -99,14 +99,15 @@ export class Migration {
 
   #broken(): string | undefined {
     const { guest } = this.#action;
-    if (this.#isCanceled) return "it was called off";
-    if (this.#agents.some((agent) => agent?.alive !== true)) return "an agent has ended";
-    if (!this.#from.hypervisor.libvirtdUp || !this.#to.hypervisor.libvirtdUp) return "a hypervisor is away";
+    if (this.#isCanceled) return "the migration was canceled";
+    if (this.#agents.some((agent) => agent?.alive !== true)) return "an agent has exited";
+    if (!this.#from.hypervisor.libvirtdUp || !this.#to.hypervisor.libvirtdUp)
+      return "libvirtd is down on one of the hosts";
     if (this.#from.hypervisor.processes.get(guest) !== this.#source || this.#source?.unkillable === true)
-      return "its process is gone";
-    if (this.#source?.isFrozen === true) return "its process is frozen";
+      return "the source process is gone";
+    if (this.#source?.isFrozen === true) return "the source process is frozen";
     return this.#copy !== undefined && this.#to.hypervisor.processes.get(guest) !== this.#copy
-      ? "its copy is gone"
+      ? "the destination process is gone"
       : undefined;
   }
 
@@ -123,13 +124,13 @@ export class Migration {
     const [from, to] = [this.#from, this.#to];
     if (phase === "offer") return this.#offer(source);
     if (phase !== "answer" && to.agent?.core.guest(source.guest)?.arrival?.ticket !== this.#ticket)
-      return "it is expected no more";
+      return "the destination no longer expects the guest";
     switch (phase) {
       case "prepare":
         if (this.#fleet.oracle.replicas.get(source.guest)?.mirror.promoteSecond(to.node) === false)
           return "its replicas are not in sync";
         this.#copy = to.hypervisor.receive(source);
-        if (this.#copy === undefined) return "no process can be made for it";
+        if (this.#copy === undefined) return "the destination cannot create a process";
         source.isMoving = true;
         this.#wasRunning = !source.paused;
         break;
@@ -138,7 +139,7 @@ export class Migration {
         break;
       case "last round":
         if (!source.paused || from.storage.lostMs !== undefined || !from.storage.letGo(source))
-          return "its disk does not answer";
+          return "the guest's storage does not respond";
         Object.assign(this.#copy ?? {}, {
           isMoving: false,
           copiedAfter: source.executions,
@@ -159,7 +160,8 @@ export class Migration {
   }
 
   #offer(source: GuestProcess): string | undefined {
-    if (this.#data()?.canReceive(this.#from.node, source, this.#to.node) === false) return "it cannot run there";
+    if (this.#data()?.canReceive(this.#from.node, source, this.#to.node) === false)
+      return "the guest cannot run on the destination";
     const { guest, pausedByHand = false } = this.#action;
     const { agent } = this.#to;
     const from = this.#from.identity;
@@ -167,7 +169,7 @@ export class Migration {
     if (refusal !== undefined) return refusal;
     agent?.handle({ kind: "arrival", guest, from, pausedByHand });
     this.#ticket = agent?.core.guest(guest)?.arrival?.ticket;
-    return this.#ticket === undefined ? "it got no ticket" : undefined;
+    return this.#ticket === undefined ? "the destination issued no ticket" : undefined;
   }
 
   #fail(reason: string): void {

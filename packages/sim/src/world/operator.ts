@@ -147,7 +147,7 @@ export class Operator {
   }
 
   send(machine: Machine, command: OperatorCommand): void {
-    this.#fleet.log(machine.name, `is told: ${commandText(command)}`);
+    this.#fleet.log(machine.name, `operator command: ${commandText(command)}`);
     machine.agent?.handle({ kind: "operator", command });
   }
 }
@@ -155,13 +155,13 @@ export class Operator {
 function commandText(command: OperatorCommand): string {
   switch (command.kind) {
     case "confirm-dead":
-      return `${command.host} is dead`;
+      return `confirm ${command.host} dead`;
     case "reset-quorum":
-      return `found a new voter set: ${command.voters.map(({ voter }) => voter).join(", ")}`;
+      return `reset the quorum with voters ${command.voters.map(({ voter }) => voter).join(", ")}`;
     case "change-voters":
-      return `the voters are to be ${command.voters.map(({ voter }) => voter).join(", ")}`;
+      return `change the voters to ${command.voters.map(({ voter }) => voter).join(", ")}`;
     case "change-profile":
-      return `the profile is to be ${command.profile.name}`;
+      return `change the profile to ${command.profile.name}`;
     case "release":
       return `release ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
     case "move":
@@ -169,7 +169,7 @@ function commandText(command: OperatorCommand): string {
     case "stay":
       return `keep ${command.guest}`;
     case "retry":
-      return `try ${command.guest} again`;
+      return `retry ${command.guest}`;
     case "hold":
       return command.forMs === 0
         ? `end the hold of ${command.subject}`
@@ -177,13 +177,13 @@ function commandText(command: OperatorCommand): string {
     case "stop":
       return `${command.forMs === 0 ? "start" : "stop"} ${command.guest}`;
     case "restarting":
-      return "the agent is to restart";
+      return "prepare for an agent restart";
     case "switching-off":
-      return "the host is being switched off";
+      return "prepare for a host shutdown";
     case "claim":
       return `take ${command.guest}`;
     case "drain-terms":
-      return "the terms of the drain";
+      return "set the drain's options";
     case "drain":
       return "drain";
     case "cordon":

@@ -228,9 +228,11 @@ describe("a migrating guest with a shared disk", () => {
   });
 
   it("restarts instead of resuming from a complete copy if the source dies before it confirms the handover", async () => {
-    const { from, to, third, endsOn } = await startSlowMigration("shared", "owner dies while both stand still");
+    const { from, to, third, endsOn } = await startSlowMigration("shared", "owner dies while both copies are paused");
     await to.libvirtd.stopDaemon("SIGSTOP");
-    await fleet.until("both stand still", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
+    await fleet.until("both copies are paused", (record) => executingOn(record, "shared").length === 0, {
+      withinMs: 60_000,
+    });
     await from.powerCut();
     await to.libvirtd.stopDaemon("SIGCONT");
     expect(await endsOn(to, third)).toBe(1);

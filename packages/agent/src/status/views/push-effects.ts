@@ -74,7 +74,10 @@ function placedEffects(sources: PushSources): readonly PushEffect[] {
     const others = [...next.keys()].filter((other) => holds(other, guest.name));
     return others.length > 0
       ? { effect: "move", reason: `class ${promise.hostClass} is defined on ${others.join(", ")}` }
-      : { effect: "misplace", reason: `no host is known to have class ${promise.hostClass}: it stays unless one has` };
+      : {
+          effect: "misplace",
+          reason: `no host is known to have class ${promise.hostClass}: the guest stays where it is unless a host has the class`,
+        };
   };
   return guests.flatMap((guest) => {
     const { name, host } = guest;

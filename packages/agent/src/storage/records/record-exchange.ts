@@ -153,7 +153,10 @@ export class RecordExchange implements Service {
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (home.hypervisor && !policy.promises.has(guest)) return;
     if (!defines(record))
-      return this.#logProblem(`${from} sent a definition of ${guest} that defines something else`, guest);
+      return this.#logProblem(
+        `${from} sent a state record of ${guest} whose definition does not match that guest`,
+        guest,
+      );
     try {
       if (await records.offer({ ...record, applied: false })) events.emit("record-changed", guest);
     } catch (error) {
