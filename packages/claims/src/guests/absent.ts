@@ -12,10 +12,13 @@ import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } fro
 import { runsElsewhere } from "./copies.ts";
 import { cordonBlocksClaim } from "./drain-terms.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
-import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
+import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
-import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
+import { noteSilenceCheck } from "./state/known-claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { endVacancy, noteVacant } from "./state/vacancy.ts";
+import { type GuestState, ownerOf, whyDown } from "./state.ts";
 
 const pollMs = 1_000;
 const memoryPollMs = 5_000;
@@ -37,12 +40,13 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   }
   const isOwn = g.claimRequested || g.known?.owner === context.self || g.known?.next === context.self;
   const isReserved = g.known?.next !== undefined && dueMs > now.bootMs;
-  const vacancy = isOwn || isReserved || promise.wanted === "down" ? undefined : noteVacant(g, dueMs);
-  g.vacancy = vacancy;
+  if (isOwn || isReserved || promise.wanted === "down") endVacancy(g);
+  else noteVacant(g, dueMs);
+  const { vacancy } = g;
   if (!isDue(context, g, promise, dueMs, now)) return;
   if (!(vacancy === undefined ? hasMemory(context, g, promise, now) : isOwnTurn(context, g, promise, vacancy, now)))
     return;
-  if (claim(context, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
+  if (claim(context, g, now) && silentMs !== undefined) noteSilenceCheck(g, now);
 }
 
 /** @param silentMs from when to try a claim although the voters do not report the owner as late */

@@ -7,7 +7,10 @@ import { after, type Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
-import { effectivePromise, type GuestState, isUnknown } from "./state.ts";
+import { abandonAction, endAction, forceRetryMs, trackAction, trackForced } from "./state/action.ts";
+import { noteSuspended } from "./state/runs.ts";
+import { noteStartResult } from "./state/start.ts";
+import { effectivePromise, type GuestState } from "./state.ts";
 
 /** Timeout of an action: ten times the duration of a slow start. */
 const actionTimeoutMs = 60_000;
@@ -17,12 +20,6 @@ const resumeBeginMs = 5_000;
 /** Delay after a failed action; it doubles with each further failure. */
 const failedPauseMs = 500;
 const failedPauseMaxMs = 4_000;
-/** After this many consecutive failures without an observed change, the process counts as stuck. */
-export const failuresBeforeAlarm = 5;
-/** Retry interval for a suspend or destroy that had no effect or has failed many times. */
-const forceRetryMs = 1_000;
-/** Retry interval while the hypervisor is down, so that it is not called hundreds of times a second. */
-const hypervisorDownRetryMs = 200;
 
 export function shutdownMsOf(g: GuestState): number {
   return effectivePromise(g)?.shutdownMs ?? shutdownDefaultMs;
@@ -35,7 +32,7 @@ function timeoutMsOf(g: GuestState): number {
 }
 
 export function canBeginAction(context: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) g.action = undefined;
+  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) abandonAction(g);
   const retryAtMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
   if (now.bootMs < retryAtMs) context.wakeGuest(g, retryAtMs);
   return g.action === undefined && !g.awaitsObservation && now.bootMs >= retryAtMs && !isFrozen(context, g);
@@ -60,15 +57,10 @@ export function beginAction(
   const notAfter = context.holder.isLeased(now) ? (context.holder.validUntil ?? now) : after(now, resumeBeginMs);
   const { guest } = g;
   const { kind } = action;
-  if (kind === "fence-disk" || kind === "move") g.action = context.outbox.addAction({ ...action, guest });
-  else if (kind === "resume") g.action = context.outbox.addAction({ ...action, kind, guest, notAfter });
-  else g.action = context.outbox.addAction({ ...action, kind, guest });
-  g.actionSinceMs = now.bootMs;
-  g.forced = undefined;
-  if (kind === "resume") {
-    g.onlyResume = g.resumeInFlight ? undefined : g.action.id;
-    g.resumeInFlight = true;
-  }
+  const { outbox } = context;
+  if (kind === "fence-disk" || kind === "move") trackAction(g, outbox.addAction({ ...action, guest }), now);
+  else if (kind === "resume") trackAction(g, outbox.addAction({ ...action, kind, guest, notAfter }), now);
+  else trackAction(g, outbox.addAction({ ...action, kind, guest }), now);
   if (kind === "resume" || kind === "start-paused") context.feedChanged();
   context.wakeGuest(g, now.bootMs + timeoutMsOf(g));
 }
@@ -87,7 +79,7 @@ export function force(
   const { forced } = g;
   if (isFrozen(context, g)) {
     if (kind === "suspend" || forced?.kind === "destroy") return;
-    g.forced = { kind, againMs: now.bootMs };
+    trackForced(g, kind, now.bootMs);
     context.feedChanged();
     return;
   }
@@ -96,63 +88,23 @@ export function force(
     context.wakeGuest(g, forced.againMs);
     return;
   }
-  g.forced = { kind, againMs: now.bootMs + forceRetryMs };
-  if (kind === "suspend") g.runs.suspendedMs = now.bootMs;
+  trackForced(g, kind, now.bootMs + forceRetryMs);
+  if (kind === "suspend") noteSuspended(g.runs, now);
   context.outbox.addAction({ kind, guest: g.guest, why });
   context.wakeGuest(g, now.bootMs + forceRetryMs);
 }
 
-/** Failures while the hypervisor is down, and actions that never began, do not count against the guest's process. */
 export function onActionDone(
   g: GuestState,
-  { act: action, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
+  done: Extract<HostEvent, { kind: "act-done" }>,
   hypervisorUp: boolean,
   now: Now,
 ): void {
-  const onProcess = action.kind === "suspend" || action.kind === "resume" || action.kind === "destroy";
-  if (onProcess && outcome !== "too-late") g.failures = outcome === "failed" && hypervisorUp ? g.failures + 1 : 0;
+  const { kind } = done.act;
   // The suspend may have hung for a long time while the guest kept running.
-  if (action.kind === "suspend") g.runs.suspendedMs = now.bootMs;
-  if (outcome === "too-late" && g.onlyResume === action.id) g.resumeInFlight = false;
-  if (g.forced?.kind === action.kind && outcome === "failed")
-    g.forced = { ...g.forced, againMs: now.bootMs + failedRetryMs(g, hypervisorUp) };
-  if (g.action?.id !== action.id) return;
-  g.action = undefined;
-  // A disk fence does not change the guest's state, so no observation is needed.
-  g.awaitsObservation = action.kind !== "fence-disk";
-  if (outcome !== "done") g.failedMs = now.bootMs;
-  if (action.kind === "fence-disk" && outcome === "done") return;
-  if (action.kind !== "start-paused" && action.kind !== "fence-disk") return;
+  if (kind === "suspend") noteSuspended(g.runs, now);
+  if (!endAction(g, done, hypervisorUp, now)) return;
   // Some hypervisors start a guest running, and it is suspended right after.
-  if (action.kind === "start-paused") g.runs.suspendedMs = now.bootMs;
-  g.awaits = awaits;
-  g.lockedDisk = lockedDisk;
-  if (awaits !== undefined) {
-    g.startProblem = undefined;
-    return;
-  }
-  g.startFailures = outcome === "failed" ? g.startFailures + 1 : 0;
-  g.startProblem = outcome === "failed" ? (reason ?? "no reason given").replaceAll(/\s+/g, " ") : undefined;
-}
-
-function failedRetryMs({ failures }: GuestState, hypervisorUp: boolean): number {
-  if (!hypervisorUp) return hypervisorDownRetryMs;
-  return failures < failuresBeforeAlarm ? 0 : forceRetryMs;
-}
-
-/** A guest that is observed running or gone has no resume left in flight. */
-export function onObservation(g: GuestState): void {
-  if (isUnknown(g)) {
-    // The guest may have executed, and a resume may still take effect.
-    g.hasRun = true;
-    g.awaitsObservation = false;
-    return;
-  }
-  const state = g.observed?.state ?? "off";
-  const found = state === "paused" && g.action === undefined && !g.awaitsObservation;
-  g.hasRun = state === "running" || (state === "paused" && (g.hasRun || found));
-  g.awaitsObservation = false;
-  if (state === "running" || (state === "off" && g.action === undefined)) g.resumeInFlight = false;
-  if (g.forced?.kind === "suspend" && state !== "running") g.forced = undefined;
-  if (g.forced?.kind === "destroy" && state === "off") g.forced = undefined;
+  if (kind === "start-paused") noteSuspended(g.runs, now);
+  if (kind === "start-paused" || (kind === "fence-disk" && done.outcome !== "done")) noteStartResult(g, done);
 }

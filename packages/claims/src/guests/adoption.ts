@@ -9,11 +9,13 @@ import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import { mayAdopt } from "./candidates.ts";
-import { type Claim, free } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { copiesOf } from "./copies.ts";
-import { type GuestState, ownerOf, setPhase } from "./state.ts";
+import { delayProposal } from "./state/candidacy.ts";
+import { type Claim, free } from "./state/claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { type GuestState, ownerOf } from "./state.ts";
 import { survivor } from "./survivor-order.ts";
 
 /** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
@@ -52,7 +54,7 @@ export function adopt(
       if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
       context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
-    g.nextTryMs = now.bootMs + retryMs;
+    delayProposal(g, now.bootMs + retryMs);
   }
   context.wakeGuest(g, Math.max(atMs, g.nextTryMs));
   return true;

@@ -4,10 +4,12 @@ import { matchesMax } from "../messages.ts";
 import { cordonTags, encodeTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
-import { ownedClaim } from "./claim.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed } from "./drain-terms.ts";
+import { allowProposal } from "./state/candidacy.ts";
+import { ownedClaim } from "./state/claim.ts";
+import { learnClaim } from "./state/known-claim.ts";
 import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
@@ -101,11 +103,10 @@ export function learnFromGossip(
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
   const { owner, inc, epoch, runId, next } = body;
-  g.known = { owner, inc, epoch, runId: runName(runId), ...(next === undefined ? {} : { next }) };
-  g.knownSinceMs = now.bootMs;
-  if (g.arrival !== undefined) g.nextTryMs = 0;
+  learnClaim(g, { owner, inc, epoch, runId: runName(runId), ...(next === undefined ? {} : { next }) }, now);
+  if (g.arrival !== undefined) allowProposal(g);
   const outdated = g.claim.is === "released" && g.claim.claim.epoch < epoch;
-  if (owner !== null && outdated && owner !== context.self) g.nextTryMs = 0;
+  if (owner !== null && outdated && owner !== context.self) allowProposal(g);
   return true;
 }
 

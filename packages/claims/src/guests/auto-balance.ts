@@ -4,6 +4,7 @@ import type { Now } from "../time.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { buildPlacementSnapshot } from "./placement-input.ts";
+import { requestMove } from "./state/departure.ts";
 
 /** How long no claim must have changed before balancing, and the minimum time between two attempts. */
 const steadyMs = 600_000;
@@ -34,7 +35,7 @@ export function autoBalance(context: ControllerContext, now: Now): void {
     // Each destination has a single source, which sends it one guest at a time.
     if (g?.claim.is !== "owned" || moves.find((move) => move.to === to)?.from !== self) continue;
     here.balanceMs = now.bootMs + steadyMs;
-    g.departure = { request: { to, boots: false } };
+    requestMove(g, to, false);
     outbox.log({ level: "info", code: "BALANCING", guest, text: `${guest} will move to ${to}: ${why}` });
     context.touch(g);
   }

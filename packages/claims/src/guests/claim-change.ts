@@ -1,8 +1,10 @@
 /** The only place where a claim changes, so that the store, the dead-man's list and gossip change in one batch. */
 import type { DurableRecord } from "../records.ts";
 import type { GuestId } from "../types.ts";
-import type { Claim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
+import { type Claim, replaceClaim } from "./state/claim.ts";
+import { clearDeparture } from "./state/departure.ts";
+import { endStartWait } from "./state/dependencies.ts";
 import type { GuestState } from "./state.ts";
 
 /** The old record is deleted before the new one is written. */
@@ -12,14 +14,10 @@ export function setClaim(context: ControllerContext, g: GuestState, claim: Claim
   if (gone !== undefined && before.is !== claim.is) context.outbox.persist({ ...gone, value: null });
   const record = recordOf(g.guest, claim);
   if (record !== undefined) context.outbox.persist(record);
-  g.claim = claim;
+  replaceClaim(g, claim);
   if (claim.is !== "owned") {
-    g.isVersionPending = false;
-    g.hasSoleReplica = false;
-    g.departure = undefined;
-    g.drainWaits = undefined;
-    g.plannedDestination = undefined;
-    g.startWait = undefined;
+    clearDeparture(g);
+    endStartWait(g);
   }
   context.feedChanged();
   context.advertChanged(g);

@@ -8,13 +8,8 @@
  */
 import type { Now } from "../time.ts";
 import type { ControllerContext } from "./context.ts";
+import { noteVerification, verifyIntervalMs } from "./state/known-claim.ts";
 import type { GuestState } from "./state.ts";
-
-/**
- * How long the named owner may go without advertising its claim, and the interval between two verifications. @default
- * 30 s: gossip arrives within 1 s unless there is a partition
- */
-const verifyIntervalMs = 30_000;
 
 /** Boot time; undefined if there is no other owner, or the owner advertises the claim. */
 export function verifyDueMs(context: ControllerContext, g: GuestState): number | undefined {
@@ -38,13 +33,8 @@ export function silenceDueMs(context: ControllerContext, g: GuestState): number 
   );
 }
 
-/** Schedules the retry of a failed verification for `retryAtMs` (boot time) instead of after the full interval. */
-export function retryVerificationAt(g: GuestState, retryAtMs: number): void {
-  if (g.lastVerifiedMs > 0) g.lastVerifiedMs = retryAtMs - verifyIntervalMs;
-}
-
 export function verifyClaim(context: ControllerContext, g: GuestState, now: Now): void {
-  g.lastVerifiedMs = now.bootMs;
+  noteVerification(g, now);
   context.claimant.propose(g.guest, { kind: "refresh" });
   context.wakeGuest(g, now.bootMs + verifyIntervalMs);
 }

@@ -13,9 +13,10 @@ import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ClaimPace } from "./claim-pace.ts";
-import { type BatchKind, type GuestState, newGuestState } from "./state.ts";
-import type { StoreKnowledge } from "./store-loss.ts";
-import type { PlanRequests } from "./vacancy.ts";
+import type { BatchKind } from "./state/counters.ts";
+import type { StoreKnowledge } from "./state/store-loss.ts";
+import type { PlanRequests } from "./state/vacancy.ts";
+import { type GuestState, newGuestState } from "./state.ts";
 
 export interface ControllerContext {
   readonly self: HostId;

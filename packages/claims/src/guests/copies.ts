@@ -1,7 +1,7 @@
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
-import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
+import { ownedClaim } from "./state/claim.ts";
 import type { GuestState } from "./state.ts";
 import { guestKey } from "./state.ts";
 import type { Copy } from "./survivor-order.ts";

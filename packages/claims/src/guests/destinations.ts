@@ -9,6 +9,7 @@ import type { ControllerContext } from "./context.ts";
 import { buildPlacementSnapshot, isLate } from "./placement-input.ts";
 import { expectedLocation } from "./planning.ts";
 import { excludes, obstacleOn } from "./readiness.ts";
+import { planDestination } from "./state/departure.ts";
 import type { GuestState } from "./state.ts";
 
 /**
@@ -22,7 +23,7 @@ const noDestinationRetryMs = 500;
 export function destinationOf(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
   if (!isDestinationValid(context, g, now)) planDestinations(context, g, now);
   const host = g.plannedDestination?.host;
-  if (host !== undefined) g.plannedDestination = { host, untilMs: now.bootMs + destinationValidMs };
+  if (host !== undefined) planDestination(g, host, now.bootMs + destinationValidMs);
   return host;
 }
 
@@ -59,9 +60,6 @@ function planDestinations(context: ControllerContext, first: GuestState, now: No
   );
   for (const g of leaving) {
     const host = placements.get(g.guest)?.host ?? undefined;
-    g.plannedDestination = {
-      host,
-      untilMs: now.bootMs + (host === undefined ? noDestinationRetryMs : destinationValidMs),
-    };
+    planDestination(g, host, now.bootMs + (host === undefined ? noDestinationRetryMs : destinationValidMs));
   }
 }

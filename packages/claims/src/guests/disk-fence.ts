@@ -8,10 +8,12 @@ import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";
 import { beginAction } from "./actions.ts";
-import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { type GuestState, setPhase } from "./state.ts";
+import { ownedClaim, refreshAt } from "./state/claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { addFencedOwners, forgetFencedOwners, noteStartBlocked } from "./state/start.ts";
+import type { GuestState } from "./state.ts";
 
 /** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
@@ -36,7 +38,7 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
   if (g.startProblem !== why)
     context.outbox.log({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
-  g.startProblem = why;
+  noteStartBlocked(g, why);
   setPhase(g, "starting", "waiting until its disks are safe to use");
   return true;
 }
@@ -88,7 +90,7 @@ export function forgetFormerOwners(context: ControllerContext, g: GuestState, pr
   if (promise.acquiresDisks !== true) return;
   const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
   if (isNamed && promise.diskFence === undefined) setUnfenced(context, g, [], now);
-  g.fencedOwners = [];
+  forgetFencedOwners(g);
 }
 
 /** Persists the new list of unfenced hosts, and schedules an immediate refresh that sends it to the voters. */
@@ -96,10 +98,9 @@ function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly 
   const claim = ownedClaim(g);
   if (claim === undefined) return;
   const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
-  g.fencedOwners = [...g.fencedOwners, ...dropped];
+  addFencedOwners(g, dropped);
   setClaim(context, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
-  g.startProblem = undefined;
-  g.nextRefreshMs = now.bootMs;
+  refreshAt(g, now.bootMs);
   context.wakeGuest(g, now.bootMs);
 }
 

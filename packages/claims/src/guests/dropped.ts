@@ -5,9 +5,11 @@
  */
 import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
+import { free, ownedClaim } from "./state/claim.ts";
+import { retainPromise } from "./state/policy.ts";
+import { forgetFeedEntry } from "./state/process.ts";
 import type { GuestState } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 
@@ -23,8 +25,8 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
     return false;
   const { inc, epoch } = claim;
   setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
-  g.lastPromise = undefined;
-  g.earlierFeedEntry = undefined;
+  retainPromise(g, undefined);
+  forgetFeedEntry(g);
   context.forgetName(g);
   context.claimant.abandon(g.guest);
   const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;

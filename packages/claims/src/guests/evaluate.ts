@@ -3,7 +3,6 @@ import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { evaluateAbsent } from "./absent.ts";
 import { beginAdoption } from "./adoption.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { isStrayCopy } from "./copies.ts";
@@ -11,12 +10,17 @@ import { evaluateGossipMode } from "./gossip-mode.ts";
 import { evaluateSurrendered } from "./lost-store.ts";
 import { evaluateOwned } from "./owned.ts";
 import { noteStage } from "./start-order.ts";
-import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
+import { free, ownedClaim } from "./state/claim.ts";
+import { forgetKnownClaim } from "./state/known-claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { retainPromise, takeIsNew } from "./state/policy.ts";
+import { endVacancy } from "./state/vacancy.ts";
+import { effectivePromise, type GuestState, isActive } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
 export function evaluate(context: ControllerContext, g: GuestState, now: Now): void {
-  if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
+  if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) endVacancy(g);
   if (!evaluateArrival(context, g, now)) evaluateClaim(context, g, now);
   if (g.claim.is === "owned") noteStage(context, g, now);
 }
@@ -31,7 +35,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     isActive(g) &&
     (g.claim.is === "lost" || context.rules.stopsStray(isStrayCopy(context, g, now)));
   if (effectivePromise(g) === undefined && context.here.policySeen && context.here.observedOnce)
-    g.lastPromise = substitutePromise(g, isStray);
+    retainPromise(g, substitutePromise(g, isStray));
   const promise = effectivePromise(g);
   if (promise === undefined) {
     setPhase(g, "idle", "not promised");
@@ -64,8 +68,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
 
 /** Checked once, when both policy and observation are known. */
 function adoptIfNew(context: ControllerContext, g: GuestState, now: Now): void {
-  if (!g.isNew || !context.here.observedOnce) return;
-  g.isNew = false;
+  if (!context.here.observedOnce || !takeIsNew(g)) return;
   const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlierFeedEntry !== undefined;
   if (!ours && g.observed?.state === "running") beginAdoption(context, g, false, now);
 }
@@ -88,7 +91,7 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
     setClaim(context, g, { is: "owned", claim: { ...rest, by: "quorum" } });
     return;
   }
-  g.known = undefined;
+  forgetKnownClaim(g);
   setClaim(context, g, free);
   if (isActive(g)) beginAdoption(context, g, true, now);
 }

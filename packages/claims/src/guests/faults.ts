@@ -3,6 +3,7 @@ import type { Now } from "../time.ts";
 import { canBeginAction, force } from "./actions.ts";
 import { type ControllerContext, deadManAlive } from "./context.ts";
 import { noteReset } from "./runs.ts";
+import { expectCrash } from "./state/runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
 export function onGuestFault(
@@ -13,9 +14,9 @@ export function onGuestFault(
   const g = context.all.get(event.guest);
   if (g?.claim.is !== "owned" || g.observed === undefined || context.holds.ofGuest(g.guest) !== undefined) return;
   if (event.fault === "watchdog-reset") noteReset(context, g, now);
-  else if (event.fault === "watchdog-poweroff") g.runs.failure = "watchdog";
+  else if (event.fault === "watchdog-poweroff") expectCrash(g.runs, "watchdog");
   else if (mayRestart(context, g, now)) {
-    g.runs.failure = "silent";
+    expectCrash(g.runs, "silent");
     force(context, g, "destroy", "its guest agent stopped answering", now);
   }
   context.touch(g);

@@ -1,10 +1,10 @@
 /** Builds the dead-man's file, which lists the guests that must stop when the lease expires (protocol, step 4). */
 import type { DeadManFeed, DeadManTimes, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
-import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
 import { isSurrendering } from "./lost-store.ts";
+import { ownedClaim } from "./state/claim.ts";
 import { effectivePromise, type GuestState, isActive } from "./state.ts";
 
 /** A deadline that has passed on both clocks, written while there is no lease. */

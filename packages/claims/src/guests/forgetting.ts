@@ -9,6 +9,7 @@ import { forgetAfterMs } from "../collection/retention.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
+import { endCondition, noteCondition } from "./state/conditions.ts";
 import { type GuestState, isActive } from "./state.ts";
 
 /** Limit on formerly promised names that are remembered in addition to the current ones. The most recent are kept. */
@@ -16,11 +17,10 @@ export const promisedNamesMax = 10_000;
 
 export function isForgettable(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.promise !== undefined || !isQuiet(context, g)) {
-    g.quietSinceMs = undefined;
+    endCondition(g, "quietSinceMs");
     return false;
   }
-  g.quietSinceMs ??= now.bootMs;
-  return now.bootMs - g.quietSinceMs >= forgetAfterMs(context.here.retentionMs);
+  return now.bootMs - noteCondition(g, "quietSinceMs", now) >= forgetAfterMs(context.here.retentionMs);
 }
 
 function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean {

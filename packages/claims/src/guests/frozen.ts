@@ -4,7 +4,9 @@
  */
 import type { GuestId } from "../types.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
-import { type GuestState, setPhase } from "./state.ts";
+import { abandonForced } from "./state/action.ts";
+import { setPhase } from "./state/phase.ts";
+import type { GuestState } from "./state.ts";
 
 export function isFrozen({ here }: ControllerContext, g: GuestState): boolean {
   return here.frozen.has(g.guest);
@@ -20,7 +22,7 @@ export function noteFrozen(context: ControllerContext, guests: readonly GuestId[
     context.touch(g);
     context.feedChanged();
     if (before.has(guest)) continue;
-    g.forced = undefined;
+    abandonForced(g);
     if (g.storeLoss?.next !== undefined || context.here.surrendered.has(guest)) continue;
     const text = `${guest} is frozen: it could not be paused in time when the lease expired`;
     context.outbox.log({ level: "warning", code: "GUEST_FROZEN", guest, text });

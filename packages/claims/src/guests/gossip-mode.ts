@@ -12,15 +12,20 @@ import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import { avoidsUntilMs } from "./candidates.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, memoryLeftKib } from "./context.ts";
 import { freshMs, isFresh } from "./copies.ts";
 import { cordonBlocksClaim, drainBlocksClaim } from "./drain-terms.ts";
 import { evaluateOwned, isEntitled } from "./owned.ts";
-import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
+import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
-import { type GuestState, guestKey, isActive, isUnknown, setPhase } from "./state.ts";
+import { delayProposal, endClaimRequest } from "./state/candidacy.ts";
+import { free, ownedClaim } from "./state/claim.ts";
+import { endCondition, noteCondition } from "./state/conditions.ts";
+import { forgetKnownClaim, learnClaim, restartClaimWait } from "./state/known-claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { noteVacant } from "./state/vacancy.ts";
+import { type GuestState, guestKey, isActive, isUnknown } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
 
@@ -48,7 +53,7 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     if (!awaitsUpdate(context, g, winner.host, now)) yieldTo(context, g, winner.host, now);
     return;
   }
-  g.outrankedSinceMs = undefined;
+  endCondition(g, "outrankedSinceMs");
   if (isSuperseded(context, g)) {
     yieldTo(context, g, g.known?.owner ?? "", now);
     return;
@@ -86,7 +91,7 @@ function evaluateAbsence(
     cordonBlocksClaim(context, g) ||
     !here.hypervisor
   ) {
-    g.knownSinceMs = now.bootMs;
+    restartClaimWait(g, now);
     noteOccupied(context, g, now);
     setPhase(g, "idle", away ?? "not for this host");
     return;
@@ -106,7 +111,7 @@ function evaluateAbsence(
   }
   if (!isDestination && !g.claimRequested && !isOwnTurn(context, g, promise, noteVacant(g, dueMs), now)) return;
   claim(context, g, now);
-  g.nextTryMs = now.bootMs + bidMs;
+  delayProposal(g, now.bootMs + bidMs);
   setPhase(g, "claiming", "no reachable host runs it; claimed by gossip");
   context.wakeGuest(g, g.nextTryMs);
 }
@@ -126,9 +131,9 @@ function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise
 function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
   const isRecent = now.bootMs - (context.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
   if (g.observed?.state !== "running" || isRecent) return false;
-  g.outrankedSinceMs ??= now.bootMs;
-  if (now.bootMs >= g.outrankedSinceMs + updateMs) return false;
-  context.wakeGuest(g, g.outrankedSinceMs + updateMs);
+  const untilMs = noteCondition(g, "outrankedSinceMs", now) + updateMs;
+  if (now.bootMs >= untilMs) return false;
+  context.wakeGuest(g, untilMs);
   return true;
 }
 
@@ -162,9 +167,8 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
     ...(registered !== undefined && { registered }),
   };
   setClaim(context, g, { is: "owned", claim: value });
-  g.known = { owner: context.self, inc, epoch: value.epoch, runId: value.runId };
-  g.knownSinceMs = now.bootMs;
-  g.claimRequested = false;
+  learnClaim(g, { owner: context.self, inc, epoch: value.epoch, runId: value.runId }, now);
+  endClaimRequest(g);
 }
 
 function yieldTo(context: ControllerContext, g: GuestState, host: string, now: Now): void {
@@ -183,8 +187,8 @@ function yieldTo(context: ControllerContext, g: GuestState, host: string, now: N
   const { inc, epoch, registered } = owned ?? {};
   const needsNoRelease = inc === undefined || epoch === undefined || registered === undefined;
   setClaim(context, g, needsNoRelease ? free : { is: "released", claim: { inc, epoch, registered } });
-  g.known = undefined;
-  g.knownSinceMs = now.bootMs;
+  forgetKnownClaim(g);
+  restartClaimWait(g, now);
 }
 
 /** A copy that is only claimed or is paused counts as not started, so a running copy never yields to it. */

@@ -22,12 +22,14 @@ import { noteFrozen } from "./frozen.ts";
 import { LoadCounter } from "./load.ts";
 import { applyActionResult, applyObservations } from "./observations.ts";
 import { onOutcome } from "./outcomes.ts";
-import { refreshDueMs, refreshMs } from "./owned.ts";
 import { makePlan } from "./planning.ts";
 import { Promises } from "./promises.ts";
 import { recoverGuests } from "./recovery.ts";
 import { clearOldIncarnation } from "./reincarnation.ts";
 import { retry } from "./runs.ts";
+import { allowProposal, requestClaim } from "./state/candidacy.ts";
+import { advanceRefresh } from "./state/claim.ts";
+import { requestMove, requestRelease, withdrawMove } from "./state/departure.ts";
 import { effectivePromise } from "./state.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -111,7 +113,7 @@ export class GuestController {
   }
 
   onLeaseChange(): void {
-    for (const g of this.context.all.values()) if (g.claim.is !== "owned") g.nextTryMs = 0;
+    for (const g of this.context.all.values()) if (g.claim.is !== "owned") allowProposal(g);
     this.hostDirty = true;
     this.touchAll();
   }
@@ -158,16 +160,16 @@ export class GuestController {
   onCommand(command: Extract<OperatorCommand, { readonly guest: GuestId }>, now: Now): void {
     const g = stateOf(this.context, command.guest);
     if (command.kind === "move" && g.claim.is === "owned" && command.to !== this.context.self)
-      g.departure = { request: { to: command.to, boots: command.boots } };
-    if (command.kind === "stay" && g.departure !== undefined) g.departure.request = undefined;
+      requestMove(g, command.to, command.boots);
+    if (command.kind === "stay") withdrawMove(g);
     if (command.kind === "release" && g.claim.is === "owned") {
       const { to, mayStrand, byDrain } = command;
-      g.release = { to, ...(mayStrand && { mayStrand }), ...(byDrain && { byDrain }) };
+      requestRelease(g, { to, ...(mayStrand && { mayStrand }), ...(byDrain && { byDrain }) });
       if (byDrain) allowBoot(this.context, g.guest);
     }
     if (command.kind === "retry" && g.claim.is === "owned") retry(this.context, g, now);
-    if (command.kind === "claim") g.claimRequested = true;
-    g.nextTryMs = 0;
+    if (command.kind === "claim") requestClaim(g);
+    allowProposal(g);
     this.context.touch(g);
   }
 
@@ -186,8 +188,7 @@ export class GuestController {
   onConfigChange(now: Now): void {
     this.feedDirty = true;
     // Refresh the claims soon, for any new voter that missed the copy.
-    for (const g of this.context.all.values())
-      g.nextRefreshMs = Math.min(g.nextRefreshMs, refreshDueMs(now, refreshMs));
+    for (const g of this.context.all.values()) advanceRefresh(g, now);
     this.touchAll();
   }
 

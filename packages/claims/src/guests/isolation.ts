@@ -7,16 +7,18 @@ import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
-import { type GuestState, isActive, setPhase } from "./state.ts";
+import { noteCondition } from "./state/conditions.ts";
+import { setPhase } from "./state/phase.ts";
+import { type GuestState, isActive } from "./state.ts";
 
 export function isolate(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  g.isolatedSinceMs ??= now.bootMs;
+  const sinceMs = noteCondition(g, "isolatedSinceMs", now);
   if (!isActive(g)) {
     setPhase(g, "isolated", "off: this host has no lease");
     return;
   }
   const { onIsolated } = promise;
-  const downAtMs = onIsolated.kind === "pause-then-down" ? g.isolatedSinceMs + onIsolated.afterMs : undefined;
+  const downAtMs = onIsolated.kind === "pause-then-down" ? sinceMs + onIsolated.afterMs : undefined;
   if (onIsolated.kind === "down" || (downAtMs !== undefined && now.bootMs >= downAtMs)) {
     destroyIsolated(context, g, now);
     return;

@@ -3,12 +3,23 @@ import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
 import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
-import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
 import { canTake, destinationOf } from "./destinations.ts";
 import { drainLimit } from "./drain-terms.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
+import { avoidAfterFailure } from "./state/candidacy.ts";
+import { ownedClaim } from "./state/claim.ts";
+import {
+  cancelDeparture,
+  cancelStopping,
+  explainDrainWait,
+  forgetDestination,
+  requestRelease,
+  withdrawRelease,
+} from "./state/departure.ts";
+import { noteTriedElsewhere } from "./state/runs.ts";
+import { forgetStartFailures } from "./state/start.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
@@ -18,19 +29,17 @@ const strandedPollMs = 1_000;
 
 /** Takes the next step for a guest that must leave. Returns false if the guest stays, at least for now. */
 export function leave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  g.drainWaits = undefined;
+  explainDrainWait(g, undefined);
   reviewRelease(context, g, now);
   const leaving = reasonToLeave(context, g, promise, now);
   if (watchMove(context, g, leaving?.live === true, now)) return true;
   if (leaving === undefined) {
-    g.stoppingSinceMs = undefined;
-    g.departure = undefined;
-    if (g.plannedDestination?.host !== undefined) g.plannedDestination = undefined;
+    cancelDeparture(g);
     return false;
   }
   const isDrained = context.here.draining && leaving.live === true;
   if (leaving.next === undefined && leaving.live === true && awaitsDestination(context, g, now)) {
-    if (isDrained) g.drainWaits = "the other hosts that may run it are held or unreachable";
+    if (isDrained) explainDrainWait(g, "the other hosts that may run it are held or unreachable");
     return false;
   }
   if (leaving.next !== undefined && goesLive(g, leaving)) return depart(context, g, leaving.next, leaving.why, now);
@@ -70,12 +79,12 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
     stop(context, g, { ...leaving, next: stranded === undefined ? next : undefined }, now);
     return true;
   }
-  g.drainWaits = why;
+  explainDrainWait(g, why);
   context.wakeGuest(g, now.bootMs + strandedPollMs);
   // One missed renewal by the destination is no reason to restart the guest here.
   if (g.stoppingSinceMs !== undefined && next === undefined && isDestinationUnavailable(context, g, now, false))
     return true;
-  g.stoppingSinceMs = undefined;
+  cancelStopping(g);
   if (request !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
   return false;
 }
@@ -124,10 +133,11 @@ function whyStranded(context: ControllerContext, g: GuestState, next: HostId | u
 function reviewRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.release?.byDrain === true) {
     const to = validDestination(context, g, g.release.to, now);
-    g.release = to === undefined ? undefined : { ...g.release, to };
-    if (to === undefined) {
+    if (to !== undefined) requestRelease(g, { ...g.release, to });
+    else {
+      withdrawRelease(g);
       // That destination was planned for a restart, and the drain may still migrate the guest.
-      g.plannedDestination = undefined;
+      forgetDestination(g);
       const text = `${g.guest} stays here: no other host can start it`;
       context.outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
     }
@@ -137,10 +147,10 @@ function reviewRelease(context: ControllerContext, g: GuestState, now: Now): voi
   const stranded = whyStranded(context, g, release.to ?? nextHost(context, g, now));
   if (stranded === undefined) return;
   if (release.mayStrand === true) {
-    g.release = { ...release, to: undefined };
+    requestRelease(g, { ...release, to: undefined });
     return;
   }
-  g.release = undefined;
+  withdrawRelease(g);
   const text = `${g.guest} stays here: ${stranded}`;
   context.outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
 }
@@ -207,10 +217,10 @@ function betterElsewhere(
   if (next === undefined) return undefined;
   if (!failed) return { why: "its class is no longer defined here", next, live: true };
   // Avoid the guest for a while, and record the release so that later evaluations complete the handover.
-  g.avoidUntilMs = now.bootMs + avoidMs;
-  g.startFailures = 0;
-  g.runs.hasTriedElsewhere ||= crashes;
+  avoidAfterFailure(g, now.bootMs + avoidMs);
+  forgetStartFailures(g);
+  if (crashes) noteTriedElsewhere(g.runs);
   const reason = crashes ? { why: "it keeps crashing here", word: crashNote } : { why: "it cannot be started here" };
-  g.release = { to: next, ...reason };
+  requestRelease(g, { to: next, ...reason });
   return { ...reason, next };
 }

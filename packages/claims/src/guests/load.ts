@@ -5,9 +5,8 @@
  */
 import type { Claimant } from "../claimant/claimant.ts";
 import type { LocalState } from "./context.ts";
-import { type Counted, effectivePromise, type GuestState, isActive } from "./state.ts";
-
-const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
+import { counterNames, recount } from "./state/counters.ts";
+import { effectivePromise, type GuestState, isActive } from "./state.ts";
 
 export class LoadCounter {
   readonly #claimant: Pick<Claimant, "isProposing">;
@@ -27,10 +26,7 @@ export class LoadCounter {
     const memoryPromisedKib = load === 1 ? (effectivePromise(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;
     const starting = Number(g.action?.kind === "start-paused");
-    const current: Counted = { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting };
-    const changed = names.filter((name) => current[name] !== g.counted[name]);
-    for (const name of changed) this.#here[name] += current[name] - g.counted[name];
-    if (changed.length > 0) g.counted = current;
+    recount(g, { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting }, this.#here);
   }
 
   /** Whether the load must be advertised again; true once after each change. */
@@ -38,7 +34,7 @@ export class LoadCounter {
     const { load, memoryPendingKib, memoryPromisedKib } = this.#here;
     const current = { load, memoryPendingKib, memoryPromisedKib };
     const advertised = this.#advertised;
-    if (names.every((name) => name === "claiming" || name === "starting" || current[name] === advertised[name]))
+    if (counterNames.every((name) => name === "claiming" || name === "starting" || current[name] === advertised[name]))
       return false;
     this.#advertised = current;
     return true;

@@ -10,14 +10,15 @@ import { planLeaving } from "../placement/plan.ts";
 import type { LateWrites, StoreUser } from "../store-report.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
 import { lostStoreNote } from "./lost-store-note.ts";
 import { buildPlacementSnapshot } from "./placement-input.ts";
 import { expectedLocation } from "./planning.ts";
-import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
+import { ownedClaim } from "./state/claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { recordStoreLoss, type Span, type StoreLoss } from "./state/store-loss.ts";
+import { type GuestState, isActive, isUnknown } from "./state.ts";
 import { proposeRelease, releaseClaim } from "./stopping.ts";
-import type { Span, StoreLoss } from "./store-loss.ts";
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;
@@ -45,7 +46,7 @@ export function lossText({ problem, outlook }: StoreLoss): string {
 
 function setLoss(context: ControllerContext, g: GuestState, loss: StoreLoss | undefined): void {
   const before = g.storeLoss;
-  g.storeLoss = loss;
+  recordStoreLoss(g, loss);
   if (before === undefined && loss === undefined) return;
   context.touch(g);
   if (before?.next !== loss?.next) context.feedChanged();
@@ -219,7 +220,7 @@ function release(context: ControllerContext, g: GuestState, now: Now): void {
   // After an agent restart the details of the loss are unknown, so assume the worst.
   const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
-  g.storeLoss = undefined;
+  recordStoreLoss(g, undefined);
   outbox.log({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
   releaseClaim(context, g, { next, word: withUnfenced(lostStoreNote(self), unfenced) }, now);
 }

@@ -3,12 +3,15 @@ import { onMoveDone } from "../move/departure.ts";
 import type { Action } from "../ready.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation } from "../types.ts";
-import { failuresBeforeAlarm, onActionDone, onObservation } from "./actions.ts";
-import { free } from "./claim.ts";
+import { onActionDone } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { onDiskFenced } from "./disk-fence.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
+import { failuresBeforeAlarm, settleActions } from "./state/action.ts";
+import { free } from "./state/claim.ts";
+import { forgetFeedEntry, observe } from "./state/process.ts";
+import { discardRun } from "./state/runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
 export function applyObservations(context: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
@@ -31,15 +34,8 @@ function applyObservation(
   observation: GuestObservation | undefined,
   now: Now,
 ): void {
-  const before = g.observed;
   noteRun(context, g, observation, now);
-  g.observed = observation?.state === "off" ? undefined : observation;
-  const changed =
-    before?.state !== g.observed?.state ||
-    before?.process?.pid !== g.observed?.process?.pid ||
-    before?.agentUp !== g.observed?.agentUp ||
-    before?.unknownReason !== g.observed?.unknownReason ||
-    before?.cause !== g.observed?.cause;
+  const changed = observe(g, observation);
   if (
     !changed &&
     !g.awaitsObservation &&
@@ -49,15 +45,12 @@ function applyObservation(
   )
     return;
   const inFlight = g.resumeInFlight;
-  onObservation(g);
+  settleActions(g, changed);
   if (changed || inFlight !== g.resumeInFlight) context.feedChanged();
-  if (changed) {
-    context.advertChanged(g);
-    g.failures = 0;
-  }
+  if (changed) context.advertChanged(g);
   if (g.observed === undefined) {
     if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(context, g, free);
-    g.earlierFeedEntry = undefined;
+    forgetFeedEntry(g);
   }
   if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
     context.outbox.addAction({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
@@ -74,7 +67,7 @@ export function applyActionResult(
   const inFlight = g.resumeInFlight;
   const before = g.awaits;
   const isFailedStart = action.kind === "start-paused" && outcome === "failed" && g.action?.id === action.id;
-  if (isFailedStart && !context.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
+  if (isFailedStart && !context.rules.countsFailedStartAsRun()) discardRun(g.runs);
   onActionDone(g, done, context.here.hypervisorUp, now);
   context.touch(g);
   if (action.kind === "move") {

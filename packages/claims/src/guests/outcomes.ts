@@ -2,13 +2,18 @@ import type { Outcome } from "../claimant/proposal.ts";
 import { runName } from "../claimant/unfenced.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue } from "../types.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
-import { retryVerificationAt, verifyClaim } from "./claim-verification.ts";
+import { verifyClaim } from "./claim-verification.ts";
 import type { ControllerContext } from "./context.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
-import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import { crashNote } from "./runs.ts";
+import { requireObservation } from "./state/action.ts";
+import { endArrival } from "./state/arrival.ts";
+import { delayProposal, endClaimRequest } from "./state/candidacy.ts";
+import { free, ownedClaim, postponeRefresh, refreshAt, scheduleRefresh } from "./state/claim.ts";
+import { learnFromRegister, retrySilenceCheck, retryVerificationAt } from "./state/known-claim.ts";
+import { inheritCrashes, inheritRun } from "./state/runs.ts";
+import { noteTakeover } from "./state/start.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
 
@@ -23,15 +28,15 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       return;
     case "elsewhere":
       // A host that only read the register keeps its delay: back-to-back PREPAREs would preempt a claimant forever.
-      g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
+      delayProposal(g, outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs);
       onElsewhere(context, g, outcome.intent, outcome.value, now);
       if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
       return;
     case "failed":
-      g.nextTryMs = outcome.retryAtMs;
-      if (outcome.intent === "refresh") g.nextRefreshMs = outcome.retryAtMs;
+      delayProposal(g, outcome.retryAtMs);
+      if (outcome.intent === "refresh") refreshAt(g, outcome.retryAtMs);
       // A failed claim does not show whether a silent owner is alive, so check again soon.
-      if (outcome.intent === "claim") g.silenceAskedMs = 0;
+      if (outcome.intent === "claim") retrySilenceCheck(g);
       if (outcome.intent === "refresh") retryVerificationAt(g, outcome.retryAtMs);
       return;
   }
@@ -41,7 +46,7 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
 function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): void {
   const claim = ownedClaim(g);
   const isCurrent = claim?.inc === inc && claim.epoch === epoch && claim.runId === runId;
-  if (isCurrent && g.nextRefreshMs > now.bootMs) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
+  if (isCurrent && g.nextRefreshMs > now.bootMs) postponeRefresh(g, now);
 }
 
 function onChosen(
@@ -63,8 +68,8 @@ function onChosen(
   if (intent === "refresh") {
     const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
     if (isCurrent) onVersionConfirmed(context, g);
-    if (!isCurrent) g.nextRefreshMs = now.bootMs;
-    else if (everywhere) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
+    if (!isCurrent) refreshAt(g, now.bootMs);
+    else if (everywhere) postponeRefresh(g, now);
     return;
   }
   // The claim was won for an incarnation that has ended since. The new incarnation can claim the register again.
@@ -87,12 +92,11 @@ function onChosen(
       ...(hasArrived && arrival.pausedByHand && { pausedByHand: true }),
     },
   });
-  g.arrival = undefined;
+  endArrival(g);
   // The last observation may predate the arrival of the copy.
-  if (arrival !== undefined && !isActive(g)) g.awaitsObservation = true;
+  if (arrival !== undefined && !isActive(g)) requireObservation(g);
   if (hasArrived) {
-    g.runs.runningMs = undefined;
-    g.runs.isUp = true;
+    inheritRun(g.runs);
     context.outbox.log({
       level: "info",
       code: "MOVED",
@@ -100,17 +104,15 @@ function onChosen(
       text: `${g.guest} migrated live from ${arrival.from}`,
     });
   }
-  g.claimRequested = false;
-  if (known?.runId === crashNote)
-    Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
-  g.awaits = undefined;
+  endClaimRequest(g);
+  if (known?.runId === crashNote) inheritCrashes(g.runs, now);
   const storeLostOn = lostStoreHost(known?.runId);
   const former = known?.owner ?? storeLostOn;
-  g.takenFrom = former === context.self ? undefined : former;
   // The host that lost its store may need no fence, but it could not release its locks.
   const advert = storeLostOn === context.self ? undefined : context.gossip.store.hosts.get(storeLostOn ?? "");
-  g.fencedOwners = storeLostOn === undefined || advert === undefined ? [] : [{ host: storeLostOn, inc: advert.inc }];
-  g.nextRefreshMs = refreshDueMs(now, refreshMs);
+  const fenced = storeLostOn === undefined || advert === undefined ? [] : [{ host: storeLostOn, inc: advert.inc }];
+  noteTakeover(g, former === context.self ? undefined : former, fenced);
+  scheduleRefresh(g, now);
   context.outbox.log({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
 }
 
@@ -149,8 +151,7 @@ function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue 
 /** Records the register's value, which takes precedence over adverts of the same epoch. */
 function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
   if (g.known !== undefined && g.known.epoch > value.epoch && !isGossipLeftover(context, g)) return;
-  if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
-  g.known = { ...value, runId: runName(value.runId) };
+  learnFromRegister(g, value, now);
 }
 
 /**

@@ -4,8 +4,7 @@ import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
-import { beginAction, canBeginAction, failuresBeforeAlarm, force } from "./actions.ts";
-import { ownedClaim } from "./claim.ts";
+import { beginAction, canBeginAction, force } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, freeSlots } from "./context.ts";
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
@@ -17,22 +16,13 @@ import { awaitsSurrender } from "./lost-store.ts";
 import { noteDiskRecovered, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
-import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
+import { failuresBeforeAlarm } from "./state/action.ts";
+import { ownedClaim, scheduleRefresh } from "./state/claim.ts";
+import { endCondition } from "./state/conditions.ts";
+import { explainDrainWait } from "./state/departure.ts";
+import { setPhase } from "./state/phase.ts";
+import { type GuestState, isActive, isUnknown } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
-
-/** Interval at which an owner refreshes a claim that some voter, perhaps a lagging one, has not acknowledged. */
-export const refreshMs = 60_000;
-/**
- * Refresh interval once all voters have acknowledged the claim. Safety does not need it: the lease proves the claim,
- * and voters forget nothing. It repairs anomalies such as a voter's disk restored from a backup. @default 10 min: two
- * writes a second for 1,000 guests
- */
-export const refreshSettledMs = 600_000;
-
-/** Returns the next refresh time (boot time), aligned so that the claims of all guests of a host share messages. */
-export function refreshDueMs(now: Now, everyMs: number): number {
-  return (Math.floor(now.bootMs / everyMs) + 1) * everyMs;
-}
 
 const ineligiblePollMs = 500;
 /**
@@ -47,7 +37,7 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     isolate(context, g, promise, now);
     return;
   }
-  g.isolatedSinceMs = undefined;
+  endCondition(g, "isolatedSinceMs");
   // Refresh even if the guest is leaving, because a migration or a shutdown may take minutes.
   if (g.isVersionPending) refresh(context, g, now);
   if (awaitsSurrender(context, g, now)) return;
@@ -58,7 +48,7 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   }
   if (isUnknown(g) && g.action?.kind !== "move") {
     const why = `its state is unknown: ${g.observed?.unknownReason}`;
-    g.drainWaits = context.here.draining ? why : undefined;
+    explainDrainWait(g, context.here.draining ? why : undefined);
     setPhase(g, "unknown", why);
     refresh(context, g, now);
     return;
@@ -111,7 +101,7 @@ function dropStaleCopy(context: ControllerContext, g: GuestState, now: Now): boo
 function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   if (isInGossipMode(g)) return;
   if (g.nextRefreshMs <= now.bootMs) {
-    g.nextRefreshMs = refreshDueMs(now, refreshMs);
+    scheduleRefresh(g, now);
     const runId = ownedClaim(g)?.runId;
     const isUrgent = g.isVersionPending;
     context.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });

@@ -6,16 +6,14 @@
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../types.ts";
 import { force } from "./actions.ts";
-import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { seconds } from "./runs.ts";
-import { type GuestState, setPhase } from "./state.ts";
+import { ownedClaim } from "./state/claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { beginDiskBackoff, countDiskRetry, endDiskBackoff, expectCrash } from "./state/runs.ts";
+import type { GuestState } from "./state.ts";
 
-/** Delay before the first resume after an I/O error; it doubles with each further attempt. */
-const diskPauseMs = 5_000;
-/** Limit on that delay, so that the guest continues soon after space becomes available. */
-const diskPauseMaxMs = 30_000;
 const pollMs = 1_000;
 /** A heartbeat that is read this long after a pause was certainly written after the pause. */
 const heartbeatMs = 600;
@@ -66,7 +64,7 @@ function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
     context.wakeGuest(g, now.bootMs + pollMs);
     return;
   }
-  g.runs.failure = "halted";
+  expectCrash(g.runs, "halted");
   setPhase(g, "starting", why);
   force(context, g, "destroy", `it was ${why}`, now);
 }
@@ -75,7 +73,7 @@ function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
 function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
-    runs.diskAgainMs = now.bootMs + diskPauseMs;
+    beginDiskBackoff(runs, now);
     logWarning(
       context,
       g,
@@ -93,8 +91,7 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
     context.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + pollMs));
     return true;
   }
-  runs.diskTries += 1;
-  runs.diskAgainMs = now.bootMs + Math.min(diskPauseMaxMs, diskPauseMs * 2 ** runs.diskTries);
+  countDiskRetry(runs, now);
   return false;
 }
 
@@ -106,8 +103,7 @@ export function noteDiskRecovered(context: ControllerContext, g: GuestState, now
     context.wakeGuest(g, runs.diskAgainMs);
     return;
   }
-  runs.diskAgainMs = 0;
-  runs.diskTries = 0;
+  endDiskBackoff(runs);
 }
 
 const manualPauseText = "suspended manually; `virsh resume` resumes it";

@@ -21,8 +21,18 @@ import {
   type GuestLocation,
   withoutPendingClaims,
 } from "./placement-input.ts";
-import { type GuestState, setPhase } from "./state.ts";
-import type { PlanRequests, Vacancy } from "./vacancy.ts";
+import { requestRelease } from "./state/departure.ts";
+import { setPhase } from "./state/phase.ts";
+import {
+  assignPlan,
+  batchWindowMs,
+  discardPlan,
+  excludeHost,
+  fillVacancy,
+  type Vacancy,
+  validUntilMs,
+} from "./state/vacancy.ts";
+import type { GuestState } from "./state.ts";
 
 /** A plan's validity grows with its guests: many claims take a while, and competing claims only slow them down. */
 const planValidMs = 1_000;
@@ -31,56 +41,11 @@ const planValidMaxMs = 30_000;
 /** A host that did not claim its planned guest is excluded for this long. */
 const excludedMs = 60_000;
 const unplacedRetryMs = 2_000;
-/** Guests freed or claimed within this time belong to one plan, because hosts plan at slightly different times. */
-const batchWindowMs = 2_000;
 const freshPollMs = 100;
 
-/** Applies even if this host cannot run the guest, because all hosts must plan the same guests. */
-export function noteVacant(g: GuestState, dueMs: number): Vacancy {
-  const { epoch = 0, owner = null, next } = g.known ?? {};
-  if (g.vacancy?.epoch !== epoch)
-    g.vacancy = {
-      epoch,
-      dueMs,
-      isFresh: owner === null && next === undefined && g.promise?.mode !== "gossip",
-      excluded: new Map(),
-    };
-  g.vacancy.dueMs = dueMs;
-  g.vacancy.takenMs = undefined;
-  return g.vacancy;
-}
-
-/**
- * Records that the guest no longer needs a host. If a faster host claimed it before this host planned, it stays in the
- * next plan, which would otherwise differ from the other hosts' plans.
- */
 export function noteOccupied(context: ControllerContext, g: GuestState, now: Now): void {
   noteTakenElsewhere(context, g);
-  const { vacancy } = g;
-  if (vacancy === undefined) return;
-  vacancy.takenMs ??= now.bootMs;
-  const owner = g.known?.owner;
-  if (typeof owner === "string") noteProgress(context.here.plans, vacancy, owner, now);
-  const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
-  if (!isTaken || now.bootMs - vacancy.takenMs > batchWindowMs) g.vacancy = undefined;
-}
-
-function noteProgress(plans: PlanRequests, vacancy: Vacancy, owner: HostId, now: Now): void {
-  const { host, progress, forMs = 0 } = vacancy.planned ?? {};
-  if (owner === host) plans.tookMs.set(owner, now.bootMs);
-  if (progress === undefined) return;
-  // A claim this close to the plan's expiry belongs to the next plan, which that host computed slightly earlier.
-  if (validUntilMs(plans, vacancy) - now.bootMs < forMs / 10) vacancy.planned = undefined;
-  else {
-    progress.tookMs = now.bootMs;
-    progress.takers.add(owner);
-  }
-}
-
-function validUntilMs(plans: PlanRequests, { planned, dueMs }: Vacancy): number {
-  if (planned === undefined) return 0;
-  const tookMs = planned.progress?.tookMs ?? plans.tookMs.get(planned.host ?? "") ?? 0;
-  return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
+  fillVacancy(g, context.here.plans, now);
 }
 
 /** If false, also sets the guest's phase and schedules its next evaluation. */
@@ -106,8 +71,8 @@ export function isOwnTurn(
   // A host that claimed other guests merely had a different plan. Excluding it would make each host exclude a different
   // one, and the plans would never agree again.
   if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
-    vacancy.excluded.set(planned.host, now.bootMs + excludedMs);
-  vacancy.planned = undefined;
+    excludeHost(vacancy, planned.host, now.bootMs + excludedMs);
+  discardPlan(vacancy);
   setPhase(g, "idle", "no host runs it; waiting briefly for the other hosts");
   if (!vacancy.isFresh) here.plans.isUrgent = true;
   else if (!here.plans.fresh.has(promise.placementKey)) {
@@ -131,7 +96,7 @@ function displaceGuests(
   for (const other of stops.flatMap((name) => all.get(name) ?? [])) {
     if (other.claim.is !== "owned" || other.release !== undefined) continue;
     const why = `its priority is 0, and ${guest} needs its memory`;
-    other.release = { to: undefined, why };
+    requestRelease(other, { to: undefined, why });
     outbox.log({
       level: "warning",
       code: "GUEST_DISPLACED",
@@ -183,12 +148,12 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
     // All guests without a host are planned again at the same time, so that priority decides which gets freed capacity.
     const forMs = placement.host === null ? unplacedRetryMs - (now.bootMs % unplacedRetryMs) : usualMs + stoppingMs;
     const settledMs = g.vacancy.isFresh ? (startupBarrier.readyMs(placement.host ?? "") ?? 0) : 0;
-    g.vacancy.planned = {
+    assignPlan(g.vacancy, {
       ...placement,
       sinceMs: Math.max(now.bootMs, settledMs),
       forMs,
       ...(placement.host !== null && { progress }),
-    };
+    });
     context.touch(g);
   }
 }
@@ -208,7 +173,7 @@ function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: num
   )
     return false;
   const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
-  vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + startupMs };
+  assignPlan(vacancy, { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + startupMs });
   context.touch(g);
   return true;
 }

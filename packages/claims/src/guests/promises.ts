@@ -6,6 +6,8 @@ import { learnFromGossip } from "./adverts.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { rememberNames } from "./forgetting.ts";
 import { forgetFailures, retry } from "./runs.ts";
+import { acceptPromise, dropPromise } from "./state/policy.ts";
+import { forgetStartFailures } from "./state/start.ts";
 import { isActive } from "./state.ts";
 
 export class Promises {
@@ -34,8 +36,7 @@ export class Promises {
     const names = new Set(promised.map((p) => p.guest));
     for (const g of all.values())
       if (g.promise !== undefined && !names.has(g.guest)) {
-        g.promise = undefined;
-        g.droppedMs = now.bootMs;
+        dropPromise(g, now);
         advertChanged(g);
       }
     const wanted = promised.filter((p) => p.wanted !== "down");
@@ -62,8 +63,7 @@ export class Promises {
     for (const promised of this.#promised) {
       const [g, promise] = [all.get(promised.guest), this.#withStop(promised)];
       if (g === undefined || g.promise?.stoppedBy === promise.stoppedBy) continue;
-      g.promise = promise;
-      g.lastPromise = promise;
+      acceptPromise(g, promise);
       forgetFailures(g);
       touch(g);
     }
@@ -80,11 +80,9 @@ export class Promises {
     const { all, gossip, advertChanged } = this.#context;
     const isUnknown = !all.has(promise.guest);
     const g = stateOf(this.#context, promise.guest);
-    if (g.lastPromise?.eligible !== promise.eligible) g.startFailures = 0;
+    if (g.lastPromise?.eligible !== promise.eligible) forgetStartFailures(g);
     if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
-    if (!this.#everPromised.has(promise.guest)) g.isNew = true;
-    g.promise = promise;
-    g.lastPromise = promise;
+    acceptPromise(g, promise, !this.#everPromised.has(promise.guest));
     if (isActive(g)) advertChanged(g);
     // Hosts that received this policy earlier may already have claimed the guest.
     if (isUnknown)

@@ -3,6 +3,7 @@ import type { HostEvent, StartObstacle } from "../events.ts";
 import type { PlacementGuest } from "../placement/snapshot.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
+import { discardPlan } from "./state/vacancy.ts";
 import { type GuestState, isActive } from "./state.ts";
 
 export function onReadiness(
@@ -19,8 +20,7 @@ export function onReadiness(
     if (g === undefined) continue;
     // Plan again immediately if the plan found no host, or chose one that is not ready.
     const planned = g.vacancy?.planned?.host;
-    if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is))))
-      g.vacancy.planned = undefined;
+    if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is)))) discardPlan(g.vacancy);
     context.touch(g);
   }
 }

@@ -3,11 +3,14 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { DeadManFeed } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
-import { stateVersionOf } from "../state-version.ts";
 import type { GuestId } from "../types.ts";
 import { bidMs } from "./adoption.ts";
-import type { Claim } from "./claim.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
+import { restoreResume } from "./state/action.ts";
+import { delayProposal } from "./state/candidacy.ts";
+import { type Claim, replaceClaim, restoreOwnedClaim } from "./state/claim.ts";
+import { restoreKnownClaim } from "./state/known-claim.ts";
+import { restoreFeedEntry } from "./state/process.ts";
 
 export function recoverGuests(
   context: ControllerContext,
@@ -18,12 +21,11 @@ export function recoverGuests(
   for (const record of durable) {
     if (record.kind === "owned" && record.value !== null) {
       const g = stateOf(context, record.guest);
-      g.claim = { is: "owned", claim: record.value };
+      restoreOwnedClaim(g, record.value);
       const { inc, epoch, runId } = record.value;
-      g.known = { owner: context.self, inc, epoch, runId: runName(runId) };
-      g.isVersionPending = record.value.by === "quorum" && stateVersionOf(runId) !== undefined;
+      restoreKnownClaim(g, { owner: context.self, inc, epoch, runId: runName(runId) });
       context.advertChanged(g);
-      g.nextTryMs = record.value.by === "gossip" ? untilMs : 0;
+      delayProposal(g, record.value.by === "gossip" ? untilMs : 0);
     } else if (record.kind === "released" && record.value !== null)
       restoreUnlessOwned(context, record.guest, { is: "released", claim: record.value });
     else if (record.kind === "adopting" && record.value !== null) {
@@ -33,13 +35,13 @@ export function recoverGuests(
   }
   for (const guest of feed?.guests ?? []) {
     const g = stateOf(context, guest.guest);
-    g.resumeInFlight = guest.resumeInFlight;
-    g.earlierFeedEntry = guest;
+    restoreResume(g, guest);
+    restoreFeedEntry(g, guest);
   }
 }
 
 /** An older agent may have left the record of a release or adoption next to a newer claim. */
 function restoreUnlessOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
   const g = stateOf(context, guest);
-  if (g.claim.is !== "owned") g.claim = claim;
+  if (g.claim.is !== "owned") replaceClaim(g, claim);
 }

@@ -5,10 +5,12 @@
  */
 import type { Now } from "../time.ts";
 import { force } from "./actions.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { type GuestState, isActive, setPhase } from "./state.ts";
+import { allowProposal } from "./state/candidacy.ts";
+import { free, ownedClaim } from "./state/claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { type GuestState, isActive } from "./state.ts";
 
 /**
  * Whether the guest belongs to the old incarnation: it has a quorum claim, or is on this boot's dead-man list without a
@@ -38,7 +40,7 @@ export function clearOldIncarnation(context: ControllerContext, now: Now): boole
   for (const g of context.all.values()) {
     if (ownedClaim(g)?.by !== "quorum") continue;
     setClaim(context, g, free);
-    g.nextTryMs = 0;
+    allowProposal(g);
   }
   context.feedChanged();
   return true;

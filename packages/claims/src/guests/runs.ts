@@ -5,13 +5,21 @@ import { fitsOneMessage } from "../hold/hold-messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../types.ts";
 import { force, shutdownMsOf } from "./actions.ts";
-import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
+import { ownedClaim } from "./state/claim.ts";
+import { noteMovability } from "./state/departure.ts";
+import {
+  continueRun,
+  countEnding,
+  countReset,
+  endRun,
+  expectShutdown,
+  forgetCrashes,
+  skipDiskDelay,
+} from "./state/runs.ts";
+import { forgetStartFailures } from "./state/start.ts";
 import type { GuestState } from "./state.ts";
-
-/** A run that ends by itself within this time counts as short. @default 10 min */
-const shortMs = 600_000;
 
 /** The note in the release of a guest that keeps crashing. The next host does not pass the guest on again. */
 export const crashNote = "crashing";
@@ -28,23 +36,15 @@ const endings: Readonly<Record<string, string>> = {
 export function noteRun(context: ControllerContext, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
   if (seen?.unknownReason !== undefined) return;
   const { runs } = g;
-  if (seen?.state === "running") runs.runningMs = now.bootMs;
-  const isThere = seen !== undefined && seen.state !== "off";
-  if (isThere && g.observed?.state !== seen.state) runs.pausedMs = now.bootMs;
-  if (isThere) {
+  if (seen !== undefined && seen.state !== "off") {
     // The previous agent run may have asked the guest to shut down.
-    if (!context.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
-    runs.sinceMs ??= now.bootMs;
-    if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
+    if (!context.here.observedOnce) expectShutdown(runs, now.bootMs + shutdownMsOf(g));
+    continueRun(runs, seen.state, g.observed?.state !== seen.state, now);
     clearClaimFlags(context, g, seen.state);
     return;
   }
   const { sinceMs, failure, askedUntilMs } = runs;
-  runs.failure = undefined;
-  runs.askedUntilMs = 0;
-  runs.sinceMs = undefined;
-  runs.runningMs = undefined;
-  runs.isUp = false;
+  endRun(runs);
   if (sinceMs === undefined) return;
   if (seen?.cause === "saved") {
     noteSaved(context, g);
@@ -55,10 +55,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   if (context.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(context, g, now)) return;
   const hasCrashed = failure !== undefined || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
-  runs.short = forMs < shortMs ? runs.short + 1 : 0;
-  runs.endedMs = now.bootMs;
-  runs.endedManually = cause === "destroyed";
-  runs.ended = endings[cause ?? ""] ?? "ended by itself";
+  countEnding(runs, forMs, endings[cause ?? ""] ?? "ended by itself", cause === "destroyed", now);
   const again = runs.short > 1 ? `; restarting it in ${seconds(context.rules.crashPauseMs(runs.short))}` : "";
   context.outbox.log({
     level: runs.short > 1 || hasCrashed ? "warning" : "info",
@@ -71,10 +68,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
 /** After a watchdog reset the process continues but the guest reboots, so one run has crashed and the next begins. */
 export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestState, now: Now): void {
   const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
-  runs.short = forMs < shortMs ? runs.short + 1 : 0;
-  runs.sinceMs = now.bootMs;
-  runs.endedManually = false;
-  runs.ended = "was reset by its watchdog";
+  countReset(runs, forMs, now);
   const text = `${guest} ${runs.ended} ${seconds(forMs)} after its start`;
   outbox.log({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
@@ -117,21 +111,16 @@ function endedByItself({ holder, holds }: ControllerContext, g: GuestState, now:
   return g.action?.kind !== "start-paused" && holder.isSteady(now);
 }
 
-function forgetCrashes({ runs }: GuestState): void {
-  runs.short = 0;
-  runs.hasTriedElsewhere = false;
-}
-
 export function forgetFailures(g: GuestState): void {
-  forgetCrashes(g);
-  g.startFailures = 0;
+  forgetCrashes(g.runs);
+  forgetStartFailures(g);
 }
 
 /** After `berth retry` or a changed definition, earlier failures no longer predict the next start. */
 export function retry(context: ControllerContext, g: GuestState, now: Now): void {
   forgetFailures(g);
-  g.isImmovable = false;
-  g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
+  noteMovability(g, true);
+  skipDiskDelay(g.runs, now);
   const isKept =
     g.claim.is === "owned" && g.observed?.cause === "crashed" && context.holds.ofGuest(g.guest) === undefined;
   if (isKept) force(context, g, "destroy", "it was preserved after a crash; retrying", now);

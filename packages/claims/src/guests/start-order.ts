@@ -8,7 +8,17 @@
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
-import { type GuestState, isUnknown, setPhase } from "./state.ts";
+import {
+  endStartWait,
+  ensureStartWait,
+  enterStage,
+  expireStartWait,
+  extendStartWait,
+  noteDependencyBooting,
+} from "./state/dependencies.ts";
+import { setPhase } from "./state/phase.ts";
+import { noteUp } from "./state/runs.ts";
+import { type GuestState, isUnknown } from "./state.ts";
 
 const pollMs = 250;
 
@@ -22,18 +32,17 @@ export function awaitsDependencies(
     .map((guest) => ({ guest, stage: stageOf(context, guest) }))
     .filter(({ stage }) => stage !== "up");
   if (stages.length === 0) return false;
-  const wait = g.startWait ?? { sinceMs: now.bootMs, begun: new Set(), isOver: false };
-  g.startWait = wait;
+  const wait = ensureStartWait(g, now);
   if (wait.isOver) return false;
   for (const { guest, stage } of stages) {
     // The timeout restarts once when a dependency begins to run. One that is itself waiting has its own timeout.
     if (wait.begun.has(guest) || stage === "off") continue;
-    if (stage === "booting" || context.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
-    if (stage === "booting") wait.begun.add(guest);
+    if (stage === "booting") noteDependencyBooting(wait, guest, now);
+    else if (context.all.get(guest)?.promise?.after !== undefined) extendStartWait(wait, now);
   }
   const names = stages.map(({ guest }) => guest).join(", ");
-  wait.isOver = !context.rules.startWaits(now.bootMs - wait.sinceMs);
-  if (wait.isOver) {
+  if (!context.rules.startWaits(now.bootMs - wait.sinceMs)) {
+    expireStartWait(wait);
     const text = `${g.guest} starts without ${names}: still not up after 2 min`;
     context.outbox.log({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
     return false;
@@ -64,13 +73,13 @@ export function noteStage(context: ControllerContext, g: GuestState, now: Now): 
   const { runs, observed, promise } = g;
   const up = promise?.up ?? 0;
   if (observed?.state === "running" && !isUnknown(g)) {
-    g.startWait = undefined;
+    endStartWait(g);
     const upMs = up === "agent" ? Number.POSITIVE_INFINITY : (runs.sinceMs ?? now.bootMs) + up;
-    runs.isUp ||= context.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs);
+    if (!runs.isUp && context.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs)) noteUp(runs);
     if (!runs.isUp) context.wakeGuest(g, upMs);
   }
   const stage =
     g.startWait?.isOver === false && observed === undefined ? "waits" : up !== 0 && !runs.isUp ? "booting" : undefined;
   if (stage !== g.stage) context.advertChanged(g);
-  g.stage = stage;
+  enterStage(g, stage);
 }

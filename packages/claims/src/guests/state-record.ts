@@ -2,9 +2,9 @@
 import type { HostEvent } from "../events.ts";
 import { compareStateVersions, type StateVersion, stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
-import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
+import { confirmVersion, noteReplicas, ownedClaim, publishVersion } from "./state/claim.ts";
 import type { GuestState } from "./state.ts";
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
@@ -27,7 +27,7 @@ export function onRecorded(
   const g = context.all.get(event.guest);
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;
-  g.hasSoleReplica = event.hasSoleReplica === true;
+  noteReplicas(g, event.hasSoleReplica === true);
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
   const runId = withStateVersion(claim.runId, event.version);
@@ -35,14 +35,13 @@ export function onRecorded(
     is: "owned",
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
-  g.isVersionPending = true;
-  g.nextRefreshMs = now.bootMs;
+  publishVersion(g, now);
   context.touch(g);
 }
 
 /** Called once a majority has the claim with its current state version. */
 export function onVersionConfirmed(context: ControllerContext, g: GuestState): void {
-  g.isVersionPending = false;
+  confirmVersion(g);
   const claim = ownedClaim(g);
   if (claim?.blocksResume !== true) return;
   const { blocksResume: _confirmed, ...rest } = claim;

@@ -7,11 +7,16 @@
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
 import { beginAction, canBeginAction, force, shutdownMsOf } from "./actions.ts";
-import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { noteHandedOver, noteReleased } from "./drain-terms.ts";
-import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
+import { avoidAfterRelease } from "./state/candidacy.ts";
+import { free, ownedClaim, replaceClaim } from "./state/claim.ts";
+import { completeRelease, ensureStopping } from "./state/departure.ts";
+import { learnClaim } from "./state/known-claim.ts";
+import { setPhase } from "./state/phase.ts";
+import { expectShutdown } from "./state/runs.ts";
+import { effectivePromise, type GuestState, isActive } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
 export interface Leaving {
@@ -28,15 +33,15 @@ const shutdownRetryMs = 10_000;
 export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   if (!context.here.observedOnce) return;
   const shutdownMs = shutdownMsOf(g);
-  g.stoppingSinceMs ??= now.bootMs;
+  const sinceMs = ensureStopping(g, now);
   setPhase(g, "stopping", leaving.why);
-  if (isActive(g) && now.bootMs - g.stoppingSinceMs >= shutdownMs) {
+  if (isActive(g) && now.bootMs - sinceMs >= shutdownMs) {
     force(context, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
   }
   if (!canBeginAction(context, g, now)) return;
   if (!context.rules.confirmedGone(g.observed?.state ?? "off")) {
-    context.wakeGuest(g, g.stoppingSinceMs + shutdownMs);
+    context.wakeGuest(g, sinceMs + shutdownMs);
     const paused = g.observed?.state === "paused";
     paused ? force(context, g, "destroy", leaving.why, now) : shutdownOnce(context, g, leaving, now);
     return;
@@ -46,7 +51,7 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
 
 function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   const asked = g.stoppingSinceMs !== undefined && g.actionSinceMs >= g.stoppingSinceMs && g.actionSinceMs > 0;
-  g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
+  expectShutdown(g.runs, Number.POSITIVE_INFINITY);
   const againMs = Math.min(shutdownRetryMs, shutdownMsOf(g) / 6);
   if (!asked || now.bootMs - g.actionSinceMs >= againMs)
     beginAction(context, g, { kind: "shutdown", why: leaving.why }, now);
@@ -74,13 +79,11 @@ export function releaseClaim(
     ...(registered !== undefined && { registered }),
   };
   if (rules.forgetsBeforeTelling()) setClaim(context, g, { is: "released", claim });
-  else g.claim = { is: "released", claim };
+  else replaceClaim(g, { is: "released", claim });
   noteReleased(context, g.guest);
   if (next !== undefined) noteHandedOver(context, g.guest, now);
-  g.release = undefined;
-  g.claimRequested = false;
-  g.avoidUntilMs = Math.max(g.avoidUntilMs, now.bootMs + reservedMs);
-  g.stoppingSinceMs = undefined;
+  completeRelease(g);
+  avoidAfterRelease(g, now.bootMs + reservedMs);
   context.claimant.abandon(g.guest);
   outbox.log({
     level: "info",
@@ -98,8 +101,7 @@ export function proposeRelease(context: ControllerContext, g: GuestState, now: N
   setPhase(g, "releasing", "off and no longer managed here; notifying the voters");
   if (effectivePromise(g)?.mode === "gossip" && released.registered === undefined) {
     const known = { owner: null, inc: 0, epoch: released.epoch + 1, runId: "" };
-    g.known = released.next === undefined ? known : { ...known, next: released.next };
-    g.knownSinceMs = now.bootMs;
+    learnClaim(g, released.next === undefined ? known : { ...known, next: released.next }, now);
     setClaim(context, g, free);
     return;
   }

@@ -11,7 +11,9 @@ import { adopt } from "./adoption.ts";
 import { mayAdopt, mayClaim } from "./candidates.ts";
 import type { ControllerContext } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
-import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
+import { allowProposal, delayProposal } from "./state/candidacy.ts";
+import { setPhase } from "./state/phase.ts";
+import { type GuestState, ownerOf, whyDown } from "./state.ts";
 
 const retryMs = 5_000;
 
@@ -36,7 +38,7 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
 /** Claims the guest if this host may have it, and otherwise only reads its register. */
 function claimOrRead(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.nextTryMs <= now.bootMs) {
-    g.nextTryMs = now.bootMs + retryMs;
+    delayProposal(g, now.bootMs + retryMs);
     // If the host named in a release does not claim the guest in time, any host may, as for a guest that is off.
     const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
     // If the register names this host, the guest can be handed on only after it is claimed here, even if its class no
@@ -45,7 +47,7 @@ function claimOrRead(context: ControllerContext, g: GuestState, promise: Promise
     if ((isLeft || mayClaim(context, g, promise, now)) && !runsElsewhere(context, g, now))
       context.claimant.propose(g.guest, { kind: "claim", evenIfReserved }, ownerOf(g));
     else if (context.holder.isLeased(now)) context.claimant.propose(g.guest, { kind: "refresh" });
-    else g.nextTryMs = 0;
+    else allowProposal(g);
   }
   context.wakeGuest(g, g.nextTryMs === 0 ? now.bootMs + retryMs : g.nextTryMs);
 }

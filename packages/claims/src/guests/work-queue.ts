@@ -5,7 +5,8 @@ import { Schedule } from "../schedule.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import { freeSlots, type LocalState } from "./context.ts";
-import type { BatchKind, GuestState } from "./state.ts";
+import type { BatchKind } from "./state/counters.ts";
+import type { GuestState } from "./state.ts";
 
 /** Every guest is evaluated once within this period, even without a trigger. */
 const sweepMs = 5_000;

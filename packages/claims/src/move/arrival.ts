@@ -6,10 +6,20 @@ import { force } from "../guests/actions.ts";
 import { mayAdopt } from "../guests/candidates.ts";
 import { type ControllerContext, memoryLeftKib } from "../guests/context.ts";
 import { obstacleOn } from "../guests/readiness.ts";
-import { type GuestState, guestKey, isActive, ownerOf, setPhase } from "../guests/state.ts";
+import {
+  type Arrival,
+  abortArrival,
+  beginArrival,
+  endArrival,
+  endTransfer,
+  restartConfirmationTimeout,
+} from "../guests/state/arrival.ts";
+import { allowProposal } from "../guests/state/candidacy.ts";
+import { setPhase } from "../guests/state/phase.ts";
+import { type GuestState, guestKey, isActive, ownerOf } from "../guests/state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
+import { type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
 
 const confirmationPollMs = 1_000;
 /** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */
@@ -51,22 +61,20 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   context.touch(g);
   if (event.kind === "arrival-over") {
     if (g.arrival?.ticket !== event.ticket) return;
-    g.arrival.transferEndedMs ??= now.bootMs;
+    endTransfer(g.arrival, now);
     if (event.failed) drop(context, g, g.arrival, "the migration failed", now);
     return;
   }
   if (refusesArrival(context, g.guest, event.from, now) !== undefined) return;
   const { inc } = context.holder.identity;
-  g.arrival = {
+  beginArrival(g, {
     from: event.from,
     pausedByHand: event.pausedByHand === true,
     ticket: context.claimant.newRunId(),
     sourceRun: context.gossip.store.get(event.from, "host")?.life,
     inc,
-    transferEndedMs: undefined,
-    dropped: undefined,
-  };
-  g.nextTryMs = 0;
+  });
+  allowProposal(g);
   context.feedChanged();
 }
 
@@ -81,7 +89,7 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
   if (arrival.dropped !== undefined) return removeDroppedCopy(context, g, arrival.dropped, now);
   setPhase(g, "arriving", `migrating here from ${arrival.from}`);
   // Restart the timeout while this host has no lease, because it cannot read the register.
-  if (arrival.transferEndedMs !== undefined && !context.holder.isLeased(now)) arrival.transferEndedMs = now.bootMs;
+  if (!context.holder.isLeased(now)) restartConfirmationTimeout(arrival, now);
   const askedMs = Math.min(
     (arrival.transferEndedMs ?? Number.POSITIVE_INFINITY) + confirmationPollMs,
     claimDueMs(context, g),
@@ -132,7 +140,7 @@ function timeoutMs(
 
 function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
   if (arrival.dropped !== undefined) return;
-  arrival.dropped = { why, sinceMs: now.bootMs };
+  abortArrival(arrival, why, now);
   const text = `migration of ${guest} from ${arrival.from} aborted: ${why}`;
   outbox.log({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
 }
@@ -148,7 +156,7 @@ function removeDroppedCopy(
   if (isActive(g)) force(context, g, "destroy", dropped.why, now);
   else if (now.bootMs < dropped.sinceMs + lingerMs) context.wakeGuest(g, dropped.sinceMs + lingerMs);
   else {
-    g.arrival = undefined;
+    endArrival(g);
     context.feedChanged();
   }
   return g.arrival !== undefined;

@@ -1,9 +1,23 @@
 import type { HostEvent } from "../events.ts";
 import { beginAction, canBeginAction } from "../guests/actions.ts";
-import { ownedClaim } from "../guests/claim.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { drainLimit } from "../guests/drain-terms.ts";
-import { type GuestState, isActive, setPhase } from "../guests/state.ts";
+import { skipFailureDelay } from "../guests/state/action.ts";
+import { ownedClaim } from "../guests/state/claim.ts";
+import {
+  countMoveFailure,
+  endCancellation,
+  ensureDeparture,
+  explainDrainWait,
+  fallBackToRestart,
+  noteCancellation,
+  noteMovability,
+  withdrawMove,
+} from "../guests/state/departure.ts";
+import { setPhase } from "../guests/state/phase.ts";
+import { observe } from "../guests/state/process.ts";
+import { noteMigrationEnded, noteSuspended } from "../guests/state/runs.ts";
+import { type GuestState, isActive } from "../guests/state.ts";
 import { type Leaving, releaseClaim } from "../guests/stopping.ts";
 import { claimLeaseMs } from "../profile.ts";
 import type { Now } from "../time.ts";
@@ -13,9 +27,6 @@ import type { HostId } from "../types.ts";
 const movesMax = 2;
 /** Interval at which the cancellation of a migration that continues is repeated. */
 const againMs = 1_000;
-/** Delay after a failed migration; it doubles with each further failure. */
-const failedPauseMs = 2_000;
-const failedPauseMaxMs = 60_000;
 const soleReplica = "the other replica of its disk is out of date";
 
 /**
@@ -33,12 +44,12 @@ export function watchMove(context: ControllerContext, g: GuestState, isWanted: b
     return true;
   }
   if (departure.canceledMs === undefined || now.bootMs >= departure.canceledMs + againMs) {
-    departure.canceledMs = now.bootMs;
+    noteCancellation(departure, now);
     const unwanted = isReplicated ? "the migration is no longer needed" : soleReplica;
     const why = spareMs > 0 ? unwanted : "this host's lease is about to expire";
     context.outbox.addAction({ kind: "cancel-move", guest: g.guest, why });
   }
-  context.wakeGuest(g, departure.canceledMs + againMs);
+  context.wakeGuest(g, (departure.canceledMs ?? now.bootMs) + againMs);
   return true;
 }
 
@@ -63,13 +74,13 @@ export function depart(context: ControllerContext, g: GuestState, to: HostId, wh
   const staysPaused = g.promise?.wanted === "suspended" || pausedByHand;
   if (g.observed?.state !== "running" && !staysPaused) return false;
   const { moving } = context.here;
-  g.departure ??= {};
-  if (!context.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (g.departure.failed?.againMs ?? 0))
+  const departure = ensureDeparture(g);
+  if (!context.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (departure.failed?.againMs ?? 0))
     noteFailure(context, g, to, soleReplica, now);
-  const { failed } = g.departure;
+  const { failed } = departure;
   const isTurn = moving.size < movesMax && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
   if (!isTurn || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
-    if (context.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
+    if (context.here.draining && failed !== undefined) explainDrainWait(g, `its last migration failed: ${failed.why}`);
     setPhase(
       g,
       "moving",
@@ -96,7 +107,7 @@ function mayBoot(context: ControllerContext, g: GuestState): boolean {
 
 /** Drops a migration request that cannot be met, and logs why. The operator decides what to do next. */
 export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: string): void {
-  if (g.departure !== undefined) g.departure.request = undefined;
+  withdrawMove(g);
   outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
 }
 
@@ -109,25 +120,25 @@ export function onMoveDone(
   const { act: action, outcome, ticket, reason = "no reason given" } = done;
   if (action.kind !== "move") return;
   context.here.moving.delete(action.to);
-  g.runs.migrationEndedMs = now.bootMs;
+  noteMigrationEnded(g.runs, now);
   for (const other of context.all.values()) if (other.departure !== undefined) context.touch(other);
   const { departure } = g;
   if (departure === undefined) return;
-  departure.canceledMs = undefined;
+  endCancellation(departure);
   // The hypervisor paused the guest for the final copy round, and may have left it paused.
-  g.runs.suspendedMs = now.bootMs;
+  noteSuspended(g.runs, now);
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
   if (ticket !== undefined && context.rules.vouchesForCopy(outcome) && isReplicated) {
     // Release without waiting for an observation or a lease: the guest is paused meanwhile, and `done` guarantees that
     // it never executes here again.
     releaseClaim(context, g, { next: action.to, word: ticket }, now);
-    g.observed = undefined;
+    observe(g, undefined);
     return;
   }
-  g.isImmovable = done.boots === true;
+  noteMovability(g, done.boots !== true);
   if (done.boots === true && mayBoot(context, g)) {
-    departure.boots = true;
-    g.failedMs = Number.NEGATIVE_INFINITY;
+    fallBackToRestart(departure);
+    skipFailureDelay(g);
     const text = `${g.guest} restarts on ${action.to}: ${reason}`;
     context.outbox.log({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
@@ -138,9 +149,6 @@ export function onMoveDone(
 function noteFailure(context: ControllerContext, g: GuestState, to: HostId, reason: string, now: Now): void {
   const { departure } = g;
   if (departure === undefined) return;
-  g.plannedDestination = undefined;
-  const count = departure.failed?.count ?? 0;
-  const pauseMs = Math.min(failedPauseMaxMs, failedPauseMs * 2 ** count);
-  departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };
+  countMoveFailure(g, departure, reason, now);
   refuseMove(context, g, `its migration to ${to} failed: ${reason}`);
 }

@@ -14,34 +14,6 @@ export type ArrivalEvent =
   /** The transfer has ended. `failed`: the owner is known to keep the guest; otherwise its confirmation is awaited. */
   | { readonly kind: "arrival-over"; readonly guest: GuestId; readonly ticket: string; readonly failed: boolean };
 
-/** An incoming migration. Times are boot time. */
-export interface Arrival {
-  readonly from: HostId;
-  readonly ticket: string;
-  /** The number of the source's agent run at the time of the offer. */
-  readonly sourceRun: number | undefined;
-  /** An operator had suspended the guest on the source, so it stays paused. */
-  readonly pausedByHand: boolean;
-  /** This host's incarnation when it issued the ticket. */
-  readonly inc: number;
-  /** When the transfer ended; undefined before that. */
-  transferEndedMs: number | undefined;
-  /** Why the copy will never be resumed, and since when. */
-  dropped: { readonly why: string; readonly sinceMs: number } | undefined;
-}
-
-/** Cleared with the claim, or when the guest has no more reason to leave. */
-export interface Departure {
-  /** An operator's request. `boots`: a guest that cannot migrate live is shut down and started on the destination. */
-  request?: { readonly to: HostId | undefined; readonly boots: boolean } | undefined;
-  /** The guest cannot migrate live and is restarted instead. */
-  boots?: true;
-  /** When the migration in progress was last canceled (boot time). */
-  canceledMs?: number | undefined;
-  /** The number of consecutive failed migrations, the last reason, and when the next may begin (boot time). */
-  failed?: { readonly count: number; readonly why: string; readonly againMs: number };
-}
-
 /**
  * What a drain may do to a guest. `live`: only migrate it. `boot`: also shut it down if another host can start it.
  * `down`: also shut it down without such a host.

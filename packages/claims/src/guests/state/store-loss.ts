@@ -1,5 +1,5 @@
-import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
-import type { HostId } from "../types.ts";
+import type { LateWrites, StoreReport, StoreUser } from "../../store-report.ts";
+import type { HostId } from "../../types.ts";
 
 /** A store's state on one host, and the interval during which it held, in this host's boot time. */
 export interface Span extends StoreReport {
@@ -22,4 +22,18 @@ export interface StoreLoss {
   /** The chosen destination. The decision expires at `untilMs`. */
   readonly next?: HostId;
   readonly untilMs: number;
+}
+
+interface Fields {
+  storeLoss: StoreLoss | undefined;
+}
+
+export type StoreLossState = Readonly<Fields>;
+
+export const initialStoreLoss: StoreLossState = {
+  storeLoss: undefined,
+};
+
+export function recordStoreLoss(g: Fields, loss: StoreLoss | undefined): void {
+  g.storeLoss = loss;
 }

@@ -1,0 +1,29 @@
+/** Conditions that take effect only after they have held for some time. Times are boot time. */
+import type { Now } from "../../time.ts";
+
+interface Fields {
+  /** Since when this host has had no lease for a guest that it owns. */
+  isolatedSinceMs: number | undefined;
+  /** In gossip mode: since when another host's copy has outranked the one that runs here. */
+  outrankedSinceMs: number | undefined;
+  /** Since when the guest has had no promise, claim, process or pending work. */
+  quietSinceMs: number | undefined;
+}
+
+export type ConditionsState = Readonly<Fields>;
+
+export const initialConditions: ConditionsState = {
+  isolatedSinceMs: undefined,
+  outrankedSinceMs: undefined,
+  quietSinceMs: undefined,
+};
+
+/** Records that the condition holds, and returns since when it has. */
+export function noteCondition(g: Fields, condition: keyof Fields, now: Now): number {
+  g[condition] ??= now.bootMs;
+  return g[condition];
+}
+
+export function endCondition(g: Fields, condition: keyof Fields): void {
+  g[condition] = undefined;
+}

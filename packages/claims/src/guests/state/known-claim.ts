@@ -1,0 +1,69 @@
+import { runName } from "../../claimant/unfenced.ts";
+import type { Now } from "../../time.ts";
+import type { ClaimValue } from "../../types.ts";
+
+/**
+ * How long the named owner may go without advertising its claim, and the interval between two verifications. @default
+ * 30 s: gossip arrives within 1 s unless there is a partition
+ */
+export const verifyIntervalMs = 30_000;
+
+interface Fields {
+  /** The newest known claim, from gossip or from the register. */
+  known: ClaimValue | undefined;
+  knownSinceMs: number;
+  /** When (boot time) the register was last read because the named owner does not advertise its claim. */
+  lastVerifiedMs: number;
+  /** When (boot time) a claim was last proposed because the owner had gone silent. */
+  silenceAskedMs: number;
+}
+
+export type KnownClaimState = Readonly<Fields>;
+
+export const initialKnownClaim: KnownClaimState = {
+  known: undefined,
+  knownSinceMs: 0,
+  lastVerifiedMs: 0,
+  silenceAskedMs: 0,
+};
+
+export function learnClaim(g: Fields, claim: ClaimValue, now: Now): void {
+  g.known = claim;
+  g.knownSinceMs = now.bootMs;
+}
+
+/** Reading the same claim again does not make it newer. */
+export function learnFromRegister(g: Fields, value: ClaimValue, now: Now): void {
+  if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
+  g.known = { ...value, runId: runName(value.runId) };
+}
+
+export function restoreKnownClaim(g: Fields, claim: ClaimValue): void {
+  g.known = claim;
+}
+
+export function forgetKnownClaim(g: Fields): void {
+  g.known = undefined;
+}
+
+/** In gossip mode, the wait before a claim counts from when this host last had a reason not to claim. */
+export function restartClaimWait(g: Fields, now: Now): void {
+  g.knownSinceMs = now.bootMs;
+}
+
+export function noteVerification(g: Fields, now: Now): void {
+  g.lastVerifiedMs = now.bootMs;
+}
+
+/** Schedules the retry of a failed verification for `retryAtMs` (boot time) instead of after the full interval. */
+export function retryVerificationAt(g: Fields, retryAtMs: number): void {
+  if (g.lastVerifiedMs > 0) g.lastVerifiedMs = retryAtMs - verifyIntervalMs;
+}
+
+export function noteSilenceCheck(g: Fields, now: Now): void {
+  g.silenceAskedMs = now.bootMs;
+}
+
+export function retrySilenceCheck(g: Fields): void {
+  g.silenceAskedMs = 0;
+}
