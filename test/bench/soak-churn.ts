@@ -28,7 +28,7 @@ export class Churn {
 
   async start(): Promise<void> {
     await this.#fleet.start(policyOf(this.#promised));
-    await this.until("the guest that stays to run", () => this.#observe().running.has("stays"));
+    await this.until("the permanent guest to run", () => this.#observe().running.has("stays"));
   }
 
   /** One guest of each batch has no definition in the policy, so that its state record is replicated. */

@@ -5,7 +5,7 @@ export function stepEvent(command: OperatorCommand): LogEvent {
   switch (command.kind) {
     case "restarting":
     case "drain-terms":
-      return { ...base, text: "set the terms of the drain" };
+      return { ...base, text: "set the drain's options" };
     case "cordon":
       return { ...base, text: "cordoned this host" };
     case "uncordon":

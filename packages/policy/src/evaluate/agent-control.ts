@@ -7,7 +7,6 @@ import type { FindingList } from "./finding-list.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
-
 export function agentControlText(name: string, state: EvaluationState): string | undefined {
   const found = attributeOf(name, state);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);

@@ -4,7 +4,6 @@ import type { EvaluationState } from "../evaluate/evaluation-state.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 
-
 /** libvirt's default network gives every host the bridge virbr0 with this address. */
 const defaultNetworkClasses: ReadonlySet<string> = new Set([
   "192_168_122_1",

@@ -1,6 +1,5 @@
 import type { BrokenDownTime } from "./host-facts.ts";
 
-
 const weekdays = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"] as const;
 const months = [
   "January",
