@@ -43,7 +43,7 @@ it.each(Object.entries(encoders))("reads every secret that was saved as %s", asy
 
 it("reads a token that a shell pipes as UTF-16", () => {
   const source = new URL("../../packages/cli/src/membership/token-input.ts", import.meta.url);
-  const program = `import { givenToken } from "${source}"; console.log(await givenToken("-", { terminal: {} }));`;
+  const program = `import { readToken } from "${source}"; console.log(await readToken("-", { terminal: {} }));`;
   const input = encoders["UTF-16LE"]("berth1-abc");
   const { stdout } = spawnSync(process.execPath, ["--input-type=module", "--eval", program], { input });
   expect(stdout.toString()).toBe("berth1-abc\n");

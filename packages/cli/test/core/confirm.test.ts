@@ -68,7 +68,7 @@ describe("script detection", () => {
 
   it("distinguishes scripts from interactive use on a real terminal", () => {
     const module = new URL("../../src/core/script-detection.ts", import.meta.url);
-    const probe = `${process.execPath} -p 'require("${module.pathname}").isAskedByScript()'`;
+    const probe = `${process.execPath} -p 'require("${module.pathname}").isRunByScript()'`;
     const onTerminal = (line: string) =>
       execFileSync("script", ["-qec", line, "/dev/null"], { env: { SHELL: "/bin/sh", NO_COLOR: "1" } })
         .toString()
