@@ -63,7 +63,7 @@ export function onDiskFenced(
     context.outbox.log({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
     return;
   }
-  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "it failed"}`;
+  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "no reason given"}`;
   context.outbox.log({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 

@@ -93,12 +93,12 @@ function evaluateAbsence(
   ) {
     restartClaimWait(g, now);
     noteOccupied(context, g, now);
-    setPhase(g, "idle", away ?? "not for this host");
+    setPhase(g, "idle", away ?? "not eligible to run on this host");
     return;
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
   if (context.rules.sparesPausedCopy(mayBePausedElsewhere(context, g, promise, now))) {
-    setPhase(g, "idle", "its last owner may still have it, paused");
+    setPhase(g, "idle", "its last owner may still have a paused copy");
     return;
   }
   const next = g.known?.owner === null ? g.known.next : undefined;
@@ -172,14 +172,14 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
 }
 
 function yieldTo(context: ControllerContext, g: GuestState, host: string, now: Now): void {
-  setPhase(g, "losing", `the copy on ${host} stays`);
+  setPhase(g, "losing", `duplicate guest: the copy on ${host} is kept`);
   if (g.claim.is === "adopting") setClaim(context, g, free);
   if (g.observed?.state === "running") {
-    force(context, g, "suspend", `the copy on ${host} stays`, now);
+    force(context, g, "suspend", `duplicate guest: the copy on ${host} is kept`, now);
     return;
   }
   if (isActive(g)) {
-    force(context, g, "destroy", `the copy on ${host} stays`, now);
+    force(context, g, "destroy", `duplicate guest: the copy on ${host} is kept`, now);
     return;
   }
   if (g.action !== undefined) return;

@@ -30,6 +30,6 @@ export function isolate(context: ControllerContext, g: GuestState, promise: Prom
 }
 
 function destroyIsolated(context: ControllerContext, g: GuestState, now: Now): void {
-  force(context, g, "destroy", "this host has no lease and the policy says down", now);
+  force(context, g, "destroy", "this host has no lease, and on_isolated requires it to be down", now);
   setPhase(g, "isolated", "stopped: this host has no lease");
 }

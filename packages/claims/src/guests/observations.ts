@@ -53,7 +53,11 @@ function applyObservation(
     forgetFeedEntry(g);
   }
   if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
-    context.outbox.addAction({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
+    context.outbox.addAction({
+      kind: "clear-autostart",
+      guest: g.guest,
+      why: "only Berth may start a guest of the fleet",
+    });
   context.touch(g);
 }
 

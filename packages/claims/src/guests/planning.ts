@@ -173,7 +173,7 @@ function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: num
   )
     return false;
   const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
-  assignPlan(vacancy, { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + startupMs });
+  assignPlan(vacancy, { host, why: "it last ran on that host", sinceMs: now.bootMs, forMs: usualMs + startupMs });
   context.touch(g);
   return true;
 }
