@@ -181,7 +181,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await expect.poll(() => host.run("berth cordon --anyway").status, waitOptions).toBe(0);
     await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
     expect(release()).toMatch(released);
-    expect(host.must("berth get guests")).toMatch(/web1 +running/);
+    expect(host.must("berth get guests")).toMatch(/web1 +h1 +running/);
 
     await undisturbed(() => host.must(back));
     await expect.poll(() => host.run("berth uncordon").status, waitOptions).toBe(0);
