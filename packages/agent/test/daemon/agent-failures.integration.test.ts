@@ -174,7 +174,8 @@ describe("a dead-man that the agent supervises", () => {
       expect(processAt(pidNow() ?? 0)).toBeDefined();
     } finally {
       child.stop();
-      rmSync(directory, { recursive: true, force: true });
+      // The surviving dead-man writes its heartbeat into the directory during the removal.
+      rmSync(directory, { recursive: true, force: true, maxRetries: 10 });
     }
   });
 });
