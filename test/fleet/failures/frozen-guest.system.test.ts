@@ -70,7 +70,7 @@ it("a frozen guest is killed and fails over if libvirtd hangs and the guest hold
   const log = logOf(owner);
   await owner.libvirtd.stopDaemon("SIGSTOP");
   await fleet.partition([owner.name], othersOf(owner));
-  await expect.poll(log, within).toContain("KILLED db: frozen, and its locks");
+  await expect.poll(log, within).toContain("KILLED db: frozen, and its disk locks");
   await fleet.settled(["db"], { withinMs: within.timeout, on: othersOf(owner) });
   await owner.libvirtd.stopDaemon("SIGCONT");
   await fleet.heal();
@@ -96,7 +96,7 @@ it("a frozen guest never resumes once its host is fenced, and is killed only aft
 
   await signalServer(owner, "CONT");
   await fleet.calm(["db"]);
-  await expect.poll(log, within).toContain("KILLED db: frozen, and it is not to continue");
+  await expect.poll(log, within).toContain("KILLED db: frozen, and this host no longer owns it");
   expect(log()).not.toContain("THAWED");
   expect(overlapsOf((await fleet.recorder.look(sinceMs)).spans, sinceMs)).toEqual([]);
 });
