@@ -10,10 +10,10 @@ import type {
   StoreReport,
   VoterId,
 } from "@berth/claims";
+import type { StateRecord } from "@berth/records/state-record";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
-import type { StateRecord } from "./state-record.ts";
 
 /** A host's facts. They are used for status output only, never for a decision about ownership. */
 export interface HostFactsNotice {

@@ -1,3 +1,4 @@
+export { type DiskFingerprint, isSameDisk } from "@berth/records/disks";
 export { adviseOn } from "./advice.ts";
 export type {
   Acquisition,
@@ -33,10 +34,8 @@ export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts
 export { GuestStorage } from "./guest-storage.ts";
 export {
   classifyProbed,
-  type DiskFingerprint,
   type InspectedDisk,
   inspectDisks,
-  isSameDisk,
   newerOverlays,
   type PathStatus,
   type PresentPath,

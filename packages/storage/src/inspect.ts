@@ -2,6 +2,7 @@
 
 import { constants } from "node:fs";
 import { dirname } from "node:path";
+import type { DiskFingerprint, FoundDisk } from "@berth/records/disks";
 import type { DiskSource } from "./backend.ts";
 import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath, volumeAt } from "./classify.ts";
 import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
@@ -28,20 +29,9 @@ export type PathStatus =
   | { readonly is: "denied" }
   | { readonly is: "unknown"; readonly why: string };
 
-export interface DiskFingerprint {
-  readonly shared: boolean;
-  /** Two disks are the same if they share any of these ids. */
-  readonly ids: readonly string[];
-  readonly inode?: string;
-}
-
-export interface InspectedDisk extends DiskFingerprint {
+export interface InspectedDisk extends FoundDisk {
   /** A network disk always counts as present, because only QEMU can check it. */
   readonly status: PathStatus;
-  /** The file or device, with a pool volume resolved. */
-  readonly path?: string;
-  /** The disk is missing now, but its back end would activate it for a start. */
-  readonly awaitsAcquire?: true;
 }
 
 /** Keeps the command line below the kernel's limit. */
@@ -179,12 +169,6 @@ function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, sel
     ids: [identity, fallback || undefined].filter(isDefined),
     ...(file && present && { inode: present.inode }),
   };
-}
-
-export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
-  if (one.ids.some((id) => other.ids.includes(id))) return true;
-  // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
-  return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
 }
 
 /** qcow2 stores the backing file's name in the first cluster, directly after the header extensions. */

@@ -2,7 +2,7 @@ import { importsOf, packageOf } from "./imports.ts";
 import { type Finding, findingAt, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
 /** Packages that compile without Node and without the DOM. */
-export const purePackages = ["model", "policy", "domain-xml", "claims", "planner"] as const;
+export const purePackages = ["model", "policy", "domain-xml", "claims", "planner", "records"] as const;
 
 const remedies: Readonly<Record<string, string>> = {
   Date: "take `nowMs` as a parameter",

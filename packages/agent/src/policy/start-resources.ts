@@ -1,7 +1,7 @@
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
-import type { StateRecord } from "@berth/p2p/state-record";
 import { canBeBuilt } from "@berth/planner";
+import type { StateRecord } from "@berth/records/state-record";
 import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { StartResources } from "./promised-guests.ts";

@@ -1,8 +1,8 @@
 /** Determines what a guest's definition would require on this host. Mirrors `converge/start-preparer.ts`. */
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
-import type { StateRecord } from "@berth/p2p/state-record";
 import { canBeBuilt, defaultPlannerSettings, statedText } from "@berth/planner";
+import type { StateRecord } from "@berth/records/state-record";
 
 export interface StartBasis {
   readonly promise: GuestPromise;

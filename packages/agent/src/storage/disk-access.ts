@@ -9,7 +9,7 @@ import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import { isActive, type Observation } from "@berth/model";
 import type { Member } from "@berth/p2p/peer-network";
-import type { StateRecord } from "@berth/p2p/state-record";
+import type { StateRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import {

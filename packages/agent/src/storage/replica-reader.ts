@@ -1,5 +1,5 @@
 import type { ObservedReplicas } from "@berth/claims";
-import type { StateRecord } from "@berth/p2p/state-record";
+import type { StateRecord } from "@berth/records/state-record";
 import {
   type ClassifiedDisk,
   classifyDisk,

@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import type { HostId, LateWrites } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
-import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
 import { statedText } from "@berth/planner";
+import type { RecordedDisk, StateRecord } from "@berth/records/state-record";
 import {
   type DiskHost,
   diskHost,

@@ -1,6 +1,6 @@
 import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
-import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
+import type { RecordedDisk, StateRecord } from "@berth/records/state-record";
 import { type InspectedDisk, isSameDisk } from "@berth/storage";
 import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "./firmware-state.ts";
 

@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import type { FirmwareLocation } from "@berth/domain-xml";
-import type { RecordedFirmware } from "@berth/p2p/state-record";
+import type { RecordedFirmware } from "@berth/records/state-record";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@berth/storage";
 

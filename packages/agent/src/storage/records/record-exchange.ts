@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { compareStateVersions, type GuestId, type HostId, type StateVersion } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
-import type { StateRecord } from "@berth/p2p/state-record";
+import type { StateRecord } from "@berth/records/state-record";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import { parseXml, type WrittenDisk, writtenDisks } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
-import type { StateRecord } from "@berth/p2p/state-record";
+import type { StateRecord } from "@berth/records/state-record";
 import { AgentError } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";

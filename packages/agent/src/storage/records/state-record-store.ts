@@ -3,7 +3,7 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
 import { compareStateVersions, type GuestId } from "@berth/claims";
-import type { StateRecord } from "@berth/p2p/state-record";
+import type { StateRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";

@@ -12,7 +12,7 @@ import {
 } from "@berth/claims";
 import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { isActive, type Observation } from "@berth/model";
-import type { RecordedDisk, RecordedFirmware, StateRecord } from "@berth/p2p/state-record";
+import type { RecordedDisk, RecordedFirmware, StateRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { mapInSlices } from "@berth/runtime/process/time-slices";

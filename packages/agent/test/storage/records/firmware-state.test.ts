@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RecordedFirmware } from "@berth/p2p/state-record";
+import type { RecordedFirmware } from "@berth/records/state-record";
 import { diskHost } from "@berth/storage";
 import { beforeEach, expect, it } from "vitest";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";

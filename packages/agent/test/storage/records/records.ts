@@ -1,4 +1,4 @@
-import type { RecordedDisk, RecordedFirmware } from "@berth/p2p/state-record";
+import type { RecordedDisk, RecordedFirmware } from "@berth/records/state-record";
 import type { StoredRecord } from "../../../src/storage/records/state-record-store.ts";
 
 export const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";

@@ -1,14 +1,8 @@
 import type { GuestId, RecordedReplicas, StateVersion } from "@berth/claims";
-
-/** Identifies a disk on any host; see `DiskFingerprint` in `@berth/storage`. */
-interface Fingerprint {
-  readonly shared: boolean;
-  readonly ids: readonly string[];
-  readonly inode?: string;
-}
+import type { DiskFingerprint } from "./disks.ts";
 
 /** A writable disk. `ids` is empty if the owner could not inspect it. `source.place` is its path or name. */
-export interface RecordedDisk extends Fingerprint {
+export interface RecordedDisk extends DiskFingerprint {
   readonly target: string;
   readonly source: {
     readonly type: string;
@@ -21,7 +15,7 @@ export interface RecordedDisk extends Fingerprint {
 }
 
 /** UEFI variables or TPM state on the owner's own disk. */
-export interface RecordedFirmware extends Fingerprint {
+export interface RecordedFirmware extends DiskFingerprint {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
   readonly isDirectory: boolean;
@@ -46,4 +40,14 @@ export interface StateRecord extends StateVersion {
   readonly addresses?: readonly string[];
   /** Set only if a disk is replicated between two hosts. */
   readonly replicas?: readonly RecordedReplicas[];
+}
+
+export interface StoredRecord extends StateRecord {
+  /** Whether this host's hypervisor has the recorded state or a newer one. */
+  readonly applied: boolean;
+}
+
+/** Whether the record includes all local firmware state. A witness's copy does not. */
+export function isComplete({ firmware }: StateRecord): boolean {
+  return firmware.every(({ shared, files }) => shared || files !== undefined);
 }

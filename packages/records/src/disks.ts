@@ -1,0 +1,29 @@
+export interface DiskFingerprint {
+  readonly shared: boolean;
+  /** Two disks are the same if they share any of these ids. */
+  readonly ids: readonly string[];
+  readonly inode?: string;
+}
+
+/** What a host finds at a disk's path. */
+export interface FoundDisk extends DiskFingerprint {
+  readonly status:
+    | { readonly is: "present" | "denied" }
+    | { readonly is: "missing"; readonly why?: string }
+    | { readonly is: "unknown"; readonly why: string };
+  /** The file or device, with a pool volume resolved. */
+  readonly path?: string;
+  /** The disk is missing now, but its back end would activate it for a start. */
+  readonly awaitsAcquire?: true;
+}
+
+export interface FoundFirmware extends FoundDisk {
+  /** The unwritable directory that prevents installing a copy, such as one outside the agent's systemd sandbox. */
+  readonly readOnlyDirectory?: string;
+}
+
+export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
+  if (one.ids.some((id) => other.ids.includes(id))) return true;
+  // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
+  return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
+}
