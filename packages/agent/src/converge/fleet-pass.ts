@@ -10,11 +10,11 @@ import type { HypervisorConnections } from "@berth/drivers/hypervisor-connection
 import { type EnvironmentPromise, hypervisorOf, isManagedType, type Ownership } from "@berth/model";
 import type { PromisePlan, Step } from "@berth/planner";
 import { dependenciesOf } from "@berth/policy";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../core/host-context.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { guestHold } from "../membership/holds.ts";
-import type { StartCheck } from "../storage/records/start-check.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { networksInUse } from "./networks-in-use.ts";

@@ -47,7 +47,7 @@ import { DiskAccess } from "../storage/disk-access.ts";
 import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
 import { FormerGuests } from "../storage/records/former-guests.ts";
 import { RecordExchange } from "../storage/records/record-exchange.ts";
-import { StartCheck } from "../storage/records/start-check.ts";
+import { hostStartCheck } from "../storage/records/start-check.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
 import { StateRecorder } from "../storage/records/state-recorder.ts";
 import { ReplicaController } from "../storage/replica-controller.ts";
@@ -158,7 +158,7 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing, scsiFence });
   const storage = { storageHost, fencing, scsiFence, diskAccess };
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
-  const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
+  const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: hostStartCheck(stateful) };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
   const deps = { ...recording, replicaReader, replicas: new ReplicaController({ ...recording, replicaReader }) };
   const managed = new ManagedPass(deps);

@@ -3,6 +3,7 @@
 import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { NoticeHandlers, Service } from "../core/service.ts";
@@ -11,7 +12,6 @@ import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import type { StartCheck } from "../storage/records/start-check.ts";
 import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";

@@ -1,4 +1,4 @@
-/** Determines what a guest's definition would require on this host. Mirrors `converge/start-preparer.ts`. */
+/** Determines what a guest's definition would require on this host. Mirrors the start sequence. */
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
 import { canBeBuilt, defaultPlannerSettings, statedText } from "@berth/planner";

@@ -3,12 +3,13 @@ import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import { type GuestPromise, isActive } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
 import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
+import { promiseOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import type { StartCheck } from "../storage/records/start-check.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 import { obstacleOf } from "./verdict.ts";
@@ -126,7 +127,7 @@ export class ReadinessCheck {
     const all = subjects.flatMap(({ requirements }) => requirements);
     const [stale, data, unmet] = await Promise.all([
       this.#deps.replicas.obstacles(subjects.map(({ basis }) => basis.promise.name)),
-      startCheck.dataObstacles(subjects.map(({ basis }) => basis.promise.name)),
+      promiseOf(startCheck.dataObstacles(subjects.map(({ basis }) => basis.promise.name))),
       all.length === 0 ? undefined : fit.shortfalls(all, context),
     ]);
     return new Map(

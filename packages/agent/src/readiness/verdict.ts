@@ -1,8 +1,8 @@
 import type { GuestId, StartObstacle } from "@berth/claims";
 import type { Requirement, Shortfall } from "@berth/drivers/host-fit";
 import { maxNoticeLength } from "@berth/p2p/agent-notice";
+import type { DataObstacle } from "@berth/records/start/start-check";
 import type { StateRecord } from "@berth/records/state-record";
-import type { DataObstacle } from "../storage/records/start-check.ts";
 
 export interface Findings {
   readonly guest: GuestId;

@@ -7,13 +7,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId, RecordedReplicas, ReplicaEvidence, Replicas } from "@berth/claims";
 import { isActive } from "@berth/model";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { ClassifiedDisk } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
 import type { Service } from "../core/service.ts";
 import type { AcquireDisks } from "./disk-access.ts";
 import { type ReplicaSources, replicasOf } from "./records/replicas-of.ts";
-import type { StartCheck } from "./records/start-check.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { StateRecorder } from "./records/state-recorder.ts";
 import type { ReplicaPair, ReplicaPairs, ReplicaReader } from "./replica-reader.ts";

@@ -1,5 +1,6 @@
 import type { ObservedReplicas } from "@berth/claims";
 import type { StateRecord } from "@berth/records/state-record";
+import { disksOf } from "@berth/records/written-disks";
 import {
   type ClassifiedDisk,
   classifyDisk,
@@ -9,7 +10,6 @@ import {
   type StorageHost,
   type VolumeResolver,
 } from "@berth/storage";
-import { disksOf } from "./records/start-check.ts";
 
 export interface ReplicaPair extends ObservedReplicas {
   readonly disk: ClassifiedDisk;

@@ -5,7 +5,7 @@ import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { Readiness } from "../../src/readiness/readiness.ts";
 import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
-import { StartCheck } from "../../src/storage/records/start-check.ts";
+import { hostStartCheck } from "../../src/storage/records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../../src/storage/records/state-record-store.ts";
 import { hostContext, peer } from "../core/host-context.ts";
 
@@ -23,7 +23,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const agent = { guestDefaults: { onIsolated: { kind: "pause" } }, guestRules: {} } as AgentConfig;
   const claim = { owner: "h1", inc: 1, epoch: 1, runId: "" };
   const ownership = { guest: (guest: string) => ({ guest, phase: "idle", owned: false, reason: "", claim }) as const };
-  const startCheck = new StartCheck({
+  const startCheck = hostStartCheck({
     ...context,
     agent,
     recordExchange: { request: () => {} },

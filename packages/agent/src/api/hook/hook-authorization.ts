@@ -1,12 +1,14 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
+import type { StartCheck } from "@berth/records/start/start-check";
+import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { DiskAccessError, diskHost, unfinishedCopyProblem } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
+import { promiseOf, taskOf } from "../../core/tasks.ts";
 import type { OwnStarts } from "../../guests/own-starts.ts";
 import type { MigrationService } from "../../migration/migration-service.ts";
 import type { AcquireDisks, DiskAccess } from "../../storage/disk-access.ts";
-import { disksOf, type StartCheck } from "../../storage/records/start-check.ts";
 import type { ReplicaController } from "../../storage/replica-controller.ts";
 import type { HookVerdict } from "../running-agent.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
@@ -75,14 +77,7 @@ async function checkData(
     const sources = disksOf(xml).map(({ source }) => source);
     const unfinished = await unfinishedCopyProblem(sources, diskHost(policy.resolveVolume));
     if (unfinished !== undefined) return { kind: "refused", sentence: unfinished };
-    const { obstacle } = await startCheck.checkData(guest, required, xml || undefined, acquire);
-    const unrestored = startCheck.awaitsRestore(guest, required)
-      ? `its definition and firmware state from ${startCheck.recordOf(guest)?.host} are restored only when Berth starts it`
-      : undefined;
-    startCheck.enforce(guest, { obstacle: obstacle ?? unrestored });
-    await acquire(xml);
-    startCheck.enforce(guest, await startCheck.checkChain(guest, xml));
-    startCheck.onStarted(guest);
+    await promiseOf(startCheck.admitManual(guest, required, xml, (text) => taskOf(() => acquire(text))));
     return { kind: "allowed" };
   } catch (error) {
     const what = error instanceof DiskAccessError ? "cannot start" : "would not start from the state it last wrote";

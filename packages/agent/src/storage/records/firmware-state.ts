@@ -7,11 +7,10 @@ import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import type { FirmwareLocation } from "@berth/domain-xml";
+import type { FoundFirmware } from "@berth/records/disks";
 import type { RecordedFirmware } from "@berth/records/state-record";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
-import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@berth/storage";
-
-export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as const;
+import { type DiskHost, inspectDisks } from "@berth/storage";
 
 /** Limit on a decompressed file. AArch64's variable store takes 64 MiB. */
 const fileBytesMax = 128 * 1024 * 1024;
@@ -20,16 +19,11 @@ const encodedMax = 180_000;
 /** Not copied: swtpm's lock, its unfinished writes, and volatile migration state that must not resume at boot. */
 const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
 
-export interface InspectedFirmware extends InspectedDisk {
-  /** The unwritable directory that prevents installing a copy, such as one outside the agent's systemd sandbox. */
-  readonly readOnlyDirectory?: string;
-}
-
 export async function inspectFirmware(
   locations: readonly FirmwareLocation[],
   host: DiskHost,
   self: string,
-): Promise<readonly InspectedFirmware[]> {
+): Promise<readonly FoundFirmware[]> {
   const sources = locations.map(({ path }) => ({ type: "file", place: path, servers: [] }));
   const inspected = (await inspectDisks(sources, host, self)).map(async (here) => {
     if (here.shared || here.path === undefined || here.status.is === "unknown") return here;
@@ -74,15 +68,6 @@ async function readFiles({ path, isDirectory }: FirmwareLocation): Promise<Recor
   }
   if (isDirectory) await sync(path);
   return JSON.stringify(files).length > encodedMax ? undefined : files;
-}
-
-/** Whether this host has the file that the record was read from. That file is at least as new as the record. */
-export function hasOriginal(recorded: RecordedFirmware, here: InspectedDisk | undefined): boolean {
-  return here !== undefined && here.status.is !== "missing" && isSameDisk(recorded, here);
-}
-
-export function canInstall(recorded: RecordedFirmware, here: InspectedFirmware | undefined): boolean {
-  return recorded.files !== undefined && here?.shared === false && here.readOnlyDirectory === undefined;
 }
 
 /** Atomic and durable. The previous state is kept as `PATH.replaced`, overwriting any older backup. */

@@ -3,13 +3,13 @@
  * A guest's registers are deleted only when no host has any trace of the guest (docs/protocol.md, "Retention").
  */
 import { type GuestId, versionHost } from "@berth/claims";
+import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
-import { disksOf } from "./start-check.ts";
 import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "eventLog"> {

@@ -1,11 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { dataObstacle } from "@berth/records/start/data-check";
 import type { RecordedFirmware } from "@berth/records/state-record";
 import { diskHost } from "@berth/storage";
 import { beforeEach, expect, it } from "vitest";
 import { testDirectory } from "../../../../../test/support/test-directory.ts";
-import { dataObstacle } from "../../../src/storage/records/data-check.ts";
 import { inspectFirmware, installFirmware, readFirmware } from "../../../src/storage/records/firmware-state.ts";
 
 let root = "";

@@ -1,8 +1,8 @@
 import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
-import type { RecordedDisk, StateRecord } from "@berth/records/state-record";
-import { type InspectedDisk, isSameDisk } from "@berth/storage";
-import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "./firmware-state.ts";
+import { type FoundDisk, type FoundFirmware, isSameDisk } from "../disks.ts";
+import type { RecordedDisk, StateRecord } from "../state-record.ts";
+import { canInstall, firmwareNames, hasOriginal } from "./firmware.ts";
 
 export interface StartFacts {
   /** Whether this host wrote the record. */
@@ -12,8 +12,8 @@ export interface StartFacts {
   readonly record: StateRecord;
   readonly starting: readonly WrittenDisk[];
   /** What this host has at the paths of `record.disks` and `record.firmware`, in the same order. */
-  readonly disks: readonly InspectedDisk[];
-  readonly firmware: readonly InspectedFirmware[];
+  readonly disks: readonly FoundDisk[];
+  readonly firmware: readonly FoundFirmware[];
 }
 
 export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
@@ -53,7 +53,7 @@ export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk
 
 function diskObstacle(
   disk: RecordedDisk,
-  here: InspectedDisk | undefined,
+  here: FoundDisk | undefined,
   { starting, record: { host }, isOwn, isForecast }: StartFacts,
 ): string | undefined {
   if (here === undefined || !isInUse(disk, starting)) return undefined;

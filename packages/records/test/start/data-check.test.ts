@@ -1,18 +1,18 @@
-import type { InspectedDisk } from "@berth/storage";
 import { describe, expect, it } from "vitest";
-import { belowOverlay, dataObstacle, staleRecord } from "../../../src/storage/records/data-check.ts";
-import { disk, record, tpm } from "./records.ts";
+import type { FoundDisk } from "../../src/disks.ts";
+import { belowOverlay, dataObstacle, staleRecord } from "../../src/start/data-check.ts";
+import { disk, record, tpm } from "./fixtures.ts";
 
-const present = (id: string, shared = false): InspectedDisk => ({
-  status: { is: "present", inode: "1", birthNs: 1n, mode: 0, bytes: 0, usedBytes: 0, modifiedNs: 0n, changedNs: 0n },
+const present = (id: string, shared = false): FoundDisk => ({
+  status: { is: "present" },
   shared,
   ids: [id],
 });
-const missing: InspectedDisk = { status: { is: "missing" }, shared: false, ids: [] };
+const missing: FoundDisk = { status: { is: "missing" }, shared: false, ids: [] };
 
 describe("a start", () => {
   const written = disk("/vm/db");
-  const check = (here: InspectedDisk, starting = [written], recorded = written) =>
+  const check = (here: FoundDisk, starting = [written], recorded = written) =>
     dataObstacle({ record: record({ disks: [recorded] }), starting, disks: [here], firmware: [] });
 
   it("is allowed on the disk that the guest last wrote, even if the agent is denied access to it", () => {
@@ -51,7 +51,7 @@ describe("a start", () => {
   });
 
   it("needs the original firmware state or a copy, and never uses a blank one", () => {
-    const of = (firmware: ReturnType<typeof tpm>, here: InspectedDisk) =>
+    const of = (firmware: ReturnType<typeof tpm>, here: FoundDisk) =>
       dataObstacle({ record: record({ firmware: [firmware] }), starting: [], disks: [], firmware: [here] });
     expect(of(tpm({ files: {} }), missing)).toBeUndefined();
     expect(of(tpm(), present("t"))).toBeUndefined();

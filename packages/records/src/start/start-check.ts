@@ -1,0 +1,228 @@
+/** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
+
+import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
+import type { WrittenDisk } from "@berth/domain-xml";
+import { guestWord } from "@berth/model";
+import type { BasePorts, DiskPorts } from "../ports.ts";
+import { Refusal } from "../refusal.ts";
+import type { StateRecord, StoredRecord } from "../state-record.ts";
+import { all, sleep, type Task } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
+import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
+
+export interface StartCheckPorts
+  extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
+    Pick<DiskPorts, "inspectDisks" | "inspectFirmware"> {
+  readonly records: {
+    get(guest: GuestId): StoredRecord | undefined;
+    /** The disks of all other guests. */
+    places(except: GuestId): readonly string[];
+  };
+  readonly recordExchange: { request(guests: readonly GuestId[]): void };
+  /** The UUID that policy states for the guest, if any. */
+  promisedUuid(guest: GuestId): string | undefined;
+  isDisposable(guest: GuestId): boolean;
+  /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
+  newerOverlays(path: string, known: ReadonlySet<string>): Task<readonly string[] | undefined>;
+  /** An operator has accepted other data, so the guest's readiness may have changed. */
+  onAccepted(guest: GuestId): void;
+}
+
+/** Makes a definition's disks available, since an inactive volume cannot be inspected. */
+export type Acquire = (xml: string) => Task;
+
+export interface Overlay {
+  readonly target: string;
+  readonly path: string;
+}
+
+export interface DataObstacle {
+  readonly why: string;
+  /** Whether the storage did not respond, so that the data may still be there. */
+  readonly isUnknown: boolean;
+}
+
+export interface StartVerdict {
+  /** Why the start would not use the state that the guest last wrote. */
+  readonly obstacle?: string | undefined;
+  readonly facts?: StartFacts;
+  readonly overlays?: readonly Overlay[];
+}
+
+/** An operator's permission to start from other data. The next start consumes it. */
+interface Acceptance {
+  readonly operator: string;
+  readonly usesOverlay: boolean;
+  readonly untilMs: number;
+}
+
+/** Lifetime of an unused permission, since the circumstances for which it was given may change. */
+const acceptanceMs = 10 * 60_000;
+/** How long a start waits for a requested record to arrive. */
+const recordWaitMs = 1_000;
+const recordPollMs = 20;
+
+export class StartCheck {
+  readonly #ports: StartCheckPorts;
+  readonly #accepted = new Map<GuestId, Acceptance>();
+  readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
+
+  constructor(ports: StartCheckPorts) {
+    this.#ports = ports;
+  }
+
+  /** Undefined if the guest never ran, or if the record belongs to an earlier guest of that name. */
+  recordOf(guest: GuestId): StoredRecord | undefined {
+    const record = this.#ports.records.get(guest);
+    const uuid = this.#ports.promisedUuid(guest);
+    return uuid === undefined || uuid === record?.uuid ? record : undefined;
+  }
+
+  accept(guest: GuestId, operator: string, usesOverlay: boolean): void {
+    this.#accepted.set(guest, { operator, usesOverlay, untilMs: this.#ports.nowMs() + acceptanceMs });
+    this.#ports.onAccepted(guest);
+  }
+
+  acceptanceOf(guest: GuestId): Acceptance | undefined {
+    const acceptance = this.#accepted.get(guest);
+    return acceptance !== undefined && acceptance.untilMs > this.#ports.nowMs() ? acceptance : undefined;
+  }
+
+  onStarted(guest: GuestId): void {
+    this.#accepted.delete(guest);
+  }
+
+  /** Returns why the guest may start from data other than what it last wrote, or undefined if it may not. */
+  waiver(guest: GuestId): string | undefined {
+    if (this.#ports.isDisposable(guest)) return "its data is disposable";
+    const acceptance = this.acceptanceOf(guest);
+    return acceptance && `${acceptance.operator} accepted other data`;
+  }
+
+  awaitsRestore(guest: GuestId, required: StateVersion | undefined): boolean {
+    return this.recordOf(guest)?.applied === false || !isRecordCurrent(this.#ports.records.get(guest), required);
+  }
+
+  /** Only logs an obstacle that is waived. @throws Refusal if it is not waived */
+  enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
+    if (obstacle === undefined) return;
+    const { self } = this.#ports;
+    const waiver = this.waiver(guest);
+    if (waiver === undefined) {
+      const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
+      const remedy = `\`${command}\` on ${self} starts it with the data there`;
+      throw new Refusal(`${obstacle}; ${remedy}`);
+    }
+    const text = `${guest} starts on ${self} without the state it last wrote, because ${waiver}: ${obstacle}`;
+    this.#ports.log({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
+  }
+
+  /** Serves the readiness check. Costs one child process per mount. */
+  *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
+    const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
+    const facts = yield* this.#gather(records);
+    return new Map(
+      facts.flatMap((each) => {
+        const why = dataObstacle({ ...each, isForecast: true });
+        const isUnknown = each.disks.some(({ status }) => status.is === "unknown");
+        return why === undefined ? [] : [[each.record.guest, { why, isUnknown }]];
+      }),
+    );
+  }
+
+  /**
+   * Checks that this host has the state that the guest last wrote.
+   *
+   * @param required the version that the guest's register names
+   * @param xml the definition to start. @default the recorded one
+   */
+  *checkData(
+    guest: GuestId,
+    required: StateVersion | undefined,
+    xml: string | undefined,
+    acquire: Acquire,
+  ): Task<StartVerdict> {
+    const stale = yield* this.#awaitRecord(guest, required);
+    const record = this.recordOf(guest);
+    if (stale !== undefined || record === undefined) return { obstacle: stale };
+    try {
+      yield* acquire(xml ?? record.xml);
+    } catch (error) {
+      // With a waiver, the guest may start from other disks than the recorded ones.
+      if (this.waiver(guest) === undefined) throw error;
+    }
+    const [gathered] = (yield* this.#gather([record])) as [StartFacts];
+    const facts = xml === undefined ? gathered : { ...gathered, starting: disksOf(xml) };
+    return { obstacle: dataObstacle(facts), facts };
+  }
+
+  /**
+   * Checks whether the final definition would write to an image below a snapshot. The check works without a record,
+   * because an overlay may be known only to the old owner's libvirt: after a power cut between a snapshot and its
+   * record, with an owner on an earlier release, or in a restored fleet.
+   */
+  *checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
+    const [record, starting] = [this.recordOf(guest), disksOf(xml)];
+    const below = record && belowOverlay(record, starting);
+    if (below !== undefined || starting.length === 0) return { obstacle: below };
+    const known = new Set([...this.#ports.records.places(guest), ...starting.map(({ source }) => source.place)]);
+    const inspected = yield* this.#ports.inspectDisks(starting.map(({ source }) => source));
+    const overlays: Overlay[] = [];
+    for (const [index, { target }] of starting.entries()) {
+      const { path, inode } = inspected[index] ?? {};
+      const found = path === undefined || inode === undefined ? [] : yield* this.#ports.newerOverlays(path, known);
+      if (found === undefined) return { obstacle: `the storage of its disk ${path} does not respond` };
+      overlays.push(...found.map((overlay) => ({ target, path: overlay })));
+    }
+    const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
+    return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
+  }
+
+  /**
+   * Checks a start that Berth did not begin, and for which it therefore restores nothing.
+   *
+   * @param xml the definition to start, or empty if it is unknown
+   * @throws Refusal; the errors of `acquire`
+   */
+  *admitManual(guest: GuestId, required: StateVersion | undefined, xml: string, acquire: Acquire): Task {
+    const { obstacle } = yield* this.checkData(guest, required, xml || undefined, acquire);
+    const unrestored = this.awaitsRestore(guest, required)
+      ? `its definition and firmware state from ${this.recordOf(guest)?.host} are restored only when Berth starts it`
+      : undefined;
+    this.enforce(guest, { obstacle: obstacle ?? unrestored });
+    yield* acquire(xml);
+    this.enforce(guest, yield* this.checkChain(guest, xml));
+    this.onStarted(guest);
+  }
+
+  *#awaitRecord(guest: GuestId, required: StateVersion | undefined): Task<string | undefined> {
+    const { records, recordExchange } = this.#ports;
+    const stale = () => staleRecord(records.get(guest), required);
+    if (stale() !== undefined) recordExchange.request([guest]);
+    for (let waitedMs = 0; stale() !== undefined && waitedMs < recordWaitMs; waitedMs += recordPollMs)
+      yield* sleep(this.#ports, recordPollMs);
+    return stale();
+  }
+
+  *#gather(records: readonly StateRecord[]): Task<StartFacts[]> {
+    if (records.every(({ disks, firmware }) => disks.length + firmware.length === 0))
+      return records.map((record) => ({ record, starting: [], disks: [], firmware: [] }));
+    const sources = records.flatMap(({ disks }) => disks.map(({ source }) => source));
+    const places = records.flatMap(({ firmware }) => firmware);
+    const [[...disks], [...firmware]] = yield* all([
+      this.#ports.inspectDisks(sources),
+      this.#ports.inspectFirmware(places),
+    ]);
+    return records.map((record) => {
+      const starting = this.#disks.get(record) ?? disksOf(record.xml);
+      this.#disks.set(record, starting);
+      return {
+        record,
+        starting,
+        isOwn: record.host === versionHost(this.#ports.self),
+        disks: disks.splice(0, record.disks.length),
+        firmware: firmware.splice(0, record.firmware.length),
+      };
+    });
+  }
+}

@@ -1,0 +1,124 @@
+/** Takes a guest from a won claim to a running process: checks its data, restores its recorded state and starts it. */
+import type { GuestId, StateVersion } from "@berth/claims";
+import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
+import { operands } from "@berth/model";
+import type { DiskPorts } from "../ports.ts";
+import { Refusal } from "../refusal.ts";
+import type { StoredRecord } from "../state-record.ts";
+import type { Task } from "../task.ts";
+import { canInstall, hasOriginal } from "./firmware.ts";
+import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
+
+export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
+  readonly startCheck: StartCheck;
+  readonly records: { markApplied(record: StoredRecord): void };
+  readonly recorder: { recordStart(guest: GuestId): Task };
+  readonly diskAccess: { use(guest: GuestId, purpose: "start", work: (acquire: Acquire) => Task): Task };
+  readonly replicas: { guard(guest: GuestId, acquire: Acquire): Acquire };
+  /** Whether the guest runs outside the fleet, as in a cloud. */
+  isManaged(guest: GuestId): boolean;
+  /** Whether policy does not describe the guest, so that only an existing definition can start it. */
+  needsDefinition(guest: GuestId): boolean;
+  /** Whether the hypervisor runs the guest on this host's own resources, so that its disks can be inspected. */
+  runsLocally(guest: GuestId): boolean;
+  /** The hypervisor's current inactive XML. */
+  definitionOf(guest: GuestId): Task<string | undefined>;
+  define(guest: GuestId, xml: string, reason: string): Task;
+  /** Tells convergence which policy text produced the guest's definition, or that none is known. */
+  setAppliedPolicy(uuid: string, policy: { readonly stated: string; readonly applied: string } | undefined): void;
+  /** Applies policy to the guest's networks, disks and definition. */
+  converge(guest: GuestId): Task;
+}
+
+export class StartSequence {
+  readonly #ports: StartSequencePorts;
+
+  constructor(ports: StartSequencePorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * @param required the version that the guest's register names
+   * @param start creates the guest's process
+   * @throws Refusal if the guest lacks the state it last wrote; the errors of the ports
+   */
+  prepare(guest: GuestId, required: StateVersion | undefined, start: () => Task): Task {
+    return this.#ports.diskAccess.use(guest, "start", (acquire) => this.#start(guest, required, acquire, start));
+  }
+
+  /** Must end before the guest executes its first instruction. */
+  *onStarted(guest: GuestId): Task {
+    yield* this.#ports.recorder.recordStart(guest);
+    this.#ports.startCheck.onStarted(guest);
+  }
+
+  *#start(guest: GuestId, required: StateVersion | undefined, acquire: Acquire, start: () => Task): Task {
+    yield* this.#prepare(guest, required, this.#ports.replicas.guard(guest, acquire));
+    yield* start();
+  }
+
+  *#prepare(guest: GuestId, required: StateVersion | undefined, acquire: Acquire): Task {
+    const ports = this.#ports;
+    const { startCheck } = ports;
+    if (ports.isManaged(guest)) return;
+    const record = startCheck.recordOf(guest);
+    // The host that made the record may have a newer definition than it could record before a crash.
+    const own = record?.applied === true ? yield* ports.definitionOf(guest) : undefined;
+    const verdict = yield* startCheck.checkData(guest, required, own, acquire);
+    const current = startCheck.recordOf(guest);
+    // Start over if a newer record arrived during the check.
+    if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
+      return yield* this.#prepare(guest, required, acquire);
+    startCheck.enforce(guest, verdict);
+    if (current !== undefined) yield* this.#restore(current, verdict, own);
+    yield* ports.converge(guest);
+    if (ports.runsLocally(guest)) yield* this.#checkChain(guest, acquire);
+  }
+
+  *#restore(record: StoredRecord, { facts }: StartVerdict, own: string | undefined): Task {
+    const ports = this.#ports;
+    for (const [index, firmware] of record.firmware.entries()) {
+      const here = facts?.firmware[index];
+      if (canInstall(firmware, here) && !hasOriginal(firmware, here)) yield* ports.installFirmware(firmware);
+    }
+    // With a waiver, a recorded definition whose disks are missing here is replaced by the one that policy describes.
+    const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;
+    const isUsable =
+      !lacksDisks || ports.startCheck.waiver(record.guest) === undefined || ports.needsDefinition(record.guest);
+    if (isUsable && own === undefined) yield* this.#define(record);
+  }
+
+  *#checkChain(guest: GuestId, acquire: Acquire): Task {
+    const ports = this.#ports;
+    const { startCheck } = ports;
+    const xml = (yield* ports.definitionOf(guest)) ?? "";
+    yield* acquire(xml);
+    const verdict = yield* startCheck.checkChain(guest, xml);
+    const { overlays = [] } = verdict;
+    const parse =
+      overlays.length > 0 && startCheck.acceptanceOf(guest)?.usesOverlay === true ? parseXml(xml) : undefined;
+    if (parse?.ok !== true) return startCheck.enforce(guest, verdict);
+    if (new Set(overlays.map(({ target }) => target)).size < overlays.length)
+      throw new Refusal(`${verdict.obstacle}; set the correct one with \`virsh edit ${operands(guest)}\``);
+    const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
+    yield* ports.define(guest, writeXml(root), "an operator accepted its unrecorded overlay");
+    // The overlay may itself have an unrecorded overlay.
+    yield* this.#checkChain(guest, acquire);
+  }
+
+  /**
+   * Also restores the recorded policy text, so that convergence applies only later changes, as on the previous host.
+   */
+  *#define(record: StoredRecord): Task {
+    const ports = this.#ports;
+    const { guest, uuid, policy, xml } = record;
+    yield* ports.define(guest, xml, `${record.host} recorded this definition in epoch ${record.epoch}`);
+    const applied = policy?.applied ?? (yield* ports.definitionOf(guest)) ?? xml;
+    try {
+      ports.setAppliedPolicy(uuid, policy && { stated: policy.stated, applied });
+    } catch {
+      // A full state disk must not prevent a failover. The definition then counts as seen for the first time.
+    }
+    ports.records.markApplied(record);
+  }
+}
