@@ -15,8 +15,8 @@ interface Dependencies
     Pick<StartSequencePorts, "records" | "startCheck"> {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly recorder: Pick<StateRecorder, "recordStart">;
-  readonly diskAccess: Pick<DiskAccess, "use">;
-  readonly replicas: Pick<ReplicaController, "guard">;
+  readonly diskAccess: Pick<DiskAccess, "keeper">;
+  readonly replicas: Pick<ReplicaController, "keeper">;
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
@@ -32,18 +32,8 @@ export class StartPreparer {
       startCheck,
       records,
       recorder: { recordStart: (guest) => taskOf(() => recorder.recordStart(guest)) },
-      diskAccess: {
-        use: (guest, purpose, work) =>
-          taskOf(() =>
-            diskAccess.use(guest, purpose, (acquire) => promiseOf(work((xml) => taskOf(() => acquire(xml))))),
-          ),
-      },
-      replicas: {
-        guard(guest, acquire) {
-          const guarded = replicas.guard(guest, (xml) => promiseOf(acquire(xml)));
-          return (xml) => taskOf(() => guarded(xml));
-        },
-      },
+      diskAccess: diskAccess.keeper,
+      replicas: replicas.keeper,
       isManaged: (guest) => policy.isManaged(guest),
       needsDefinition: (guest) => policy.needsDefinition(guest),
       runsLocally: (guest) => hypervisors.hasMemory(guest),

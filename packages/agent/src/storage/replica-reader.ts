@@ -1,4 +1,4 @@
-import type { ObservedReplicas } from "@berth/claims";
+import type { ObservedPair } from "@berth/records/replicas/replica-ports";
 import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import {
@@ -11,11 +11,8 @@ import {
   type VolumeResolver,
 } from "@berth/storage";
 
-export interface ReplicaPair extends ObservedReplicas {
-  readonly disk: ClassifiedDisk;
+export interface ReplicaPair extends ObservedPair<ClassifiedDisk> {
   readonly state: ReplicationState;
-  /** Whether an operator or a hook promotes the resource. Its state is then recorded but never blocks a start. */
-  readonly isUnmanaged: boolean;
 }
 
 export type ReplicaPairs = ReadonlyMap<string, ReplicaPair>;
@@ -79,6 +76,10 @@ export class ReplicaReader {
       });
     }
     return pairs;
+  }
+
+  async rejoin({ backend, location }: ClassifiedDisk, isStale: boolean): Promise<void> {
+    await backend.rejoin?.(location, this.#host, isStale);
   }
 
   async #stateOf({ backend, location, identity }: ClassifiedDisk, maxAgeMs: number) {

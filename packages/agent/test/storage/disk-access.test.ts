@@ -90,7 +90,7 @@ describe("acquire", () => {
     await poll(access);
     await poll(access);
     expect(calls).toEqual([...acquired, ...released]);
-    expect(access.holds("db")).toBe(false);
+    expect(access.keeper.holds("db")).toBe(false);
   });
 
   test("skips plain files, read-only and shareable disks, and guests without a promise", async () => {
@@ -211,7 +211,7 @@ describe("release", () => {
     state.onRelease = () => new Promise(() => {});
     Object.assign(state.view, { phase: "stopping" });
     await poll(access);
-    expect(access.holds("db")).toBe(true);
+    expect(access.keeper.holds("db")).toBe(true);
   });
 
   test("that fails produces a warning and is retried later", async () => {

@@ -77,7 +77,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
         if (obstacle !== undefined && state.waiver === "") throw new AgentError("REFUSED", obstacle);
       },
     },
-    diskAccess: { holds: () => false, whileIdle: (_guest: string, work: () => Promise<void>) => work() },
+    diskAccess: { keeper: { holds: () => false, whileIdle: (_guest: string, work: unknown) => work } },
     replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
   };
   const controller: ReplicaController = new ReplicaController({

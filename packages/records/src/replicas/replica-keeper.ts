@@ -1,0 +1,313 @@
+/**
+ * Records which replica is current, and uses that record to admit starts and unreplicated writes (protocol, step 20).
+ * Every change goes through the recorder's queue. Nothing in that queue may wait for `acquire` or for the voters,
+ * because DRBD calls its handler during a promotion.
+ */
+
+import type { GuestId, Mode, RecordedReplicas, ReplicaEvidence, Replicas } from "@berth/claims";
+import { reasonOf } from "@berth/model/reason-of";
+import type { BasePorts } from "../ports.ts";
+import { Refusal } from "../refusal.ts";
+import type { Acquire } from "../start/start-check.ts";
+import { all, attempt, immediately, run, sleep, type Task, type Timers } from "../task.ts";
+import type { ObservedPair, ObservedPairs, ReplicaPorts, ReplicatedDisk } from "./replica-ports.ts";
+
+export interface ReplicaKeeperPorts<Disk> extends ReplicaPorts<Disk>, Timers, Pick<BasePorts, "self"> {
+  modeOf(guest: GuestId): Mode | undefined;
+  /** The guests that have a process here. Undefined until the policy has loaded and the hypervisor has been polled. */
+  activeGuests(): readonly GuestId[] | undefined;
+  readonly recorder: {
+    amendReplicas(
+      guest: GuestId,
+      find: () => Task<readonly RecordedReplicas[]>,
+      isRetained?: (resource: string) => boolean,
+    ): Task;
+  };
+  readonly startCheck: {
+    waiver(guest: GuestId): string | undefined;
+    /** Throws unless the obstacle is absent or waived. */
+    enforce(guest: GuestId, verdict: { readonly obstacle: string | undefined }): void;
+  };
+}
+
+/** The response to DRBD's `fence-peer` handler. Only `recorded` lets writes continue; `pending` causes a retry. */
+export type PeerFenceResponse =
+  | { readonly kind: "recorded" }
+  | { readonly kind: "pending" | "refused"; readonly why: string };
+
+const responseTimeoutMs = 2_000;
+const confirmMs = 10_000;
+const pollMs = 10;
+
+const needsQuorum =
+  "a replica is used without its peer only in quorum mode, where the voters record which one is current";
+
+export class ReplicaKeeper<Disk extends ReplicatedDisk> {
+  /** Bounds how long a failed disk goes unrecorded. */
+  readonly tickMs = 2_000;
+  readonly #ports: ReplicaKeeperPorts<Disk>;
+  /** Guests with a replicated disk, whether or not their state record lists its replicas yet. */
+  readonly #watched = new Set<GuestId>();
+  readonly #observing = new Set<GuestId>();
+  /** Per starting guest: the resources being promoted, and whether a waiver lets the guest start from other data. */
+  readonly #promoting = new Map<GuestId, { readonly resources: readonly string[]; readonly isWaived: boolean }>();
+  readonly #problems = new Map<string, string>();
+
+  constructor(ports: ReplicaKeeperPorts<Disk>) {
+    this.#ports = ports;
+    this.onPolicyChanged();
+  }
+
+  get guests(): ReadonlySet<GuestId> {
+    return this.#watched;
+  }
+
+  usersOf(resource: string): readonly GuestId[] {
+    const { records } = this.#ports;
+    const recorded = [...this.#watched].filter((guest) =>
+      records.get(guest)?.replicas?.some((pair) => pair.resource === resource),
+    );
+    const promoting = [...this.#promoting].flatMap(([guest, { resources }]) =>
+      resources.includes(resource) ? [guest] : [],
+    );
+    return [...new Set([...recorded, ...promoting])];
+  }
+
+  /** Re-examines all records, because pool volumes can be resolved only after the policy has loaded. */
+  onPolicyChanged(): void {
+    for (const guest of this.#ports.records.guests) this.#watch(guest);
+  }
+
+  onRecordChanged(guest: GuestId): void {
+    this.#watch(guest);
+    if (this.#watched.has(guest) && this.#ports.records.get(guest)?.replicas === undefined) run(this.#poll(guest));
+  }
+
+  tick(): void {
+    for (const guest of this.#watched) run(this.#poll(guest));
+  }
+
+  /** Runs a storage tool only if the record does not show this host's replica as current. Never fails. */
+  *obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string | undefined>> {
+    const replicated = guests.filter((guest) => this.#watched.has(guest));
+    const obstacles = yield* all(replicated.map((guest) => this.#obstacle(guest)));
+    return new Map(replicated.map((guest, index) => [guest, obstacles[index]]));
+  }
+
+  *#obstacle(guest: GuestId): Task<string | undefined> {
+    const { records, storage, startCheck } = this.#ports;
+    const record = records.get(guest);
+    if (record === undefined || startCheck.waiver(guest) !== undefined) return undefined;
+    const resources = (record.replicas ?? []).map(({ resource }) => resource);
+    const isQuorum = this.#ports.modeOf(guest) === "quorum";
+    const isCurrent = resources.every((resource) => this.#replicas(guest).obstacle(resource) === undefined);
+    if (isQuorum && isCurrent && resources.length > 0) return undefined;
+    const reading = yield* attempt(storage.read(storage.disksOfRecord(record)));
+    const pairs = reading.ok ? reading.value : undefined;
+    return this.#startObstacle(guest, [...resources, ...(pairs?.keys() ?? [])], pairs);
+  }
+
+  /** Wraps the `acquire` of one start so that it refuses the start unless this host's replicas are current. */
+  guard(guest: GuestId, acquire: Acquire): Acquire {
+    const start: { admitted?: string } = {};
+    return (xml) => this.#acquire(guest, start, xml, acquire(xml));
+  }
+
+  /** A start acquires its disks several times. They are checked again only if they have changed. */
+  *#acquire(guest: GuestId, start: { admitted?: string }, xml: string, acquisition: Task): Task {
+    const disks = this.#ports.storage.disksOfDefinition(xml);
+    const key = JSON.stringify(disks.map(({ location }) => location));
+    yield* key === start.admitted ? acquisition : this.#admit(guest, disks, acquisition);
+    start.admitted = key;
+  }
+
+  *#admit(guest: GuestId, disks: readonly Disk[], acquisition: Task): Task {
+    const { storage, startCheck } = this.#ports;
+    const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
+    if (disks.length + recorded.length === 0) return yield* acquisition;
+    const pairs = yield* storage.read(disks);
+    // Include the recorded resources: a resource that is down has no device and is missing from `pairs`.
+    const resources = [...new Set([...pairs.keys(), ...recorded])];
+    const obstacle = this.#startObstacle(guest, resources, pairs);
+    startCheck.enforce(guest, { obstacle });
+    const isWaived = startCheck.waiver(guest) !== undefined;
+    this.#promoting.set(guest, { resources, isWaived });
+    try {
+      yield* acquisition;
+      if (this.#ports.modeOf(guest) === "quorum") yield* this.#confirmStart(guest, disks, isWaived);
+    } finally {
+      this.#promoting.delete(guest);
+    }
+  }
+
+  /** DRBD has lost the resource's peer and is holding back writes or a promotion. Responds within a few seconds. */
+  *fencePeer(resource: string): Task<PeerFenceResponse> {
+    const beganMs = this.#ports.nowMs();
+    for (;;) {
+      const response = yield* this.#tryFence(resource);
+      if (response.kind === "refused")
+        this.#report(resource, `${resource} may not continue without its peer: ${response.why}`);
+      if (response.kind === "recorded") this.#problems.delete(resource);
+      const waitedMs = this.#ports.nowMs() - beganMs;
+      if (response.kind !== "pending" || waitedMs >= responseTimeoutMs) return response;
+      yield* sleep(this.#ports, pollMs + waitedMs / 10);
+    }
+  }
+
+  *#tryFence(resource: string): Task<PeerFenceResponse> {
+    const { self } = this.#ports;
+    const users = this.usersOf(resource);
+    const owned = users.filter((guest) => this.#owns(guest));
+    if (owned.some((guest) => this.#ports.modeOf(guest) === "gossip")) return { kind: "refused", why: needsQuorum };
+    if (owned.length === 0) {
+      if (users.some((guest) => this.#ports.guest(guest)?.arrival !== undefined) || this.#hasUnrecordedGuest())
+        return { kind: "pending", why: "a guest that may use it has no claim or state record here yet" };
+      const why = users.length === 0 ? "no guest of the fleet uses it" : `${self} does not own ${users.join(", ")}`;
+      return { kind: "refused", why };
+    }
+    yield* all(owned.map((guest) => this.#recordAlone(guest, resource)));
+    const waiting = owned.find((guest) => !this.#replicas(guest).isConfirmed(resource));
+    if (waiting === undefined) return { kind: "recorded" };
+    const replicas = this.#replicas(waiting);
+    const isRefused = replicas.mayRecord && replicas.mark(resource, this.#evidence(waiting)) === undefined;
+    // A guest that has just started or migrated here appears only in the next poll, so its request stays pending.
+    if (
+      isRefused &&
+      (this.#promoting.has(waiting) ||
+        this.#evidence(waiting).isRunning ||
+        this.#ports.guest(waiting)?.phase !== "starting")
+    )
+      return { kind: "refused", why: `${waiting}: ${replicas.obstacle(resource)}` };
+    return {
+      kind: "pending",
+      why: `no quorum has recorded yet that ${waiting} writes only to the replica on ${self}`,
+    };
+  }
+
+  /** A guest's resources may be unknown just after the agent starts, or while the guest is being adopted. */
+  #hasUnrecordedGuest(): boolean {
+    const { records } = this.#ports;
+    const active = this.#ports.activeGuests();
+    if (active === undefined) return true;
+    return active.some((name) => {
+      if (!this.#ports.isPromised(name) || this.#ports.modeOf(name) !== "quorum") return false;
+      const view = this.#ports.guest(name);
+      const isUnread = this.#watched.has(name) && records.get(name)?.replicas === undefined;
+      return view?.phase === "adopting" || (view?.owned === true && (view.needsRecord === true || isUnread));
+    });
+  }
+
+  *#recordAlone(guest: GuestId, resource: string): Task {
+    const find = () =>
+      immediately(() => {
+        const marked = this.#replicas(guest).mark(resource, this.#evidence(guest));
+        return marked === undefined ? [] : [marked];
+      });
+    const outcome = yield* attempt(this.#ports.recorder.amendReplicas(guest, find));
+    if (!outcome.ok) this.#report(guest, `the replicas of ${guest} cannot be recorded: ${reasonOf(outcome.error)}`);
+  }
+
+  #startObstacle(
+    guest: GuestId,
+    resources: readonly string[],
+    pairs: ObservedPairs<Disk> | undefined,
+  ): string | undefined {
+    const replicas = this.#replicas(guest);
+    const isQuorum = this.#ports.modeOf(guest) === "quorum";
+    const obstacles = resources.map((resource) => {
+      const pair = pairs?.get(resource);
+      if (pair?.isUnmanaged === true) return undefined;
+      if (isQuorum) return replicas.startObstacle(resource, pair);
+      return pair?.isUpToDate && pair.isPeerInSync
+        ? undefined
+        : `${resource} is not in sync with its peer: ${needsQuorum}`;
+    });
+    return obstacles.find((why) => why !== undefined);
+  }
+
+  /**
+   * Waits until a quorum has recorded any unreplicated writing. DRBD calls no handler if it already knows the peer as
+   * outdated, or if fencing is not configured.
+   */
+  *#confirmStart(guest: GuestId, disks: readonly Disk[], isWaived: boolean): Task {
+    const pairs = yield* this.#observe(guest, disks, (replicas, pair) => ({
+      isRunning: false,
+      isCleared: replicas.promoted(pair) || (isWaived && pair.isUpToDate),
+    }));
+    const untilMs = this.#ports.nowMs() + confirmMs;
+    for (const [resource, { isPeerInSync, isUnmanaged }] of pairs) {
+      if (isUnmanaged) continue;
+      const obstacle = this.#replicas(guest).obstacle(resource);
+      if (obstacle !== undefined) throw new Refusal(obstacle);
+      while (!isPeerInSync && !this.#replicas(guest).isConfirmed(resource)) {
+        if (this.#ports.nowMs() >= untilMs || !this.#replicas(guest).mayRecord)
+          throw new Refusal(`no quorum has recorded that it writes to ${resource} on this host alone`);
+        yield* sleep(this.#ports, pollMs);
+      }
+    }
+  }
+
+  *#poll(guest: GuestId): Task {
+    const { records, storage } = this.#ports;
+    const record = records.get(guest);
+    if (record === undefined || !this.#owns(guest) || this.#ports.modeOf(guest) !== "quorum") return;
+    if (this.#observing.has(guest) || this.#promoting.has(guest)) return;
+    this.#observing.add(guest);
+    try {
+      yield* this.#observe(guest, storage.disksOfRecord(record), (_, { isUnmanaged }) => {
+        const { isRunning } = this.#evidence(guest);
+        return { isRunning, isCleared: isRunning && isUnmanaged };
+      });
+      this.#problems.delete(guest);
+    } catch (error) {
+      this.#report(guest, `the replicas of ${guest} cannot be recorded: ${reasonOf(error)}`);
+    } finally {
+      this.#observing.delete(guest);
+    }
+  }
+
+  /** Reads inside the recorder's queue, so that an older observation cannot undo a later `#recordAlone`. */
+  *#observe(
+    guest: GuestId,
+    disks: readonly Disk[],
+    evidenceOf: (replicas: Replicas, pair: ObservedPair<Disk>) => ReplicaEvidence,
+  ): Task<ObservedPairs<Disk>> {
+    const { recorder, storage } = this.#ports;
+    let pairs: ObservedPairs<Disk> = new Map();
+    const replicasNow = () => this.#replicas(guest);
+    function* decide(): Task<RecordedReplicas[]> {
+      pairs = yield* storage.read(disks);
+      const replicas = replicasNow();
+      return [...pairs].flatMap(([name, pair]) => replicas.observe(name, pair, evidenceOf(replicas, pair)) ?? []);
+    }
+    // A running guest's devices all exist, so the guest no longer uses a resource that is not among them.
+    const isRetained = (resource: string) => pairs.has(resource) || !this.#evidence(guest).isRunning;
+    yield* recorder.amendReplicas(guest, decide, isRetained);
+    return pairs;
+  }
+
+  #evidence(guest: GuestId): ReplicaEvidence {
+    const isRunning = this.#ports.isActive(guest) && this.#ports.guest(guest)?.hasStaleCopy !== true;
+    return { isRunning, isCleared: this.#promoting.get(guest)?.isWaived === true };
+  }
+
+  #watch(guest: GuestId): void {
+    const { records, storage } = this.#ports;
+    const record = records.get(guest);
+    if (record !== undefined && storage.isReplicated(record)) this.#watched.add(guest);
+    else this.#watched.delete(guest);
+  }
+
+  #replicas(guest: GuestId): Replicas {
+    return this.#ports.replicasOf(guest);
+  }
+
+  #owns(guest: GuestId): boolean {
+    return this.#ports.guest(guest)?.owned === true;
+  }
+
+  #report(subject: string, text: string): void {
+    if (this.#problems.get(subject) !== text) this.#ports.log({ level: "warning", code: "REPLICA", text });
+    this.#problems.set(subject, text);
+  }
+}
