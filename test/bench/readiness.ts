@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { diskHost, inspectDisks } from "@berth/storage";
+import { promiseOf, taskOf } from "../../packages/agent/src/core/tasks.ts";
 import { readinessHost } from "../../packages/agent/test/readiness/readiness-host.ts";
 import { disk, record } from "../../packages/agent/test/storage/records/records.ts";
 import { guestPromise } from "../support/guest-promise.ts";
@@ -36,10 +37,9 @@ export async function measureReadiness(
 async function measureIdle(uri: string, directory: string, blocked: number): Promise<number> {
   let running = Promise.resolve();
   const host = readinessHost(uri, (check) => ({
-    applies: (promise) => check.applies(promise),
     run: (...request) => {
-      running = check.run(...request);
-      return running;
+      running = promiseOf(check.run(...request));
+      return taskOf(() => running);
     },
   }));
   const { readiness, records, time } = host;
@@ -68,7 +68,7 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
     await settle();
   }
   const used = cpuSeconds() - before;
-  const found = readiness.reports().get("h2")?.obstacles ?? [];
+  const found = host.service.reports().get("h2")?.obstacles ?? [];
   if (found.length !== blocked) throw new Error(`${found.length} guests are blocked, not ${blocked}: ${found[0]?.why}`);
   return used;
 }

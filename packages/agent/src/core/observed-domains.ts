@@ -1,4 +1,4 @@
-import type { Observation, ObservedDomain } from "@berth/model";
+import { isActive, type Observation, type ObservedDomain } from "@berth/model";
 
 /** The result of the last poll of this host's hypervisors. Written by `HostGuests` only. */
 export class DomainState {
@@ -11,6 +11,10 @@ export class DomainState {
 
   get isReachable(): boolean {
     return this.observation !== undefined && this.problem === undefined;
+  }
+
+  activeGuests(): ReadonlySet<string> {
+    return new Set([...this.byName].flatMap(([name, { state }]) => (isActive(state) ? [name] : [])));
   }
 }
 

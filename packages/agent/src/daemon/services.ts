@@ -4,6 +4,7 @@ import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
+import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { FleetPass } from "../converge/fleet-pass.ts";
 import { ManagedPass } from "../converge/managed-pass.ts";
@@ -17,6 +18,7 @@ import { LeaseWorker } from "../core/lease/lease-worker.ts";
 import { DomainState } from "../core/observed-domains.ts";
 import { Ownership } from "../core/ownership.ts";
 import { ProtocolLoop } from "../core/protocol-loop.ts";
+import { taskOf } from "../core/tasks.ts";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
 import { deadManPaths } from "../dead-man/file-link.ts";
 import { Consoles } from "../guests/console/consoles.ts";
@@ -29,8 +31,8 @@ import { MigrationService } from "../migration/migration-service.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
-import { Readiness } from "../readiness/readiness.ts";
-import { ReadinessCheck } from "../readiness/readiness-check.ts";
+import { HostRequirements } from "../readiness/host-requirements.ts";
+import { ReadinessService } from "../readiness/readiness-service.ts";
 import { AgentWatch } from "../status/health/agent-watch.ts";
 import { DeadManMonitor } from "../status/health/dead-man-monitor.ts";
 import { DiskSpaceMonitor } from "../status/health/disk-space-monitor.ts";
@@ -88,7 +90,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.consoles,
-    services.readiness,
+    services.readinessService,
     services.stores,
     services.fencing,
     services.scsiFence,
@@ -164,14 +166,21 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
   const policyService = new PolicyService({ ...deps, managed });
-  const check = new ReadinessCheck({ ...deps, policyService });
-  const readiness = new Readiness(deps, check);
-  const stores = new StoreProber(deps, (promise) => check.applies(promise));
+  const requirements = new HostRequirements({ ...deps, policyService });
+  const check = new ReadinessCheck({
+    startCheck: deps.startCheck,
+    replicas: { obstacles: (guests) => taskOf(() => deps.replicas.obstacles(guests)) },
+    requirements,
+    activeGuests: () => base.domains.activeGuests(),
+  });
+  const readinessService = new ReadinessService({ ...deps, requirements }, check);
+  const { readiness } = readinessService;
+  const stores = new StoreProber(deps, (promise) => requirements.applies(promise));
   const moves = new MigrationService({ ...deps, readiness });
   const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
   const reconciler = new Reconciler({ ...deps, policyService, passes });
   const rollout = new RolloutController({ ...deps, policyService });
-  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness, stores };
+  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness, readinessService, stores };
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {

@@ -46,7 +46,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     failedPromises: peerStatus.failedPromises.values(),
     unknownGuests: peerStatus.unknownGuests.values(),
     guestNetworks: services.guestNetworks.replicated.values(),
-    readiness: services.readiness.reports(),
+    readiness: services.readinessService.reports(),
     stores: services.stores.reports(),
     replication: services.replication.reports(),
     journals: new Map(peerStatus.eventFeed.received),

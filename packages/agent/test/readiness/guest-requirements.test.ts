@@ -3,7 +3,6 @@ import type { GuestPromise } from "@berth/model";
 import { expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { guestRequirements, type StartBasis } from "../../src/readiness/guest-requirements.ts";
-import { obstacleOf } from "../../src/readiness/verdict.ts";
 import { disk, record } from "../storage/records/records.ts";
 
 const xml = (image: string, iso?: string) =>
@@ -47,44 +46,6 @@ it("requires the base image of a disk that Berth would create, and the disk itse
     "/db1.qcow2 unless /var/lib/libvirt/images/db1.qcow2",
   ]);
   expect(paths(promise, { volumePath, mayHaveRun: true, isWaived: true })).toEqual(["/base unless /db1.qcow2"]);
-});
-
-const missing = (path: string, change = {}) =>
-  [
-    { kind: "path", what: "disk", path, ...change },
-    { why: `${path} is missing`, remedy: "" },
-  ] as const;
-
-it("distinguishes missing local data, which a live migration copies, from other obstacles", () => {
-  const data = "its disk /top is missing; the data is on h1";
-  const found = {
-    guest: "db1",
-    record: snapshotted,
-    data: { why: data, isUnknown: false },
-    shortfalls: [missing("/top", { disk: "vda" })],
-  };
-  expect(obstacleOf(found)).toEqual({ guest: "db1", why: data, kind: "local-data" });
-  const shared = record({ disks: [disk("/top", { shared: true })] });
-  expect(obstacleOf({ ...found, record: shared })).toEqual({ guest: "db1", why: data });
-  const volume = { kind: "volume", what: "disk", volume: "tank/a", disk: "vda" } as const;
-  const noPool = [volume, { why: "no pool", remedy: "", lacksPool: true }] as const;
-  expect(obstacleOf({ ...found, shortfalls: [noPool] })).not.toHaveProperty("kind");
-  const shortfalls = [...found.shortfalls, missing("/a.iso")];
-  expect(obstacleOf({ ...found, shortfalls })).toEqual({ guest: "db1", why: `${data}; /a.iso is missing` });
-});
-
-it("reports unresponsive storage as unknown, and limits the length of the reason", () => {
-  const found = { guest: "db1", record: undefined, data: undefined };
-  const [requirement, shortfall] = missing("/nfs/a");
-  expect(obstacleOf({ ...found, shortfalls: [[requirement, { ...shortfall, isUnknown: true }]] })?.kind).toBe(
-    "unknown",
-  );
-  expect(obstacleOf({ ...found, data: { why: "no answer", isUnknown: true }, shortfalls: [] })?.kind).toBe("unknown");
-  const many = obstacleOf({
-    ...found,
-    shortfalls: Array.from({ length: 99 }, (_, index) => missing(`/disk-${index}`)),
-  });
-  expect(many?.why).toMatch(/^\/disk-0 is missing; .{400,580}; and \d+ more$/);
 });
 
 it("requires the seed tool before a guest with a login is first built", () => {

@@ -1,17 +1,19 @@
 import type { HostEvent, PromisedGuest } from "@berth/claims";
 import { openHypervisor } from "@berth/drivers/driver-table";
 import type { EnvironmentPromise } from "@berth/model";
+import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
+import { immediately } from "@berth/records/task";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { Readiness } from "../../src/readiness/readiness.ts";
-import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
+import { HostRequirements } from "../../src/readiness/host-requirements.ts";
+import { ReadinessService } from "../../src/readiness/readiness-service.ts";
 import { hostStartCheck } from "../../src/storage/records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../../src/storage/records/state-record-store.ts";
 import { hostContext, peer } from "../core/host-context.ts";
 
 const promised = (guest: string) => ({ guest, classMatch: true, wanted: "running" }) as PromisedGuest;
 
-type Check = Pick<ReadinessCheck, "applies" | "run">;
+type Check = Pick<ReadinessCheck, "run">;
 
 /** Creates the readiness service of h2, with guests that h1 owns. The caller drives the clock. */
 export function readinessHost(uri: string, wrap: (check: Check) => Check = (check) => check) {
@@ -29,17 +31,23 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
     recordExchange: { request: () => {} },
     records: records as unknown as StateRecordStore,
   });
-  const check = new ReadinessCheck({
+  const requirements = new HostRequirements({
     ...context,
     config,
     ownership,
     startCheck,
     hypervisors: { of: () => openHypervisor(uri, config) },
-    replicas: { obstacles: async () => new Map() },
     policyService: { refreshPools: async () => {} },
   });
+  const check = new ReadinessCheck({
+    startCheck,
+    requirements,
+    replicas: { obstacles: () => immediately(() => new Map()) },
+    activeGuests: () => context.domains.activeGuests(),
+  });
   const protocol = { handle: (event: HostEvent) => void fed.push(event) };
-  const readiness = new Readiness({ ...context, ownership, protocol }, wrap(check));
+  const service = new ReadinessService({ ...context, ownership, protocol, requirements }, wrap(check));
+  const { readiness } = service;
   const setPolicy = (promises: readonly EnvironmentPromise[]) => {
     const { policy } = context;
     policy.inForce = { ...policy.inForce, promises };
@@ -47,5 +55,5 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
     policy.guests = new Map([...policy.promises.keys()].map((name) => [name, promised(name)]));
     readiness.onGuestsChanged();
   };
-  return { ...context, records, fed, readiness, setPolicy };
+  return { ...context, records, fed, service, readiness, setPolicy };
 }

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
+import { promiseOf } from "../../src/core/tasks.ts";
 import { readinessHost } from "./readiness-host.ts";
 
 const secret = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
@@ -32,7 +33,7 @@ it("lists every missing requirement, and clears the obstacle once they are met",
   const lan = { ...guestPromise("lan"), kind: "network" } as unknown as EnvironmentPromise;
   setPolicy([lan, guest("db", storage), guest("odd", others, "pc-q35-99.0"), guest("web", network("lan"))]);
   const why = async (name: string) => {
-    await readiness.refresh(name);
+    await promiseOf(readiness.refresh(name));
     return readiness.obstacleOn("h2", name)?.why;
   };
   await expect.poll(() => why("web"), { timeout: 60_000 }).toBeUndefined();

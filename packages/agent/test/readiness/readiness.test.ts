@@ -1,6 +1,7 @@
 import type { StartObstacle } from "@berth/claims";
 import { maxNoticeLength } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { immediately } from "@berth/records/task";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { deliver, peer } from "../core/host-context.ts";
@@ -11,13 +12,13 @@ afterEach(() => void vi.useRealTimers());
 
 function host(uri = "qemu:///system") {
   const world = { lacks: new Map<string, string>(), answers: true, checks: [] as string[] };
-  const made = readinessHost(uri, (check) => ({
-    applies: (promise) => check.applies(promise),
-    run: async (guests, report) => {
-      world.checks.push(...guests);
-      const verdict = (guest: string, why = world.lacks.get(guest)) => (why === undefined ? why : { guest, why });
-      report(guests, new Map(world.answers ? guests.map((guest) => [guest, verdict(guest)]) : []));
-    },
+  const made = readinessHost(uri, () => ({
+    run: (guests, report) =>
+      immediately(() => {
+        world.checks.push(...guests);
+        const verdict = (guest: string, why = world.lacks.get(guest)) => (why === undefined ? why : { guest, why });
+        report(guests, new Map(world.answers ? guests.map((guest) => [guest, verdict(guest)]) : []));
+      }),
   }));
   const advance = (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) {
@@ -90,12 +91,12 @@ it("rechecks a lost host's guests immediately, and fits thousands of obstacles i
 });
 
 it("passes a peer's result to the protocol, and clears it when the peer returns with an older release", () => {
-  const { readiness, lastFed, peers } = host();
+  const { service, readiness, lastFed, peers } = host();
   const obstacles = [{ guest: "web", why: "no bridge" }];
-  deliver(readiness, "h1", { kind: "readiness", obstacles });
-  readiness.onPeerUp("h1");
+  deliver(service, "h1", { kind: "readiness", obstacles });
+  service.onPeerUp("h1");
   expect(lastFed()).toMatchObject({ host: "h1", obstacles });
   peers[0] = peer("h1");
-  readiness.onPeerUp("h1");
+  service.onPeerUp("h1");
   expect([lastFed()?.obstacles, readiness.hasReported("h1")]).toEqual([[], false]);
 });

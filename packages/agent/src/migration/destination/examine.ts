@@ -1,6 +1,7 @@
 import type { HostId } from "@berth/claims";
 import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
+import { promiseOf } from "../../core/tasks.ts";
 import type { CallRequest, CallResponse } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
 import { directoryObstacle, imageAt, spaceObstacle } from "../disks/disk-images.ts";
@@ -17,7 +18,7 @@ export async function examine(
   const refusal = xml === undefined ? undefined : refusalOf(context, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   // The readiness result reaches the source before this response, and decides whether the guest may boot here.
-  if (xml !== undefined) await context.readiness.refresh(guest);
+  if (xml !== undefined) await promiseOf(context.readiness.refresh(guest));
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
   for (const disk of disks)

@@ -1,16 +1,19 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
-import { isActive } from "@berth/model";
-import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { HostContext } from "../core/host-context.ts";
-import type { ProtocolLoop } from "../core/protocol-loop.ts";
-import { ReplicatedValue } from "../core/replicated-value.ts";
-import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import type { BasePorts } from "../ports.ts";
+import { run, type Task, within } from "../task.ts";
 import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | "policy" | "domains"> {
-  readonly ownership: Pick<HostContext["ownership"], "guest">;
-  readonly protocol: Pick<ProtocolLoop, "handle">;
+export interface ReadinessPorts extends Omit<BasePorts, "log"> {
+  readonly check: Pick<ReadinessCheck, "run">;
+  /** The guests that policy allows on this host, does not want down, and whose driver has a readiness check. */
+  candidates(): readonly GuestId[];
+  /** The guests that had a process on this host at the last poll, in a new set. */
+  activeGuests(): ReadonlySet<GuestId>;
+  connectedPeers(): ReadonlySet<HostId>;
+  readonly maxNoticeLength: number;
+  /** Sends this host's report to all peers if it has changed, and later to each peer that connects. */
+  publish(obstacles: readonly StartObstacle[]): void;
 }
 
 /** Check interval for guests whose obstacle is new or keeps them off. */
@@ -23,11 +26,8 @@ const batchMs = 100;
 const refreshMs = 2_000;
 
 /** Periodically checks the guests that this host may receive, and passes all hosts' results to the protocol. */
-export class Readiness implements Service {
-  readonly handlers: NoticeHandlers;
-  readonly #deps: Dependencies;
-  readonly #check: Pick<ReadinessCheck, "applies" | "run">;
-  readonly #replicated: ReplicatedValue<"readiness">;
+export class Readiness {
+  readonly #ports: ReadinessPorts;
   readonly #requested = new Set<GuestId>();
   readonly #checking = new Set<GuestId>();
   /** Guests that could not be checked because the hypervisor did not respond. Their last result stays valid. */
@@ -37,32 +37,22 @@ export class Readiness implements Service {
   readonly #changedMs = new Map<GuestId, number>();
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
-  readonly #active = new Set<GuestId>();
-  #notice: NoticeOf<"readiness"> = { kind: "readiness", obstacles: [] };
+  #active: ReadonlySet<GuestId> = new Set();
   #checkedMs = { urgent: 0, blocked: 0, all: 0 };
-  #timer: NodeJS.Timeout | undefined;
+  #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(dependencies: Dependencies, check: Pick<ReadinessCheck, "applies" | "run">) {
-    this.#deps = dependencies;
-    this.#check = check;
-    this.#replicated = new ReplicatedValue(dependencies, "readiness", () => this.#notice);
-    this.handlers = {
-      readiness: (from, notice) => {
-        this.#replicated.handlers.readiness?.(from, notice);
-        this.#peers.set(from, notice.obstacles);
-        this.#feed(from, notice.obstacles);
-      },
-    };
+  constructor(ports: ReadinessPorts) {
+    this.#ports = ports;
   }
 
-  /** Returns the obstacles by host, including this one. Hosts on older releases are absent. */
-  reports(): ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }> {
-    return this.#replicated.values();
+  onReport(from: HostId, obstacles: readonly StartObstacle[]): void {
+    this.#peers.set(from, obstacles);
+    this.#feed(from, obstacles);
   }
 
   obstacleOn(host: HostId, guest: GuestId): StartObstacle | undefined {
-    if (host === this.#deps.home.self) return this.#ownObstacle(guest);
+    if (host === this.#ports.self) return this.#ownObstacle(guest);
     return this.#peers.get(host)?.find((each) => each.guest === guest);
   }
 
@@ -72,26 +62,22 @@ export class Readiness implements Service {
   }
 
   /** Checks a guest now and publishes the result. Stops waiting if the guest's storage hangs. */
-  async refresh(guest: GuestId): Promise<void> {
+  *refresh(guest: GuestId): Task {
     if (!this.#guests.has(guest)) return;
-    const checked = this.#check.run([guest], (_, verdicts) => this.#applyVerdicts(verdicts));
-    await settledWithin(refreshMs, checked);
+    yield* within(
+      this.#ports,
+      refreshMs,
+      this.#ports.check.run([guest], (_, verdicts) => this.#applyVerdicts(verdicts)),
+    );
   }
 
   /** Must run before the protocol learns of new guests, so that none is claimed before its first check. */
   onGuestsChanged(): void {
-    const { policy, home, clock } = this.#deps;
-    const candidates = [...policy.guests.values()].filter(({ guest, classMatch, wanted }) => {
-      const promise = policy.promises.get(guest);
-      return (
-        home.hypervisor && classMatch && wanted !== "down" && promise !== undefined && this.#check.applies(promise)
-      );
-    });
     const before = this.#guests;
-    this.#guests = new Set(candidates.map(({ guest }) => guest));
+    this.#guests = new Set(this.#ports.candidates());
     const [added, removed] = [without(this.#guests, before), without(before, this.#guests)];
     if (added.length + removed.length === 0) return;
-    if (before.size === 0) this.#checkedMs.all = clock.now().bootMs;
+    if (before.size === 0) this.#checkedMs.all = this.#ports.nowMs();
     for (const guest of removed) {
       this.#obstacles.delete(guest);
       this.#changedMs.delete(guest);
@@ -104,8 +90,9 @@ export class Readiness implements Service {
   request(guests: Iterable<GuestId> = this.#guests, delayMs = batchMs): void {
     for (const guest of guests) if (this.#guests.has(guest)) this.#requested.add(guest);
     if (this.#requested.size === 0 || this.#isStopped) return;
-    if (delayMs === 0) clearTimeout(this.#timer);
-    if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.checkRequested(), delayMs);
+    if (delayMs > 0 && this.#cancelTimer !== undefined) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#ports.after(delayMs, () => this.checkRequested());
   }
 
   /** Storage probes notice lost storage sooner than the checks do, and cover storage that the checks cannot see. */
@@ -118,41 +105,37 @@ export class Readiness implements Service {
 
   /** Rechecks the peer's guests, which may fail over within seconds and should not be placed on old results. */
   onPeerDown(host: HostId): void {
-    const { ownership } = this.#deps;
-    this.request([...this.#guests].filter((guest) => ownership.guest(guest)?.claim?.owner === host));
+    this.request([...this.#guests].filter((guest) => this.#ports.guest(guest)?.claim?.owner === host));
   }
 
   tick(): void {
     if (this.#guests.size === 0) return;
-    const { bootMs } = this.#deps.clock.now();
+    const nowMs = this.#ports.nowMs();
     const isDue = (which: "urgent" | "blocked" | "all", periodMs: number) => {
-      if (bootMs - this.#checkedMs[which] < periodMs) return false;
-      this.#checkedMs[which] = bootMs;
+      if (nowMs - this.#checkedMs[which] < periodMs) return false;
+      this.#checkedMs[which] = nowMs;
       return true;
     };
     this.request(this.#startedOrStopped());
     if (isDue("all", routineMs(this.#guests.size))) {
-      this.#checkedMs.blocked = bootMs;
+      this.#checkedMs.blocked = nowMs;
       this.request();
     }
     if (isDue("blocked", routineMs(this.#obstacles.size))) this.request(this.#obstacles.keys());
-    if (isDue("urgent", urgentMs)) this.request([...this.#unchecked, ...this.#urgent(bootMs)]);
+    if (isDue("urgent", urgentMs)) this.request([...this.#unchecked, ...this.#urgent(nowMs)]);
   }
 
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
   }
 
   /** A peer's last result stays valid, unless the peer was downgraded to a release that reports no obstacles. */
-  onPeerUp(host: HostId): void {
-    this.#replicated.onPeerUp(host);
-    const peer = this.#deps.network.members().find(({ member }) => member.hostId === host);
-    if (peer?.features.includes("readiness") !== true && this.#peers.delete(host)) this.#feed(host, []);
+  onPeerUp(host: HostId, reportsReadiness: boolean): void {
+    if (!reportsReadiness && this.#peers.delete(host)) this.#feed(host, []);
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {
-    this.#replicated.onMembersChanged(members);
     for (const host of without(this.#peers.keys(), members)) {
       this.#peers.delete(host);
       this.#feed(host, []);
@@ -161,38 +144,30 @@ export class Readiness implements Service {
 
   /** A guest that started or stopped since the last call needs a new check: a running guest has no obstacle. */
   #startedOrStopped(): GuestId[] {
-    const { byName } = this.#deps.domains;
-    const isUp = (guest: GuestId) => isActive(byName.get(guest)?.state ?? "shutoff");
-    const changed = [...this.#active].filter((guest) => !isUp(guest));
-    for (const guest of changed) this.#active.delete(guest);
-    for (const guest of byName.keys()) {
-      if (this.#active.has(guest) || !isUp(guest)) continue;
-      this.#active.add(guest);
-      changed.push(guest);
-    }
-    return changed;
+    const before = this.#active;
+    this.#active = this.#ports.activeGuests();
+    return [...without(before, this.#active), ...without(this.#active, before)];
   }
 
   #urgent(nowMs: number): GuestId[] {
-    const { network, ownership } = this.#deps;
-    if (this.#obstacles.size === 0) return [];
-    const up = new Set(network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])));
+    const up = this.#ports.connectedPeers();
     const isNew = (guest: GuestId) => nowMs - (this.#changedMs.get(guest) ?? 0) < newForMs;
     return [...this.#obstacles.keys()].filter(
-      (guest) => isNew(guest) || !up.has(ownership.guest(guest)?.claim?.owner ?? ""),
+      (guest) => isNew(guest) || !up.has(this.#ports.guest(guest)?.claim?.owner ?? ""),
     );
   }
 
   checkRequested(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
     // A guest whose check is in progress stays requested, because that check may have begun before the change.
     const guests = without(this.#requested, this.#checking);
     for (const guest of guests) {
       this.#requested.delete(guest);
       this.#checking.add(guest);
     }
-    if (guests.length > 0) void this.#check.run(guests, (checked, verdicts) => this.#onChecked(checked, verdicts));
+    if (guests.length > 0)
+      run(this.#ports.check.run(guests, (checked, verdicts) => this.#onChecked(checked, verdicts)));
   }
 
   #onChecked(guests: readonly GuestId[], verdicts: Verdicts): void {
@@ -212,7 +187,7 @@ export class Readiness implements Service {
       const before = this.#obstacles.get(guest);
       if (before?.why === obstacle?.why && before?.kind === obstacle?.kind) continue;
       hasChanged = true;
-      this.#changedMs.set(guest, this.#deps.clock.now().bootMs);
+      this.#changedMs.set(guest, this.#ports.nowMs());
       if (obstacle === undefined) this.#obstacles.delete(guest);
       else this.#obstacles.set(guest, obstacle);
     }
@@ -228,13 +203,12 @@ export class Readiness implements Service {
   #publish(): void {
     const guests = new Set([...this.#obstacles.keys(), ...this.#storeObstacles.keys()]);
     const obstacles = [...guests].flatMap((guest) => this.#ownObstacle(guest) ?? []);
-    this.#notice = { kind: "readiness", obstacles: fitIntoNotice(obstacles) };
-    this.#replicated.publish();
-    this.#feed(this.#deps.home.self, obstacles);
+    this.#ports.publish(fitIntoNotice(obstacles, this.#ports.maxNoticeLength));
+    this.#feed(this.#ports.self, obstacles);
   }
 
   #feed(host: HostId, obstacles: readonly StartObstacle[]): void {
-    this.#deps.protocol.handle({ kind: "readiness", host, obstacles });
+    this.#ports.handle({ kind: "readiness", host, obstacles });
   }
 }
 

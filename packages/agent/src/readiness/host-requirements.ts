@@ -1,29 +1,26 @@
-import type { GuestId, StartObstacle } from "@berth/claims";
+import type { GuestId } from "@berth/claims";
 import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
-import { type GuestPromise, isActive } from "@berth/model";
+import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
+import type { CheckGroup, RequirementPorts } from "@berth/records/readiness/readiness-check";
+import type { Shortfall } from "@berth/records/readiness/verdict";
 import type { StartCheck } from "@berth/records/start/start-check";
+import type { Task } from "@berth/records/task";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
 import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
-import { promiseOf } from "../core/tasks.ts";
+import { taskOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import type { ReplicaController } from "../storage/replica-controller.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
-import { obstacleOf } from "./verdict.ts";
 
-export interface CheckDependencies extends Pick<HostContext, "config" | "policy" | "domains"> {
+interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "dataObstacles">;
-  readonly replicas: Pick<ReplicaController, "obstacles">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
-
-/** Undefined means that the guest could start here. A guest is absent if the hypervisor did not respond. */
-export type Verdicts = ReadonlyMap<GuestId, StartObstacle | undefined>;
 
 interface Subject {
   readonly basis: StartBasis;
@@ -34,12 +31,13 @@ interface Subject {
 
 const pools = "\0pools";
 
-export class ReadinessCheck {
-  readonly #deps: CheckDependencies;
+/** Compares what the guests' definitions require with what this host's hypervisors and storage offer. */
+export class HostRequirements implements RequirementPorts {
+  readonly #deps: Dependencies;
   /** Cache per promise, so that a definition is parsed again only when its basis has changed. */
   readonly #subjects = new WeakMap<GuestPromise, Subject>();
 
-  constructor(dependencies: CheckDependencies) {
+  constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
@@ -49,34 +47,19 @@ export class ReadinessCheck {
     return fit?.applies(uriOf(type, this.#deps.config) ?? "") === true;
   }
 
-  /** Reports the results in groups, so that a hung mount delays only the guests on it. Never rejects. */
-  async run(guests: readonly GuestId[], report: (guests: readonly GuestId[], verdicts: Verdicts) => void) {
-    const { policy, domains } = this.#deps;
-    const runsHere = (guest: GuestId) => isActive(domains.byName.get(guest)?.state ?? "shutoff");
-    const running = guests.filter((guest) => runsHere(guest) || !policy.promises.has(guest));
-    if (running.length > 0) report(running, new Map(running.map((guest) => [guest, undefined])));
-    const promises = guests.flatMap((guest) => (!runsHere(guest) && policy.promises.get(guest)) || []);
-    const attempt = (names: readonly GuestId[], work: Promise<void>) => work.catch(() => report(names, new Map()));
-    const checkType = async (ofType: readonly GuestPromise[]) => {
-      const { fit, subjects } = await this.#prepare(ofType);
-      const groups = [...Map.groupBy(subjects, ({ waitsFor }) => waitsFor).values()];
-      await Promise.all(
-        groups.map((group) => {
-          const names = group.map(({ basis }) => basis.promise.name);
-          const checked = this.#check(fit, group).then((verdicts) => report(names, verdicts));
-          return attempt(names, checked);
-        }),
-      );
-    };
-    const types = [...Map.groupBy(promises, ({ type }) => type).values()];
-    await Promise.all(
-      types.map((ofType) =>
-        attempt(
-          ofType.map(({ name }) => name),
-          checkType(ofType),
-        ),
-      ),
-    );
+  hypervisorOf(guest: GuestId): string | undefined {
+    return this.#deps.policy.promises.get(guest)?.type;
+  }
+
+  *groupsOf(guests: readonly GuestId[]): Task<readonly CheckGroup[]> {
+    const { policy, policyService } = this.#deps;
+    const promises = guests.flatMap((guest) => policy.promises.get(guest) ?? []);
+    const { fit, subjects } = yield* taskOf(() => this.#prepare(promises));
+    return [...Map.groupBy(subjects, ({ waitsFor }) => waitsFor)].map(([waitsFor, group]) => ({
+      guests: group.map(({ basis }) => basis.promise.name),
+      ...(waitsFor.includes(pools) && { refresh: () => taskOf(() => policyService.refreshPools()) }),
+      shortfalls: () => taskOf(() => this.#shortfalls(fit, group)),
+    }));
   }
 
   async #prepare(promises: readonly GuestPromise[]): Promise<{ fit: HostFit; subjects: readonly Subject[] }> {
@@ -120,27 +103,17 @@ export class ReadinessCheck {
     return subject;
   }
 
-  async #check(fit: HostFit, subjects: readonly Subject[]): Promise<Verdicts> {
-    const { policy, policyService, startCheck } = this.#deps;
-    if (subjects[0]?.waitsFor.includes(pools)) await policyService.refreshPools();
-    const context = { disks: diskHost(policy.resolveVolume), promisedNetworks: this.#promisedNetworks() };
+  async #shortfalls(fit: HostFit, subjects: readonly Subject[]): Promise<ReadonlyMap<GuestId, readonly Shortfall[]>> {
     const all = subjects.flatMap(({ requirements }) => requirements);
-    const [stale, data, unmet] = await Promise.all([
-      this.#deps.replicas.obstacles(subjects.map(({ basis }) => basis.promise.name)),
-      promiseOf(startCheck.dataObstacles(subjects.map(({ basis }) => basis.promise.name))),
-      all.length === 0 ? undefined : fit.shortfalls(all, context),
-    ]);
-    return new Map(
-      subjects.map(({ basis: { promise, record }, requirements }) => {
-        const why = stale.get(promise.name);
-        if (why !== undefined) return [promise.name, { guest: promise.name, why }];
-        const shortfalls = requirements.flatMap((each) => {
-          const shortfall = unmet?.get(each);
-          return shortfall === undefined ? [] : [[each, shortfall] as const];
-        });
-        return [promise.name, obstacleOf({ guest: promise.name, record, data: data.get(promise.name), shortfalls })];
-      }),
-    );
+    if (all.length === 0) return new Map();
+    const disks = diskHost(this.#deps.policy.resolveVolume);
+    const unmet = await fit.shortfalls(all, { disks, promisedNetworks: this.#promisedNetworks() });
+    const shortfallOf = (each: Requirement): Shortfall[] => {
+      const shortfall = unmet.get(each);
+      const source = each.kind === "path" ? each.path : each.kind === "volume" ? each.volume : undefined;
+      return shortfall === undefined ? [] : [{ ...shortfall, source, disk: "disk" in each ? each.disk : undefined }];
+    };
+    return new Map(subjects.map(({ basis, requirements }) => [basis.promise.name, requirements.flatMap(shortfallOf)]));
   }
 
   #promisedNetworks(): ReadonlySet<string> {

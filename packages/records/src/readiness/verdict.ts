@@ -1,40 +1,43 @@
 import type { GuestId, StartObstacle } from "@berth/claims";
-import type { Requirement, Shortfall } from "@berth/drivers/host-fit";
-import { maxNoticeLength } from "@berth/p2p/agent-notice";
-import type { DataObstacle } from "@berth/records/start/start-check";
-import type { StateRecord } from "@berth/records/state-record";
+import type { DataObstacle } from "../start/start-check.ts";
+import type { StateRecord } from "../state-record.ts";
+
+/** Something that a guest's definition requires and this host lacks. */
+export interface Shortfall {
+  readonly why: string;
+  /** The missing path or volume. */
+  readonly source?: string | undefined;
+  /** The target of the writable disk that the requirement belongs to. */
+  readonly disk?: string | undefined;
+  /** The check got no response, so the host may still meet the requirement. */
+  readonly isUnknown?: true;
+  /** The volume's pool is missing, so a live migration could not copy it here either. */
+  readonly lacksPool?: true;
+}
 
 export interface Findings {
   readonly guest: GuestId;
   readonly record: StateRecord | undefined;
   /** The start check's objection to the guest's data, if any. */
   readonly data: DataObstacle | undefined;
-  readonly shortfalls: readonly (readonly [Requirement, Shortfall])[];
+  readonly shortfalls: readonly Shortfall[];
 }
 
 const lineMax = 600;
 
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
-  const isNamed = (each: Requirement) => data?.why.includes(`${sourceOf(each)} `) === true;
-  const others = shortfalls.filter(([requirement]) => !isNamed(requirement)).map(([, { why }]) => why);
+  const isNamed = ({ source }: Shortfall) => source !== undefined && data?.why.includes(`${source} `) === true;
+  const others = shortfalls.filter((each) => !isNamed(each)).map(({ why }) => why);
   const why = oneLine([...new Set([...(data === undefined ? [] : [data.why]), ...others])]);
-  const isUnknown = (data?.isUnknown ?? true) && shortfalls.every(([, each]) => each.isUnknown);
+  const isUnknown = (data?.isUnknown ?? true) && shortfalls.every((each) => each.isUnknown);
   if (isUnknown) return { guest, why, kind: "unknown" };
-  const isCopied = (each: Requirement) =>
-    "disk" in each && record?.disks.find(({ target }) => target === each.disk)?.shared !== true;
+  const isCopied = (each: Shortfall) =>
+    each.disk !== undefined && record?.disks.find(({ target }) => target === each.disk)?.shared !== true;
   const hasLocalData = [...(record?.disks ?? []), ...(record?.firmware ?? [])].some(({ shared }) => !shared);
   const isCopyable =
-    (data === undefined || hasLocalData) && shortfalls.every(([each, { lacksPool }]) => isCopied(each) && !lacksPool);
+    (data === undefined || hasLocalData) && shortfalls.every((each) => isCopied(each) && !each.lacksPool);
   return isCopyable ? { guest, why, kind: "local-data" } : { guest, why };
-}
-
-function sourceOf(requirement: Requirement): string | undefined {
-  return requirement.kind === "path"
-    ? requirement.path
-    : requirement.kind === "volume"
-      ? requirement.volume
-      : undefined;
 }
 
 function oneLine(reasons: readonly string[]): string {
@@ -48,7 +51,7 @@ function clip(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, Math.max(0, length - 3))}...`;
 }
 
-export function fitIntoNotice(obstacles: readonly StartObstacle[]): readonly StartObstacle[] {
+export function fitIntoNotice(obstacles: readonly StartObstacle[], maxNoticeLength: number): readonly StartObstacle[] {
   let fitted = obstacles;
   for (let length = lineMax / 2; length > 4 && JSON.stringify(fitted).length > maxNoticeLength - 100; length >>= 1)
     fitted = obstacles.map((each) => ({ ...each, why: clip(each.why, length) }));
