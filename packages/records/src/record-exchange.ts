@@ -1,0 +1,192 @@
+/**
+ * Replicates state records to all members except observers. The owner sends each new record, and a host that missed one
+ * requests it. Witnesses store records too, without firmware state, so that a returning host can catch up from them.
+ */
+import { compareStateVersions, type GuestId, type HostId, type StateVersion } from "@berth/claims";
+import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
+import { reasonOf } from "@berth/model/reason-of";
+import type { BasePorts } from "./ports.ts";
+import type { RecordStore } from "./record-store.ts";
+import { isComplete, type StateRecord } from "./state-record.ts";
+import { run, sleep, type Task } from "./task.ts";
+
+interface WantedRecord {
+  readonly guest: GuestId;
+  readonly held?: StateVersion;
+}
+
+/** What a release without state records sends in their place. */
+interface DefinitionNotice extends Pick<StateRecord, "guest" | "uuid" | "epoch" | "xml"> {
+  readonly kind: "definition";
+}
+
+/** Sent between hosts, so its field names are fixed. */
+export type RecordNotice =
+  | { readonly kind: "state-record"; readonly record: StateRecord }
+  | { readonly kind: "state-want"; readonly guests: readonly WantedRecord[] }
+  | DefinitionNotice
+  | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
+
+export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log"> {
+  readonly records: Pick<RecordStore, "get" | "offer">;
+  /** Whether a member, which may be this host, runs guests. */
+  isHypervisor(host: HostId): boolean;
+  reachablePeers(): readonly HostId[];
+  /** A notice may be lost. @returns false if the peer's release does not know this kind of notice */
+  send(to: HostId, notice: RecordNotice): boolean;
+  /** A number from 0 up to but excluding 1. */
+  random(): number;
+  /** The guests that policy promises and that run on the fleet's hosts. */
+  promisedGuests(): readonly GuestId[];
+  isPromised(guest: GuestId): boolean;
+  /** Whether policy names the guest without defining it. */
+  needsDefinition(guest: GuestId): boolean;
+  /** The guests that any host advertises as claimed, now or in the past. */
+  claimedGuests(): readonly GuestId[];
+  recordChanged(guest: GuestId): void;
+}
+
+/** Interval for requesting missed records. A notice can be lost with its connection and is not resent otherwise. */
+export const exchangeTickMs = 30_000;
+const requestMax = 500;
+/** Characters sent to a host between pauses: a quarter of its send queue, which drops the oldest when full. */
+const batchChars = 256 * 1024;
+const batchPauseMs = 100;
+
+export class RecordExchange {
+  readonly #ports: ExchangePorts;
+  readonly #queued = new Map<HostId, Set<GuestId>>();
+
+  constructor(ports: ExchangePorts) {
+    this.#ports = ports;
+  }
+
+  publish(record: StateRecord): void {
+    for (const host of this.#ports.reachablePeers()) this.#send(host, record);
+  }
+
+  request(guests: readonly GuestId[] = this.#wanted()): void {
+    for (const host of this.#ports.reachablePeers()) this.#requestFrom(host, guests);
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#requestFrom(host, this.#wanted());
+  }
+
+  onNotice(from: HostId, notice: RecordNotice): void {
+    if (notice.kind === "state-record") run(this.#receive(from, notice.record));
+    else if (notice.kind === "definition") this.#receiveDefinition(from, notice);
+    else this.#respond(from, notice.kind === "state-want" ? notice.guests : notice.guests.map((guest) => ({ guest })));
+  }
+
+  /** Requests newer records from each guest's owner, or from any peer if the owner is unreachable. */
+  tick(): void {
+    const ports = this.#ports;
+    const peers = ports.reachablePeers();
+    const any = peers[Math.floor(ports.random() * peers.length)];
+    const others = this.#wanted().filter((guest) => ports.guest(guest)?.owned !== true);
+    const sources = others.map((guest) => peers.find((host) => host === ports.guest(guest)?.claim?.owner) ?? any);
+    for (const host of peers)
+      this.#requestFrom(
+        host,
+        others.filter((_, index) => sources[index] === host),
+      );
+  }
+
+  /** Returns the guests whose records this host should have. A witness has no policy, so it uses its peers' adverts. */
+  #wanted(): readonly GuestId[] {
+    return this.#isHypervisor ? this.#ports.promisedGuests() : [...new Set(this.#ports.claimedGuests())];
+  }
+
+  get #isHypervisor(): boolean {
+    return this.#ports.isHypervisor(this.#ports.self);
+  }
+
+  #requestFrom(host: HostId, guests: readonly GuestId[]): void {
+    const ports = this.#ports;
+    for (let first = 0; first < guests.length; first += requestMax) {
+      const batch = guests.slice(first, first + requestMax);
+      const held = batch.map((guest) => {
+        const record = ports.records.get(guest);
+        // Omitting `held` requests the whole record, including firmware state that the local copy lacks.
+        if (record === undefined || (!isComplete(record) && this.#isHypervisor)) return { guest };
+        return { guest, held: { epoch: record.epoch, serial: record.serial, host: record.host } };
+      });
+      if (ports.send(host, { kind: "state-want", guests: held })) continue;
+      const open = batch.filter((guest) => ports.needsDefinition(guest));
+      if (open.length > 0) ports.send(host, { kind: "definition-want", guests: open });
+    }
+  }
+
+  #respond(to: HostId, requested: readonly WantedRecord[]): void {
+    const running = this.#queued.get(to);
+    const queue = running ?? new Set<GuestId>();
+    for (const { guest, held } of requested) {
+      const record = this.#ports.records.get(guest);
+      if (record !== undefined && (held === undefined || compareStateVersions(record, held) > 0)) queue.add(guest);
+    }
+    if (running !== undefined) return;
+    this.#queued.set(to, queue);
+    run(this.#drain(to, queue));
+  }
+
+  *#drain(to: HostId, queue: Set<GuestId>): Task {
+    let chars = 0;
+    // The iteration also visits guests that are added to the set meanwhile.
+    for (const guest of queue) {
+      queue.delete(guest);
+      const record = this.#ports.records.get(guest);
+      chars += record === undefined ? 0 : JSON.stringify(this.#send(to, record)).length;
+      if (chars < batchChars) continue;
+      chars = 0;
+      yield* sleep(this.#ports, batchPauseMs);
+    }
+    this.#queued.delete(to);
+  }
+
+  /** @returns the record as it was sent */
+  #send(to: HostId, stored: StateRecord & { readonly applied?: boolean }): StateRecord {
+    const ports = this.#ports;
+    const { applied: _, ...whole } = stored;
+    const record = ports.isHypervisor(to)
+      ? whole
+      : { ...whole, firmware: whole.firmware.map(({ files: _, ...place }) => place) };
+    const { guest, uuid, epoch, xml } = record;
+    if (!ports.send(to, { kind: "state-record", record }) && ports.needsDefinition(guest))
+      ports.send(to, { kind: "definition", guest, uuid, epoch, xml });
+    return record;
+  }
+
+  #receiveDefinition(from: HostId, { guest, uuid, epoch, xml }: DefinitionNotice): void {
+    const held = this.#ports.records.get(guest);
+    const claim = this.#ports.guest(guest)?.claim;
+    // Within an epoch only the owner's copy is known to be the newest.
+    const isChange = held?.epoch === epoch && held.xml !== xml && claim?.owner === from && claim.epoch === epoch;
+    if (!this.#ports.needsDefinition(guest) || (held !== undefined && held.epoch >= epoch && !isChange)) return;
+    const serial = held?.serial ?? 0;
+    const version = { epoch, serial: isChange ? serial + 1 : serial, host: from };
+    run(this.#receive(from, { ...version, guest, uuid, xml, disks: [], firmware: [] }));
+  }
+
+  *#receive(from: HostId, record: StateRecord): Task {
+    const ports = this.#ports;
+    const { guest } = record;
+    const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
+    // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
+    if (this.#isHypervisor && !ports.isPromised(guest)) return;
+    if (!defines(record))
+      return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);
+    try {
+      if (yield* ports.records.offer({ ...record, applied: false })) ports.recordChanged(guest);
+    } catch (error) {
+      logProblem(reasonOf(error));
+    }
+  }
+}
+
+function defines({ xml, guest, uuid }: StateRecord): boolean {
+  const parse = parseXml(xml);
+  if (!parse.ok || parse.root.name !== "domain") return false;
+  const [name, stated] = [descend(parse.root, "name"), descend(parse.root, "uuid")];
+  return name !== undefined && textOf(name) === guest && stated !== undefined && normalUuid(textOf(stated)) === uuid;
+}

@@ -1,0 +1,94 @@
+/** Builds the content of a state record from a guest's definitions and from what this host finds on its storage. */
+import type { GuestId } from "@berth/claims";
+import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import type { DiskFingerprint, FoundDisk } from "../disks.ts";
+import type { DiskPorts } from "../ports.ts";
+import type { RecordStore } from "../record-store.ts";
+import { isSameValue } from "../same-value.ts";
+import type { RecordedDisk, RecordedFirmware, StateRecord } from "../state-record.ts";
+import type { Task } from "../task.ts";
+
+export interface DescribePorts extends Pick<DiskPorts, "inspectDisks" | "readFirmware"> {
+  readonly records: Pick<RecordStore, "get">;
+  /** False for embedded and test guests, which write no data. */
+  hasMemory(guest: GuestId): boolean;
+  /** The policy text that was last applied to a domain, and the definition that it produced. */
+  appliedPolicy(uuid: string): { readonly stated: string; readonly applied: string } | undefined;
+  ownAddresses(): readonly string[];
+}
+
+export interface Definitions {
+  readonly inactive: string;
+  /** Undefined if the guest is off. */
+  readonly active: string | undefined;
+}
+
+export type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
+
+export interface Description {
+  readonly content: Content;
+  /** The firmware state that a running guest may change. */
+  readonly changing: readonly RecordedFirmware[];
+  /** Whether the storage of a disk did not respond. */
+  readonly isIncomplete: boolean;
+}
+
+export function* describe(ports: DescribePorts, guest: GuestId, { inactive, active }: Definitions): Task<Description> {
+  const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
+  const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
+  // A snapshot may be missing from the inactive definition, temporarily or permanently.
+  const merged = live === undefined ? defined : onOverlays(defined, live);
+  const sourcesOf = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
+  const xml = isSameValue(sourcesOf(merged), sourcesOf(defined)) ? inactive : writeXml(merged);
+  const applied = ports.appliedPolicy(uuid);
+  const inForce = applied && { stated: applied.stated, ...(applied.applied !== xml && { applied: applied.applied }) };
+  const base = { guest, uuid, xml, ...(inForce && { policy: inForce }) };
+  if (!ports.hasMemory(guest))
+    return { content: { ...base, disks: [], firmware: [] }, changing: [], isIncomplete: false };
+  const held = ports.records.get(guest);
+  const { disks, isIncomplete } =
+    live === undefined
+      ? { disks: held?.disks ?? [], isIncomplete: false }
+      : yield* inspect(ports, live, held?.applied ? held.disks : []);
+  const before = held?.firmware ?? [];
+  const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
+  const read = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
+  // libvirt removes the source's copy after a migration, before the destination has recorded its own.
+  const gone = before.filter(
+    ({ path }) => firmwareAt.some((at) => at.path === path) && !read.some((at) => at.path === path),
+  );
+  const addresses = disks.some(({ source }) => source.type === "network") && {
+    addresses: ports.ownAddresses().slice(0, 64),
+  };
+  const content = { ...base, disks, firmware: [...read, ...gone], ...addresses };
+  return { content, changing: live === undefined ? [] : read, isIncomplete };
+}
+
+/** A disk that cannot be inspected keeps its previous fingerprint. */
+function* inspect(
+  ports: DescribePorts,
+  live: XmlElement,
+  before: readonly RecordedDisk[],
+): Task<{ readonly disks: readonly RecordedDisk[]; readonly isIncomplete: boolean }> {
+  const written = writtenDisks(live);
+  const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
+  const disks = written.map((disk, index) => {
+    const { status, ...found } = inspected[index] as FoundDisk;
+    const earlier = before.find(({ source }) => source.place === disk.source.place);
+    // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
+    const unseen: DiskFingerprint = earlier ?? { shared: found.shared, ids: [] };
+    const { shared, ids, inode } = status.is === "present" || status.is === "denied" ? found : unseen;
+    return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
+  });
+  return { disks, isIncomplete: inspected.some(({ status }) => status.is === "unknown") };
+}
+
+function locationOf({ kind, path, isDirectory }: RecordedFirmware) {
+  return { kind, path, isDirectory };
+}
+
+function rootOf(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (!parse.ok) throw new Error("its definition cannot be parsed");
+  return parse.root;
+}

@@ -1,0 +1,15 @@
+import { type Configuration, type GuestId, Replicas } from "@berth/claims";
+import type { BasePorts } from "./ports.ts";
+import type { RecordStore } from "./record-store.ts";
+
+export interface ReplicaSources extends Pick<BasePorts, "self" | "guest"> {
+  standing(): { readonly config: Configuration; readonly leaseRemainingMs: number };
+  readonly records: Pick<RecordStore, "get">;
+}
+
+/** Returns a snapshot of the guest's replica state, valid until the task next waits. */
+export function replicasOf(sources: ReplicaSources, guest: GuestId): Replicas {
+  const { config, leaseRemainingMs } = sources.standing();
+  const [view, held] = [sources.guest(guest), sources.records.get(guest)];
+  return new Replicas({ self: sources.self, config, hasLease: leaseRemainingMs > 0, view, held });
+}
