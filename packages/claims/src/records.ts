@@ -82,7 +82,8 @@ export type DurableRecord =
    * ignore this record but would evacuate the host for that one.
    */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
-  | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
+  /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */
+  | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }
   /** Releases up to 0.2.0+500fbbe ignore this record. */
   | { readonly kind: "stops"; readonly value: readonly StopOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }

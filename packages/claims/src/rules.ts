@@ -279,6 +279,8 @@ export const productionRules = Object.freeze({
     hold === undefined || host === null || host === hold.owner,
   /** Berth neither starts nor stops a held guest. */
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
+  /** An unknown hold that is no newer than an evicted one has ended, whatever a returning host believes. */
+  isEvictedHold: (serial: number, evicted: number): boolean => serial <= evicted,
   /** A stop overrides policy. */
   obeysStop: (): boolean => true,
   /** Every majority has a voter that knows of a confirmed stop, so a host that missed the stop cannot win the guest. */

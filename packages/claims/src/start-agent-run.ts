@@ -48,7 +48,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const isWiped = before === undefined && (earlierFeed?.guests.length ?? 0) > 0;
   const identity = nextIdentity(rules, before, isWiped ? { ...event, bootId: noBoot } : event);
   outbox.persist({ kind: "identity", value: identity });
-  const holds = new HoldOrders({ outbox }, durable, now);
+  const holds = new HoldOrders({ rules, outbox }, durable, now);
   // Anything beyond an ordinary lease in the previous run's deadline came from a hold, and can be shortened.
   const validUntil = earlierFeed && earlier(earlierFeed.deadline, after(now, config.profile.fenceMs));
   const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });

@@ -1,10 +1,12 @@
 /**
  * The hold orders that this host knows. Safety does not depend on them: see `long-lease.ts`.
  *
- * An ended order is kept, because a host that was switched off meanwhile would otherwise bring it back.
+ * An ended order is kept, because a host that was switched off meanwhile would otherwise bring it back. Once it is
+ * evicted, the highest evicted serial stands in for it: an unknown order that is no newer has ended.
  */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
+import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import {
@@ -31,19 +33,24 @@ export function ordersText(orders: readonly HoldOrder[]): string {
 
 export class HoldOrders {
   readonly #outbox: Outbox;
+  readonly #rules: Rules;
   #orders = new Map<HoldSubject, TrackedOrder>();
+  /** The highest serial of an ended order that was evicted; -1 if none was. */
+  #evicted: number;
   #persistedMs: number;
   #version = 0;
   readonly stops: StopOrders;
   /** When (boot time) the next hold ends or the remaining times are next persisted. */
   nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(deps: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+  constructor(deps: { readonly rules: Rules; readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
     this.#outbox = deps.outbox;
+    this.#rules = deps.rules;
     this.#persistedMs = now.bootMs;
     this.stops = new StopOrders(deps, durable, now);
-    for (const order of durable.find((r) => r.kind === "holds")?.value ?? [])
-      this.#orders.set(order.subject, toTracked(order, now));
+    const stored = durable.find((r) => r.kind === "holds");
+    this.#evicted = stored?.evicted ?? -1;
+    for (const order of stored?.value ?? []) this.#orders.set(order.subject, toTracked(order, now));
     this.#schedule();
   }
 
@@ -97,12 +104,25 @@ export class HoldOrders {
     }));
   }
 
+  /** Numbers the order above all known ones, so that no host takes it for an evicted one if this clock is slow. */
   order(order: HoldOrder, now: Now): void {
-    this.merge([{ ...order, serial: Math.max(order.serial, (this.#orders.get(order.subject)?.serial ?? 0) + 1) }], now);
+    const highest = Math.max(0, ...[...this.#orders.values()].map(({ serial }) => serial));
+    this.merge([{ ...order, serial: Math.max(order.serial, highest + 1) }], now);
+  }
+
+  /** Returns the ends of the holds that their sender believes to be in force, and that were evicted here. */
+  endsOf(orders: readonly HoldOrder[]): readonly HoldOrder[] {
+    const stale = orders.filter((order) => order.remainingMs > 0 && this.#isEvicted(order));
+    return stale.map(({ subject, serial }) => ({ subject, serial, remainingMs: 0 }));
+  }
+
+  #isEvicted({ subject, serial }: HoldOrder): boolean {
+    return !this.#orders.has(subject) && this.#rules.isEvictedHold(serial, this.#evicted);
   }
 
   merge(orders: readonly HoldOrder[], now: Now): void {
     const updates = orders
+      .filter((order) => !this.#isEvicted(order))
       .map((order) => toTracked(order, now))
       .filter((received) => replaces(received, this.#orders.get(received.subject)));
     if (updates.length > 0) this.#change(updates, now);
@@ -127,10 +147,15 @@ export class HoldOrders {
     const fitting = new Set(inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax));
     const remembered = [...inForce.filter((order) => fitting.has(order)), ...ended.slice(0, holdsMax)];
     this.#orders = new Map(remembered.map((order) => [order.subject, order]));
+    this.#evicted = Math.max(this.#evicted, ended[holdsMax]?.serial ?? -1);
     for (const order of updates)
       if (before.has(order.subject) || this.#orders.has(order.subject))
         this.#onChanged(order, before.get(order.subject), now);
-    this.#outbox.persist({ kind: "holds", value: this.list(now) });
+    this.#outbox.persist({
+      kind: "holds",
+      value: this.list(now),
+      ...(this.#evicted >= 0 && { evicted: this.#evicted }),
+    });
     this.#persistedMs = now.bootMs;
     this.#schedule();
   }

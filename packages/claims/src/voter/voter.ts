@@ -114,8 +114,9 @@ export class Voter {
       }
       case "hold": {
         const granted = onHold(this.#deps, config, from, request, now);
-        const orders = { orders: state.holds.list(now), ...state.holds.stops.field(now) };
-        return { ...header, kind: "hold-reply", attempt: request.attempt, granted, ...orders };
+        const orders = [...state.holds.list(now), ...state.holds.endsOf(request.orders)];
+        const stops = state.holds.stops.field(now);
+        return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;

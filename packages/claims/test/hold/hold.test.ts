@@ -1,6 +1,10 @@
 /** Covers what the simulator's scenarios omit: the hold orders themselves, and operator commands during a hold. */
 import { expect, test } from "vitest";
+import { type HoldSubject, holdsMax } from "../../src/hold/hold-messages.ts";
+import { HoldOrders } from "../../src/hold/hold-orders.ts";
 import type { OperatorCommand } from "../../src/index.ts";
+import { Outbox } from "../../src/outbox.ts";
+import { productionRules, type Rules } from "../../src/testing.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
@@ -76,4 +80,50 @@ test("the quorum is not reset while a survivor may have a long lease", () => {
   fleet.powerOff("h2");
   expect(reset(["h2", "h3"])).toBe(2);
   fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+});
+
+/** h3 is off while a hold is ended, and while so many other holds end that nobody remembers it. */
+function endedAndEvicted(rules: Partial<Rules> = {}) {
+  const fleet = new SmallFleet({ hosts, rules, guests: [promised("g")] });
+  const hold = (host: string, subject: HoldSubject, forMs: number, stamp = fleet.nowMs) => {
+    fleet.deliver(host, { kind: "operator", command: { kind: "hold", subject, forMs, stamp } });
+    fleet.advance(50);
+  };
+  fleet.advance(10_000);
+  hold("h1", "guest/old", 3_600_000);
+  hold("h1", "guest/kept", 3_600_000);
+  fleet.advance(3_000);
+  fleet.powerOff("h3");
+  hold("h1", "guest/old", 0);
+  for (let at = 0; at < holdsMax + 5; at += 1) hold("h1", `guest/other-${at}`, 0);
+  fleet.advance(3_000);
+  for (const host of ["h1", "h2"]) fleet.startAgent(host);
+  fleet.powerOn("h3");
+  fleet.advance(10_000);
+  const inForce = () => hosts.map((host) => fleet.view(host)?.holds?.orders.map(({ subject }) => subject));
+  return { fleet, hold, inForce };
+}
+
+test("a host that was off does not bring back a hold whose end the others have evicted", () => {
+  expect(endedAndEvicted().inForce()).toEqual(hosts.map(() => ["guest/kept"]));
+  expect(endedAndEvicted({ isEvictedHold: () => false }).inForce()[0]).toContain("guest/old");
+});
+
+test("a hold from a host with a slow clock is not mistaken for an evicted one", () => {
+  const { fleet, hold, inForce } = endedAndEvicted();
+  hold("h3", "guest/new", 60_000, 1);
+  fleet.advance(3_000);
+  expect(inForce()).toEqual(hosts.map(() => ["guest/new", "guest/kept"]));
+});
+
+test("only an unknown hold at or below the highest evicted serial is answered with its end", () => {
+  const now = { bootMs: 0, monoMs: 0 };
+  const order = (name: string, serial: number, remainingMs = 1_000) =>
+    ({ subject: `guest/${name}`, serial, remainingMs }) as const;
+  const deps = { rules: productionRules, outbox: new Outbox({ rules: productionRules }) };
+  const holds = new HoldOrders(deps, [{ kind: "holds", value: [order("known", 3)], evicted: 7 }], now);
+  const received = [order("known", 3), order("at", 7), order("above", 8), order("ended", 5, 0)];
+  expect(holds.endsOf(received)).toEqual([order("at", 7, 0)]);
+  holds.merge(received, now);
+  expect(holds.list(now)).toEqual([order("above", 8), order("known", 3)]);
 });

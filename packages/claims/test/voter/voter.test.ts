@@ -37,7 +37,7 @@ class OneVoter {
         self: "v1",
         life: ++this.#runNumber,
         durable,
-        holds: new HoldOrders({ outbox: this.outbox }, durable, this.now),
+        holds: new HoldOrders({ rules: productionRules, outbox: this.outbox }, durable, this.now),
       },
       this.now,
     );
