@@ -82,6 +82,14 @@ export type DurableRecord =
    * ignore this record but would evacuate the host for that one.
    */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
+  /**
+   * The guests that were shut down here to stay off, each with the epoch of its claim. Releases up to 0.2.0+e1c7737
+   * ignore this record.
+   */
+  | {
+      readonly kind: "last-runs";
+      readonly value: { readonly version: 1; readonly guests: readonly (readonly [GuestId, number])[] };
+    }
   /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }
   /** Releases up to 0.2.0+500fbbe ignore this record. */

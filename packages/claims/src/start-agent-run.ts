@@ -11,6 +11,7 @@ import { ClaimPace } from "./guests/claim-pace.ts";
 import type { LocalState } from "./guests/context.ts";
 import { storedDrain } from "./guests/drain-terms.ts";
 import { GuestController } from "./guests/guest-controller.ts";
+import { storedLastRuns } from "./guests/last-runs.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
 import { LongLease } from "./hold/long-lease.ts";
 import { RestartGrace } from "./hold/restart-grace.ts";
@@ -143,6 +144,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,
     bootId: event.bootId,
     ...storedDrain(event),
+    lastRuns: storedLastRuns(event.durable),
     offeredTerms: undefined,
     deadManTimes,
     deadManSeenMs: Number.NEGATIVE_INFINITY,

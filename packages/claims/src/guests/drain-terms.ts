@@ -7,6 +7,7 @@ import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import type { ControllerContext, LocalState } from "./context.ts";
+import { lastRanHere } from "./last-runs.ts";
 import type { GuestState } from "./state.ts";
 
 /** The terms of a drain that an older release stored. */
@@ -94,8 +95,9 @@ export function isClosed({ draining, cordon }: LocalState): boolean {
 }
 
 export function setCordon(context: ControllerContext, isOn: boolean): void {
-  const owned = [...context.all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
-  storeCordon(context, isOn ? [...(context.here.cordon ?? []), ...owned] : undefined);
+  const isOwn = ({ claim, guest }: GuestState) => claim.is === "owned" || lastRanHere(context, guest);
+  const own = [...context.all.values()].filter(isOwn).map(({ guest }) => guest);
+  storeCordon(context, isOn ? [...(context.here.cordon ?? []), ...own] : undefined);
 }
 
 /**

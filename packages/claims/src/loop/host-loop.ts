@@ -52,6 +52,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none"
   draining: "none",
   holds: "none",
   cordon: "none",
+  "last-runs": "none",
   stops: "none",
   "voter-register": "none",
   "voter-holds": "none",

@@ -104,3 +104,48 @@ test("an operator can still take a guest over on a cordoned host", () => {
   command(other, { kind: "claim", guest: "g" });
   expect(after(10_000)).toEqual([other]);
 });
+
+const stopOrder = (forMs?: number): OperatorCommand => ({
+  kind: "stop",
+  guest: "g",
+  by: "ann",
+  stamp: 1,
+  ...(forMs !== undefined && { forMs }),
+});
+
+test("a cordon keeps a guest that was stopped on its host before, also across a reboot", () => {
+  const { fleet, owner, other, command, reboot, after } = settled();
+  command(other, stopOrder());
+  reboot(owner);
+  fleet.advance(15_000);
+  for (const host of [owner, other]) command(host, { kind: "cordon" });
+  command(other, stopOrder(0));
+  expect(after(20_000)).toEqual([owner]);
+  expect(fleet.machine(other).store.get("cordon")?.value).toEqual([]);
+});
+
+test("a cordon does not keep a stopped guest that has run on another host since", () => {
+  const { fleet, owner, other, command, after } = settled();
+  command(other, stopOrder());
+  command(owner, { kind: "drain" });
+  command(other, stopOrder(0));
+  expect(after(15_000)).toEqual([other]);
+  command(other, stopOrder());
+  command(owner, { kind: "undrain" });
+  command(owner, { kind: "cordon" });
+  fleet.powerOff(other);
+  command(owner, stopOrder(0));
+  expect(after(30_000)).toEqual([]);
+});
+
+test("a cordon keeps every guest that policy has shut down on its host", () => {
+  const names = ["a", "b"];
+  const fleet = new SmallFleet({ hosts: ["h1"], guests: names.map((name) => promised(name)) });
+  fleet.advance(15_000);
+  fleet.setPolicy(names.map((name) => promised(name, { wanted: "down" })));
+  fleet.advance(5_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "cordon" } });
+  fleet.setPolicy(names.map((name) => promised(name)));
+  fleet.advance(15_000);
+  expect(names.flatMap((name) => fleet.running(name))).toEqual(["h1", "h1"]);
+});
