@@ -197,6 +197,8 @@ export const productionRules = Object.freeze({
   listensAtStartMs: (freshMs: number): number => freshMs,
   /** In gossip mode, no host claims a guest that an outage may merely have paused on its owner. */
   sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
+  /** In gossip mode, a copy that has run yields only to a report that was confirmed after the conflict was seen. */
+  yieldsToReport: (isConfirmed: boolean): boolean => isConfirmed,
 
   replicas: replicaRules,
 

@@ -117,6 +117,12 @@ export class Gossip {
     this.#publish(key, body);
   }
 
+  /** Publishes an unchanged advert under a new version. */
+  republish(key: string): void {
+    const body = this.store.get(this.#self, key)?.body;
+    if (body !== undefined && body !== null) this.#publish(key, body);
+  }
+
   #publish(key: string, body: HostAdvert | GuestAdvert | null): void {
     this.#seq += 1;
     const entry: GossipEntry = { origin: this.#self, life: this.#runNumber, seq: this.#seq, key, body };

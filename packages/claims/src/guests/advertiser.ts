@@ -3,9 +3,10 @@ import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
+import { Answers } from "./confirmations.ts";
 import type { ControllerContext } from "./context.ts";
 import { DuplicateWatch } from "./duplicates.ts";
-import { guestKey } from "./state.ts";
+import { guestKey, isActive } from "./state.ts";
 
 export class Advertiser {
   readonly #context: ControllerContext;
@@ -13,10 +14,12 @@ export class Advertiser {
   readonly #runNumbers = new Map<HostId, number>();
   readonly #policies = new Map<HostId, string | undefined>();
   readonly #duplicates: DuplicateWatch;
+  readonly #answers: Answers;
 
   constructor(context: ControllerContext) {
     this.#context = context;
     this.#duplicates = new DuplicateWatch(context);
+    this.#answers = new Answers(context);
   }
 
   changed(guest: GuestId): void {
@@ -34,10 +37,12 @@ export class Advertiser {
       const g = all.get(guest);
       if (g === undefined) continue;
       gossip.advertise(guestKey(guest), guestAdvert(this.#context, g), now);
+      this.#answers.consider(guest);
       if (g.observed !== undefined) this.#duplicates.check(g.observed.uuid, guest, now);
     }
     this.#toAdvertise.clear();
-    if (hostChanged) gossip.advertise("host", hostAdvert(this.#context, now), now);
+    if (this.#answers.update(now) || hostChanged)
+      gossip.advertise("host", hostAdvert(this.#context, now, this.#answers.current), now);
   }
 
   receive(updates: readonly GossipEntry[], now: Now): void {
@@ -47,14 +52,21 @@ export class Advertiser {
           this.#context.startupBarrier.onHost(entry.origin, entry.body.leased, now);
         this.#onPeerPolicy(entry.origin, hostTags(entry.body).policy, now);
         this.#onHostAdvert(entry);
+        if ((hostTags(entry.body).answers?.size ?? 0) > 0) this.#touchRivalsOf(entry.origin);
         continue;
       }
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);
       const g = this.#context.all.get(guest);
       if (g !== undefined && learnFromGossip(this.#context, g, entry, now)) this.changed(guest);
       if (g !== undefined) this.#context.touch(g);
+      this.#answers.consider(guest);
       if (entry.body !== null) this.#duplicates.check(entry.body.uuid, guest, now);
     }
+  }
+
+  #touchRivalsOf(host: HostId): void {
+    const { all, gossip } = this.#context;
+    for (const g of all.values()) if (isActive(g) && gossip.store.guest(g.guest).has(host)) this.#context.touch(g);
   }
 
   /** Extends the wait for the remaining hosts each time another host receives this host's policy. */

@@ -1,7 +1,7 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
-import { cordonTags, encodeTags } from "../placement/host-tags.ts";
+import { answerTags, cordonTags, encodeTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
@@ -71,7 +71,7 @@ function claimToAdvertise(context: ControllerContext, g: GuestState): ClaimValue
   return advertised === undefined || advertised.owner !== known.owner ? known : undefined;
 }
 
-export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
+export function hostAdvert(context: ControllerContext, now: Now, answers: readonly string[] = []): HostAdvert {
   const { here, holder } = context;
   return {
     kind: "host",
@@ -83,6 +83,7 @@ export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
     hypervisor: here.hypervisor && here.hypervisorUp,
     matches: [
       ...(here.cordon === undefined ? [] : cordonTags(here.draining)),
+      ...answerTags(answers),
       ...encodeTags(here.memoryForGuestsKib, here.policy, here.prefers),
       ...here.matches,
     ].slice(0, matchesMax),

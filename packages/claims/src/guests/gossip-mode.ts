@@ -2,7 +2,7 @@
  * Gossip mode: a guest always runs if a matching host is alive, without voting. A host that knows of no copy and is
  * chosen by the plan advertises a claim, waits for competing claims, and starts the guest. During a partition each side
  * may run a copy, which status reports. Afterwards every host sorts the known copies in the same order, and all but the
- * first are stopped.
+ * first are stopped once it has confirmed its report (`confirmations.ts`).
  */
 
 import { holdReason } from "../hold/held-guests.ts";
@@ -13,6 +13,7 @@ import type { HostId, PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { setClaim } from "./claim-change.ts";
+import { askRivals, hasConfirmed, runsOlderRelease } from "./confirmations.ts";
 import { type ControllerContext, deadManAlive, memoryLeftKib } from "./context.ts";
 import { freshMs, isFresh } from "./copies.ts";
 import { cordonBlocksClaim, drainBlocksClaim } from "./drain-terms.ts";
@@ -21,13 +22,13 @@ import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { delayProposal, endClaimRequest } from "./state/candidacy.ts";
 import { free, ownedClaim } from "./state/claim.ts";
-import { endCondition, noteCondition } from "./state/conditions.ts";
+import { endCondition } from "./state/conditions.ts";
 import { forgetKnownClaim, learnClaim, restartClaimWait } from "./state/known-claim.ts";
 import { setPhase } from "./state/phase.ts";
 import { noteVacant } from "./state/vacancy.ts";
 import { type GuestState, guestKey, isActive, isUnknown } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
-import { type Copy, survivor } from "./survivor-order.ts";
+import { advertisedCopy, type Copy, compareCopies, survivor } from "./survivor-order.ts";
 
 /** How long a claim is advertised before the guest starts, so that a competing claim can arrive. */
 const bidMs = 500;
@@ -46,16 +47,21 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     evaluateAbsence(context, g, promise, others, now);
     return;
   }
-  const mayRun = g.observed?.state === "running" || !context.here.observedOnce;
-  const rivals = mayRun ? others.filter(({ host }) => isAlive(context, g, host)) : others;
-  const winner = survivor(g.guest, promise.keep, [...rivals, ownCopy(context, g, promise)]);
-  if (winner !== undefined && winner.host !== context.self) {
-    if (!awaitsUpdate(context, g, winner.host, now)) yieldTo(context, g, winner.host, now);
+  const own = ownCopy(context, g, promise);
+  const rivals = others.filter((copy) => compareCopies(g.guest, promise.keep, copy, own) < 0);
+  if (rivals.length === 0) endCondition(g, "outrankedSinceMs");
+  const winner = survivor(g.guest, promise.keep, confirmedRivals(context, g, rivals, now));
+  if (winner !== undefined) {
+    yieldTo(context, g, winner.host, now);
     return;
   }
-  endCondition(g, "outrankedSinceMs");
   if (isSuperseded(context, g)) {
     yieldTo(context, g, g.known?.owner ?? "", now);
+    return;
+  }
+  if (rivals[0] !== undefined && awaitsAnswer(context, g, promise, now)) {
+    setPhase(g, "claiming", `waiting for ${rivals[0].host} to confirm its copy`);
+    context.wakeGuest(g, now.bootMs + pollMs);
     return;
   }
   if (g.claim.is === "adopting" && now.bootMs < g.claim.untilMs) {
@@ -127,14 +133,47 @@ function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise
   return !isEntitled(context, promise, now) || now.bootMs < context.startupBarrier.lastLeaseMs + updateMs;
 }
 
-/** A returning host is reachable before its adverts are current, and the copy that it advertised may be long gone. */
-function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
-  const isRecent = now.bootMs - (context.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
-  if (g.observed?.state !== "running" || isRecent) return false;
-  const untilMs = noteCondition(g, "outrankedSinceMs", now) + updateMs;
-  if (now.bootMs >= untilMs) return false;
-  context.wakeGuest(g, untilMs);
-  return true;
+/** Returns the outranking copies that this one must yield to now. */
+function confirmedRivals(
+  context: ControllerContext,
+  g: GuestState,
+  rivals: readonly Copy[],
+  now: Now,
+): readonly Copy[] {
+  if (rivals.length === 0 || !context.here.observedOnce) return [];
+  const state = g.observed?.state;
+  const hasMemory = state === "running" || (state === "paused" && g.hasRun && g.claim.is === "owned");
+  if (!hasMemory) return rivals;
+  const askedMs = askRivals(context, g, now);
+  return rivals.filter(({ host }) =>
+    runsOlderRelease(context, host)
+      ? state === "paused" || seemsCurrent(context, g, host, askedMs, now)
+      : context.rules.yieldsToReport(hasConfirmed(context, g, host)),
+  );
+}
+
+/**
+ * Whether the next step must wait while a report is unconfirmed. A claim would raise this copy's epoch and could make
+ * it win, and a paused copy is stale if the report is true.
+ */
+function awaitsAnswer(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  if (g.claim.is !== "owned") return true;
+  return g.observed?.state === "paused" && promise.wanted === "running" && isEntitled(context, promise, now);
+}
+
+/**
+ * Judges the report of an older release, which confirms nothing, by arrival times. A dead host's last advert looks new
+ * when a peer relays it, so a second contact is required, which must also be newer than this host's claim. A returning
+ * host is reachable before its adverts are current, so it gets time to update them.
+ */
+function seemsCurrent(context: ControllerContext, g: GuestState, host: HostId, askedMs: number, now: Now): boolean {
+  const { gossip, startupBarrier, self } = context;
+  const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
+  if ((gossip.lastSeenMs(host) ?? 0) <= Math.max(startupBarrier.firstSeenMs(host), claimedMs)) return false;
+  const isRecent = now.bootMs - (gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
+  if (isRecent || now.bootMs >= askedMs + updateMs) return true;
+  context.wakeGuest(g, askedMs + updateMs);
+  return false;
 }
 
 /** If another host has run the guest since this copy was paused, its memory is stale and must not be resumed. */
@@ -191,26 +230,14 @@ function yieldTo(context: ControllerContext, g: GuestState, host: string, now: N
   restartClaimWait(g, now);
 }
 
-/** A copy that is only claimed or is paused counts as not started, so a running copy never yields to it. */
 function otherCopies(context: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
-    if (host === context.self || (advert.owner !== host && advert.state !== "running")) continue;
-    if (!isFresh(context, host, now) || isOutdatedClaim(context, host, advert)) continue;
-    const startedAtMs = advert.state === "running" ? advert.startedAtMs : Number.POSITIVE_INFINITY;
-    copies.push({ host, holdsClaim: false, classMatch: advert.classMatch, startedAtMs, epoch: advert.epoch });
+    if (host === context.self || !isFresh(context, host, now) || isOutdatedClaim(context, host, advert)) continue;
+    const copy = advertisedCopy(host, advert);
+    if (copy !== undefined) copies.push(copy);
   }
   return copies;
-}
-
-/**
- * Whether a host has shown that it is alive. To a newly started agent, a dead host's last advert looks new when a peer
- * relays it, so a second contact is required. That contact must also be newer than this host's claim, which may have
- * been a failover from that host.
- */
-function isAlive({ gossip, startupBarrier, self }: ControllerContext, g: GuestState, host: HostId): boolean {
-  const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
-  return (gossip.lastSeenMs(host) ?? 0) > Math.max(startupBarrier.firstSeenMs(host), claimedMs);
 }
 
 /** A claim of an earlier incarnation without a running copy: its host no longer owns the guest. */

@@ -2,6 +2,7 @@
  * Chooses which of several copies survives. The order is total and uses only immutable fields, so every host that sees
  * the same copies picks the same one at any time.
  */
+import type { GuestAdvert } from "../messages.ts";
 import { rendezvousScore } from "../placement/rendezvous.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 
@@ -13,6 +14,16 @@ export interface Copy {
   /** The advertised start time; infinity for a copy that has not started. */
   readonly startedAtMs: number;
   readonly epoch: number;
+}
+
+/**
+ * The copy that an advert reports in gossip mode, if any. One that is only claimed or is paused counts as not started,
+ * so that it is not the longest running.
+ */
+export function advertisedCopy(host: HostId, advert: GuestAdvert): Copy | undefined {
+  if (advert.owner !== host && advert.state !== "running") return undefined;
+  const startedAtMs = advert.state === "running" ? advert.startedAtMs : Number.POSITIVE_INFINITY;
+  return { host, holdsClaim: false, classMatch: advert.classMatch, startedAtMs, epoch: advert.epoch };
 }
 
 /** Negative if `a` outranks `b`. Compares claim, class, `keep`, rendezvous score and peer id, in that order. */

@@ -1,5 +1,5 @@
 /**
- * Tags that a host advertises for placement. The released advert format has no field for them, so they are sent among
+ * Tags that a host advertises about itself. The released advert format has no field for them, so they are sent among
  * the placement keys, with a `~` prefix that no class has. Older hosts relay them as keys that match no guest.
  */
 import type { HostAdvert } from "../messages.ts";
@@ -11,12 +11,20 @@ export interface HostTags {
   readonly capacityKib: number | undefined;
   /** A fingerprint of the guests that the host's policy wants. Empty without a policy; undefined if not advertised. */
   readonly policy: string | undefined;
+  /** The host's answers about duplicate guests (`guests/confirmations.ts`); undefined if its release gives none. */
+  readonly answers: ReadonlySet<string> | undefined;
 }
 
 const cache = new WeakMap<HostAdvert, HostTags>();
 
 export function encodeTags(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
+}
+
+const answersTag = "~answers";
+
+export function answerTags(answers: readonly string[]): readonly string[] {
+  return [answersTag, ...answers.map((answer) => `~answer=${answer}`)];
 }
 
 const [cordonTag, drainTag] = ["~cordoned", "~draining"];
@@ -49,6 +57,7 @@ export function hostTags(advert: HostAdvert): HostTags {
     prefers: new Set(values("~prefer=")),
     capacityKib: capacityKib >= 0 ? capacityKib : undefined,
     policy: values("~policy=")[0],
+    answers: advert.matches.includes(answersTag) ? new Set(values("~answer=")) : undefined,
   };
   cache.set(advert, tags);
   return tags;

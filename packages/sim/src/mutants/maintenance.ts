@@ -42,6 +42,14 @@ export const maintenanceMutants: readonly Mutant[] = [
     "gossip-mode-outage",
   ),
   scenarioMutant(
+    "yields-unconfirmed",
+    "in gossip mode the only copy yields to the last report of a dead host",
+    { yieldsToReport: () => true },
+    "gossip-mode-owner-dies-in-packet-loss",
+    "gossip-mode-report-of-a-dead-host",
+    "gossip-mode-paused-copy-and-a-dead-host",
+  ),
+  scenarioMutant(
     "failed-move-is-vouched-for",
     "the owner confirms the destination's copy however the migration ended",
     { vouchesForCopy: () => true },
