@@ -55,6 +55,7 @@ class Draft {
   #timing: Timing = "steady";
   #seed = 1;
   #memoryGib = 64;
+  #blocksDatagrams = false;
   #settings: NonNullable<FleetSpec["settings"]> = {};
   #guests: GuestSpec[] = [];
   #faults: Fault[] = [];
@@ -96,6 +97,9 @@ class Draft {
       case "gib":
         this.#memoryGib = tokens.number();
         break;
+      case "tcp-only":
+        this.#blocksDatagrams = true;
+        break;
       case "power-up-wait":
         this.#settings = { ...this.#settings, powerUpWaitMs: tokens.timeMs() };
         break;
@@ -131,6 +135,7 @@ class Draft {
       spares: this.#spares,
       voters,
       memoryGib: this.#memoryGib,
+      blocksDatagrams: this.#blocksDatagrams,
       settings: this.#settings,
       guests: this.#guests,
       rho: this.#timing === "steady" ? 0 : rho,

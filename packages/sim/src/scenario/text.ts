@@ -255,7 +255,12 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
       host,
       ...(!w.done && { endsMs: w.take("ends") ? 0 : w.forMs() }),
     })),
-  "planned-restart": (w) => ({ kind: "planned-restart", host: w.node(), forMs: w.forMs(), graceMs: 60_000 }),
+  "planned-restart": (w) => ({
+    kind: "planned-restart",
+    host: w.node(),
+    forMs: w.forMs(),
+    graceMs: w.take("grace") ? w.timeMs() : 60_000,
+  }),
   reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
   "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),
   "confirm-dead": (w) => ({ kind: "confirm-dead", host: w.node() }),
