@@ -20,6 +20,7 @@ export interface FleetResult {
 }
 
 const sliceMs = 10_000;
+const lockedOutMs = 120_000;
 /** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
 
@@ -33,7 +34,15 @@ function runUntil(world: World, untilMs: number): void {
   }
 }
 
+/** A copy that the storage has locked out is retried for two minutes before the guest restarts (docs/failures.md). */
+function awaitLockedOutCopies(world: World): void {
+  const processes = world.machines.flatMap(({ hypervisor }) => [...hypervisor.processes.values()]);
+  if (processes.some(({ refusedSinceMs }) => refusedSinceMs !== undefined))
+    runUntil(world, world.queue.nowMs + lockedOutMs);
+}
+
 function firstViolation(world: World, missingNow: () => string[], code: ViolationCode): Violation | undefined {
+  if (world.oracle.violations.length === 0 && missingNow().length > 0) awaitLockedOutCopies(world);
   const [seen] = world.oracle.violations;
   const missing = seen === undefined ? missingNow() : [];
   return missing.length > 0 ? { code, atMs: world.queue.nowMs, text: missing.join("; ") } : seen;
