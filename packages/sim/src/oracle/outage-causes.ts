@@ -56,7 +56,7 @@ const allowed: Causes = {
 /** Exceptions to the third guarantee that the first guarantee makes necessary. */
 const exceptions: Causes = {
   // The host was fenced by a majority, or by a minority while it had no quorum for D_A. The fence came from an
-  // operator, or from a host that may run one of its guests.
+  // operator, from a host that may run one of its guests, or from a newer incarnation of its clone.
   "fenced host": ({ machine, host, oracle }) => {
     const { claims } = oracle.fleet.oracle;
     const inc = incarnationOf(machine);

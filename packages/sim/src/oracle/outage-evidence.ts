@@ -14,7 +14,7 @@ export interface HostHistory {
   impairedMs: number;
   /** The latest incarnation that a voter had fenced while the host was without a quorum for D_A. */
   minorityFencedInc: number;
-  /** The latest incarnation that was fenced by an operator, or by a host that may run one of this host's guests. */
+  /** The latest incarnation that was fenced by an operator, a clone, or a host that may run one of its guests. */
   contestedInc: number;
   readonly claimed: Set<string>;
   /** Guests that no other host was ready for when this host's drain was requested. */

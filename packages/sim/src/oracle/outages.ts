@@ -145,6 +145,7 @@ export class OutageOracle implements OutageEvidence {
     if (message.kind === "accept")
       for (const { guest, value } of message.values)
         if (value.owner === from.identity) this.host(from).claimed.add(guest);
+    if (message.kind === "renew") this.#contestTwins(from, message.inc);
     if (message.kind !== "fence") return;
     const { instructions, promptMs } = this.host(from);
     const mayRun = (guest: string): boolean =>
@@ -156,6 +157,16 @@ export class OutageOracle implements OutageEvidence {
       const guests = [...target.claimed, ...machine.hypervisor.processes.keys()];
       const isWanted = guests.some((guest) => this.namesOf(guest).some(mayRun));
       if (isWanted || message.confirmedBy !== undefined) target.contestedInc = message.inc;
+    }
+  }
+
+  /** A voter that admits an incarnation fences the older ones, even if another machine with that identity has one. */
+  #contestTwins(from: Machine, inc: number): void {
+    if (this.fleet.clones.length === 0) return;
+    for (const twin of this.fleet.machines) {
+      if (twin === from || twin.identity !== from.identity) continue;
+      const host = this.host(twin);
+      host.contestedInc = Math.max(host.contestedInc, inc - 1);
     }
   }
 
