@@ -70,6 +70,8 @@ export class Oracle {
   #machines: readonly Machine[];
   #facts: ReadonlyMap<string, GuestFacts>;
   #chosenAtMs = new Map<string, number>();
+  /** The exemptions that last until the host claims the copy. A sleep of the host does not end them. */
+  #unclaimed = new WeakMap<GuestProcess, Exemption>();
   #deadlineChecks = new Set<number>();
   #onDeadline = (machine: Machine): void => {
     this.#deadlineChecks.delete(machine.node);
@@ -167,6 +169,8 @@ export class Oracle {
     }
     const exemption = this.#exemptionOf(machine, process, isPreexisting);
     const copy = this.executions.began(machine.node, process, exemption);
+    if (exemption === "gossip" || exemption === "before-the-fleet") this.#unclaimed.set(process, exemption);
+    else if (exemption !== "wake-up") this.#unclaimed.delete(process);
     this.#mayWrite(copy);
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
@@ -189,7 +193,14 @@ export class Oracle {
     if (isPreexisting) return "before-the-fleet";
     if (machine.waking || process.resumedAtWake) return "wake-up";
     if (process.isManual && !this.#rightful(machine, process.guest)) return "hand";
-    return this.#facts.get(process.guest)?.gossip === true ? "gossip" : undefined;
+    return this.#isGossipOn(machine, process.guest) ? "gossip" : undefined;
+  }
+
+  /** A host stays in gossip mode until its agent has read the change. */
+  #isGossipOn(machine: Machine, guest: string): boolean {
+    const [promise] = this.outages.host(machine).instructions.promises(guest, this.#queue.nowMs);
+    const isBehind = machine.policyReceivedMs === Number.POSITIVE_INFINITY;
+    return this.#facts.get(guest)?.gossip === true || (isBehind && promise?.mode === "gossip");
   }
 
   #rightful(machine: Machine, guest: string): boolean {
@@ -238,6 +249,10 @@ export class Oracle {
     if (from !== undefined && from !== to) this.outages.changedOwner(guest, from);
     if (from !== undefined && from !== null && to !== null && from !== to && this.#facts.has(guest)) {
       this.takeovers.push({ atMs: this.#queue.nowMs, guest, from, to });
+    }
+    for (const machine of this.#machines) {
+      const process = machine.hypervisor.processes.get(guest);
+      if (process !== undefined && this.#owns(machine, guest)) this.#unclaimed.delete(process);
     }
     for (const copy of [...this.executions.copiesOf(guest)]) {
       const machine = this.#machines[copy.node];
@@ -308,6 +323,12 @@ export class Oracle {
     const machine = this.#machines[copy.node];
     if (machine !== undefined && copy.process.isManual && !this.#rightful(machine, copy.process.guest)) {
       copy.exemption = "hand";
+      return;
+    }
+    const before = this.#unclaimed.get(copy.process);
+    if (machine !== undefined && before !== undefined) {
+      copy.exemption = before;
+      this.#checkDeadline(machine);
       return;
     }
     this.#endExemption(copy);
