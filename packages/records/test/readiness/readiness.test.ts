@@ -1,0 +1,239 @@
+import type { GuestView, HostEvent, StartObstacle } from "@berth/claims";
+import { describe, expect, it } from "vitest";
+import { Readiness } from "../../src/readiness/readiness.ts";
+import { sleep } from "../../src/task.ts";
+import { startingHost } from "../start/starting-host.ts";
+
+/** The readiness of h2, after the first check of guests that h1 owns. A check takes `world.checkMs`. */
+function readyHost(guests = ["db1", "web"], lacking: readonly string[] = []) {
+  const host = startingHost();
+  const world = {
+    guests,
+    obstacles: new Map<string, StartObstacle>(lacking.map((guest) => [guest, noBridge(guest)])),
+    owners: new Map<string, string>(),
+    active: [] as string[],
+    peers: ["h1"],
+    responds: true,
+    checkMs: 0,
+  };
+  const [fed, published, checks] = [[] as HostEvent[], [] as (readonly StartObstacle[])[], [] as string[]];
+  const readiness = new Readiness({
+    ...host.timers,
+    self: "h2",
+    guest: (guest) => ({ claim: { owner: world.owners.get(guest) ?? "h1" } }) as GuestView,
+    handle: (event) => fed.push(event),
+    candidates: () => world.guests,
+    activeGuests: () => new Set(world.active),
+    connectedPeers: () => new Set(world.peers),
+    maxNoticeLength: 1_000,
+    publish: (obstacles) => published.push(obstacles),
+    check: {
+      *run(checked, report) {
+        checks.push(`${checked} at ${host.timers.nowMs() - beganMs}`);
+        const verdicts = new Map(world.responds ? checked.map((guest) => [guest, world.obstacles.get(guest)]) : []);
+        if (world.checkMs > 0) yield* sleep(host.timers, world.checkMs);
+        report(checked, verdicts);
+      },
+    },
+  });
+  const beganMs = 1_000_000;
+  host.advance(beganMs);
+  readiness.onGuestsChanged();
+  host.advance(0);
+  checks.length = 0;
+  /** Returns the checks since the last call. */
+  const checksWithin = (seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) {
+      readiness.tick();
+      host.advance(1_000);
+    }
+    return checks.splice(0);
+  };
+  return { ...host, starting: host.world, world, readiness, fed, published, checksWithin };
+}
+
+const noBridge = (guest: string): StartObstacle => ({ guest, why: "no bridge" });
+const unchecked = (guest: string): StartObstacle => ({ guest, why: "not checked yet", kind: "unchecked" });
+
+describe("the report", () => {
+  it("blocks a new guest until its first check, and goes to the peers and the protocol", () => {
+    const { published, fed } = readyHost(["db1", "web"], ["db1"]);
+    expect(published).toEqual([[unchecked("db1"), unchecked("web")], [noBridge("db1")]]);
+    expect(fed.filter(({ kind }) => kind === "readiness")).toEqual(
+      published.map((obstacles) => ({ kind: "readiness", host: "h2", obstacles })),
+    );
+  });
+
+  it("is repeated only when a reason or its kind changes", () => {
+    const { published, world, readiness, checksWithin } = readyHost(["db1"], ["db1"]);
+    published.length = 0;
+    const changes = [
+      { ...noBridge("db1"), kind: "unknown" },
+      { guest: "db1", why: "other", kind: "unknown" },
+    ] as const;
+    for (const obstacle of [noBridge("db1"), ...changes]) {
+      world.obstacles.set("db1", obstacle);
+      readiness.onGuestsChanged();
+      checksWithin(10);
+    }
+    expect(published).toEqual(changes.map((obstacle) => [obstacle]));
+  });
+
+  it("drops a guest that leaves policy, even during its check", () => {
+    const { published, world, readiness, checksWithin, advance } = readyHost(["db1", "web"], ["db1"]);
+    world.checkMs = 500;
+    readiness.request(["db1"], 0);
+    advance(1);
+    world.guests = ["web"];
+    readiness.onGuestsChanged();
+    readiness.request(["db1"]);
+    expect([checksWithin(20), published.at(-1)]).toEqual([["db1 at 0"], []]);
+  });
+
+  it("is shortened for the peers, but not for the protocol", () => {
+    const { published, world, readiness, finish, fed } = readyHost(["db1"]);
+    world.obstacles.set("db1", { guest: "db1", why: "x".repeat(1_000) });
+    finish(readiness.refresh("db1"));
+    expect(published.at(-1)?.[0]?.why).toHaveLength(300);
+    expect(fed.at(-1)).toMatchObject({ obstacles: [world.obstacles.get("db1")] });
+  });
+
+  it.each([
+    [undefined, "no bridge"],
+    ["unknown", "no bridge"],
+    ["local-data", "store lost"],
+  ] as const)("prefers a lost store only to an obstacle that a migration overcomes (%s)", (kind, why) => {
+    const { readiness, world, finish, published } = readyHost();
+    world.obstacles.set("db1", { ...noBridge("db1"), ...(kind && { kind }) });
+    finish(readiness.refresh("db1"));
+    readiness.onStoreObstacles(["db1", "web", "other"].map((guest) => ({ guest, why: "store lost" })));
+    expect(published.at(-1)?.map((each) => each.why)).toEqual([why, "store lost"]);
+    expect(readiness.obstacleOn("h2", "db1")?.why).toBe(why);
+  });
+
+  it("ends when the agent stops", () => {
+    const { readiness, world, published, advance, checksWithin } = readyHost();
+    Object.assign(world, { checkMs: 500 }).obstacles.set("db1", noBridge("db1"));
+    readiness.request(["db1"], 0);
+    advance(1);
+    readiness.request(["web"]);
+    published.length = 0;
+    readiness.stop();
+    readiness.onStoreObstacles([noBridge("web")]);
+    expect([checksWithin(40), published]).toEqual([["db1 at 0"], []]);
+  });
+});
+
+describe("a guest is checked", () => {
+  it("every 30 s, and less often in a large fleet", () => {
+    expect(readyHost().checksWithin(61)).toEqual(["db1,web at 30100", "db1,web at 60100"]);
+    const large = readyHost(
+      Array.from({ length: 100 }, (_, index) => `${index}`),
+      ["7"],
+    );
+    large.checksWithin(81);
+    const later = large.checksWithin(40).map((check) => check.replace(/^0,.*,99/, "all"));
+    expect(later).toEqual(["7 at 110100", "all at 120100"]);
+  });
+
+  it("at once when it is added, without postponing the others", () => {
+    const { checksWithin, world, readiness } = readyHost(["db1"]);
+    checksWithin(10);
+    world.guests = ["db1", "web"];
+    readiness.onGuestsChanged();
+    expect(checksWithin(21)).toEqual(["web at 10000", "db1,web at 30100"]);
+  });
+
+  it("every 5 s during the first minute of an obstacle, and while its owner is gone", () => {
+    const { checksWithin, world } = readyHost(["db1"], ["db1"]);
+    expect(checksWithin(11)).toEqual(["db1 at 100", "db1 at 5100", "db1 at 10100"]);
+    checksWithin(40);
+    expect(checksWithin(29)).toEqual(["db1 at 55100", "db1 at 60100"]);
+    world.peers = [];
+    expect(checksWithin(6)).toEqual(["db1 at 80100", "db1 at 85100"]);
+  });
+
+  it("every 5 s while the hypervisor does not respond, and keeps its last result", () => {
+    const { checksWithin, world, readiness } = readyHost(["db1"]);
+    world.responds = false;
+    readiness.request();
+    expect([checksWithin(6), readiness.obstacleOn("h2", "db1")]).toEqual([["db1 at 100", "db1 at 5100"], undefined]);
+    world.responds = true;
+    expect(checksWithin(20)).toEqual(["db1 at 10100"]);
+  });
+
+  it("when it starts or stops here", () => {
+    const { checksWithin, world } = readyHost();
+    world.active = ["db1"];
+    expect(checksWithin(2)).toEqual(["db1 at 100"]);
+    world.active = [];
+    expect(checksWithin(2)).toEqual(["db1 at 2100"]);
+  });
+
+  it("when its owner is lost, or its store returns", () => {
+    const { checksWithin, world, readiness } = readyHost();
+    world.owners.set("web", "h3");
+    readiness.onPeerDown("h3");
+    readiness.onStoreObstacles([noBridge("db1")]);
+    expect(checksWithin(1)).toEqual(["web at 100"]);
+    readiness.onStoreObstacles([]);
+    expect(checksWithin(1)).toEqual(["db1 at 1100"]);
+  });
+
+  it("in one batch with other requests, which an urgent one ends", () => {
+    const { checksWithin, readiness, advance } = readyHost();
+    readiness.request(["db1"]);
+    advance(60);
+    readiness.request(["web"]);
+    advance(60);
+    readiness.request(["db1"]);
+    readiness.request(["web"], 0);
+    advance(60);
+    readiness.request(["db1"]);
+    expect(checksWithin(1)).toEqual(["db1,web at 100", "db1,web at 120", "db1 at 280"]);
+  });
+
+  it("again if it was requested during its check, but never twice at once", () => {
+    const { checksWithin, readiness, advance, world } = readyHost();
+    world.checkMs = 500;
+    readiness.request(["db1"]);
+    advance(450);
+    readiness.request(["db1"]);
+    expect(checksWithin(2)).toEqual(["db1 at 100", "db1 at 700"]);
+  });
+
+  it("for a migration, which waits at most 2 s, and only for a guest that may run here", () => {
+    const { checksWithin, readiness, finish, world, timers } = readyHost();
+    const beganMs = timers.nowMs();
+    world.checkMs = 5_000;
+    for (const guest of ["other", "db1"]) finish(readiness.refresh(guest));
+    expect([checksWithin(0), timers.nowMs() - beganMs]).toEqual([["db1 at 0"], 2_000]);
+  });
+});
+
+describe("a peer's report", () => {
+  const reported = () => {
+    const host = readyHost([]);
+    for (const peer of ["h1", "h3"]) host.readiness.onReport(peer, [noBridge("web"), noBridge("db1")]);
+    return host;
+  };
+
+  it("goes to the protocol, and outlasts a reconnection", () => {
+    const { readiness, fed } = reported();
+    readiness.onPeerUp("h1", true);
+    readiness.onPeerUp("h4", false);
+    expect(fed).toMatchObject(["h1", "h3"].map((host) => ({ host, obstacles: { length: 2 } })));
+    expect([readiness.obstacleOn("h1", "db1"), readiness.hasReported("h1")]).toEqual([noBridge("db1"), true]);
+    expect(readiness.obstacleOn("h2", "db1")).toBeUndefined();
+  });
+
+  it.each([
+    ["returns with an older release", (readiness: Readiness) => readiness.onPeerUp("h1", false)],
+    ["leaves the fleet", (readiness: Readiness) => readiness.onMembersChanged(new Set(["h2", "h3"]))],
+  ])("is withdrawn when the peer %s", (_, change) => {
+    const { readiness, fed } = reported();
+    change(readiness);
+    expect(fed.slice(2)).toEqual([{ kind: "readiness", host: "h1", obstacles: [] }]);
+    expect(["h1", "h3"].map((host) => readiness.hasReported(host))).toEqual([false, true]);
+  });
+});

@@ -1,0 +1,183 @@
+import { describe, expect, it } from "vitest";
+import { Refusal } from "../../src/refusal.ts";
+import { disk, tpm } from "./fixtures.ts";
+import { definition, missing, onDisk, present, startingHost } from "./starting-host.ts";
+
+const newer = { epoch: 1, serial: 2, host: "h1" };
+const copied = tpm({ files: { permall: "keys" } });
+
+it("restores firmware state and definition, then applies policy, then starts", () => {
+  const { start, seen, world, timers } = startingHost(onDisk({ firmware: [copied] }));
+  start(onDisk());
+  expect(seen.steps).toEqual(["install /tpm", "define /vm/db", "converge", "start /vm/db"]);
+  expect([world.records.get("db1")?.applied, seen.requests, timers.nowMs()]).toEqual([true, [], 0]);
+  expect([seen.acquired, seen.guarded]).toEqual([["/vm/db", "/vm/db"], seen.acquired]);
+});
+
+it("leaves a guest that never ran to policy, and a managed guest to its cloud", () => {
+  const [first, managed] = [startingHost(), startingHost(onDisk())];
+  managed.world.isManaged = true;
+  first.start();
+  managed.start(newer);
+  expect([first.seen.steps, managed.seen.steps]).toEqual([["converge", "start "], ["start "]]);
+});
+
+it("changes nothing if the data is elsewhere", () => {
+  const { start, seen, world } = startingHost(onDisk({ firmware: [copied] }));
+  world.files.set("/vm/db", present("old copy"));
+  expect(start).toThrow(Refusal);
+  expect(seen.steps).toEqual([]);
+});
+
+it("consumes a waiver only once the start is recorded", () => {
+  const { start, check, sequence, finish, seen } = startingHost(onDisk());
+  check.accept("db1", "ann", false);
+  start();
+  expect(check.waiver("db1")).toBeDefined();
+  finish(sequence.onStarted("db1"));
+  expect([seen.steps.at(-1), check.waiver("db1")]).toEqual(["record", undefined]);
+});
+
+describe("the definition", () => {
+  it("stays as it is on the host that has applied the record, and is the one that is checked", () => {
+    const { start, seen, world } = startingHost(onDisk({ applied: true }));
+    world.defined = definition("/vm/replaced");
+    world.files.clear();
+    start();
+    expect([seen.steps, seen.acquired[0]]).toEqual([["converge", "start /vm/replaced"], "/vm/replaced"]);
+  });
+
+  it.each([
+    [true, undefined],
+    [false, definition("/vm/outdated")],
+  ])("is restored if it is gone or older (applied: %s)", (applied, defined) => {
+    const { start, seen, world } = startingHost(onDisk({ applied }));
+    world.defined = defined;
+    start();
+    expect(seen.steps.at(-1)).toBe("start /vm/db");
+  });
+
+  it.each([
+    [undefined, undefined],
+    [{ stated: "policy" }, { stated: "policy", applied: definition("/vm/db") }],
+    [
+      { stated: "policy", applied: "earlier" },
+      { stated: "policy", applied: "earlier" },
+    ],
+  ])("is restored with the policy that produced it (%j)", (policy, expected) => {
+    const { start, seen } = startingHost(onDisk(policy && { policy }));
+    start();
+    expect(seen.appliedPolicies).toEqual([expected]);
+  });
+
+  it("is restored although the state disk is full", () => {
+    const { start, world } = startingHost(onDisk());
+    world.isStateDiskFull = true;
+    start();
+    expect(world.records.get("db1")?.applied).toBe(true);
+  });
+
+  it.each([
+    { here: missing, needsDefinition: false, isRestored: false },
+    { here: missing, needsDefinition: true, isRestored: true },
+    { here: present("old copy"), needsDefinition: false, isRestored: true },
+  ])("yields to policy's if a waived start lacks the recorded disks (%j)", ({ here, needsDefinition, isRestored }) => {
+    const { start, seen, world } = startingHost(onDisk());
+    Object.assign(world, { isDisposable: true, needsDefinition }).files.set("/vm/db", here);
+    start();
+    expect(seen.steps.includes("define /vm/db")).toBe(isRestored);
+  });
+
+  it("is restored without a waiver if only a detached disk is missing", () => {
+    const { start, seen } = startingHost(onDisk({ disks: [disk("/vm/db"), disk("/vm/detached")] }));
+    start();
+    expect(seen.steps).toContain("define /vm/db");
+  });
+});
+
+describe("firmware state", () => {
+  it("is not installed over its original, which may be newer", () => {
+    const { start, seen, world } = startingHost(onDisk({ firmware: [copied] }));
+    world.files.set("/tpm", present("t"));
+    start();
+    expect(seen.installed).toEqual([]);
+  });
+
+  it.each([
+    [{ ...missing, readOnlyDirectory: "/" }, "cannot be restored until / is in ReadWritePaths"],
+    [present("other", true), "can be found only on h1"],
+    [{ ...missing, ids: ["t"], shared: true }, "can be found only on h1"],
+  ])("is never installed into a read-only directory or onto shared storage (%j)", (here, why) => {
+    const { start, seen, world } = startingHost(onDisk({ firmware: [copied] }));
+    world.files.set("/tpm", here);
+    expect(start).toThrow(why);
+    world.isDisposable = true;
+    start();
+    expect(seen.installed).toEqual([]);
+  });
+});
+
+describe("a record that is not here", () => {
+  it("is requested, and used as soon as it arrives", () => {
+    const { start, seen, world, timers } = startingHost(onDisk({ applied: true }));
+    world.defined = definition("/vm/db");
+    timers.after(90, () => world.records.set("db1", onDisk({ ...newer, xml: definition("/vm/db", "/vm/added") })));
+    start(newer);
+    expect([seen.requests, seen.steps.at(-1), timers.nowMs()]).toEqual([["db1"], "start /vm/db,/vm/added", 100]);
+  });
+
+  it("keeps the guest off after a second, without acquiring its disks", () => {
+    const { start, seen, timers } = startingHost(onDisk());
+    expect(() => start(newer)).toThrow("its last state was recorded on h1, and that record has not reached this host");
+    expect([seen.steps, seen.acquired, timers.nowMs()]).toEqual([[], [], 1_000]);
+  });
+
+  it("is checked too if it arrives during the check", () => {
+    const { start, world } = startingHost(onDisk());
+    const moved = onDisk({ ...newer, disks: [disk("/vm/db", { ids: ["b"] })] });
+    world.onInspect = () => void world.records.set("db1", moved);
+    expect(start).toThrow("is not the disk that it last wrote");
+  });
+});
+
+it("fails if a disk cannot be acquired, unless a waived start does not use that disk", () => {
+  const { start, seen, world } = startingHost(onDisk());
+  world.files.clear();
+  world.unacquirable.add("/vm/db");
+  expect(start).toThrow("/vm/db cannot be acquired");
+  Object.assign(world, { isDisposable: true, defined: definition("/vm/fresh") });
+  start();
+  expect(seen.steps).toEqual(["converge", "start /vm/fresh"]);
+});
+
+describe("an unrecorded overlay", () => {
+  const overlaid = (...overlays: string[]) => {
+    const host = startingHost(onDisk());
+    host.world.overlays.set("/vm/db", overlays);
+    return host;
+  };
+
+  it("keeps the guest off, unless its hypervisor has no real disks", () => {
+    const { start, world } = overlaid("/vm/top");
+    expect(start).toThrow("below a newer overlay");
+    world.runsLocally = false;
+    expect(start).not.toThrow();
+  });
+
+  it.each([
+    [false, "start /vm/db"],
+    [true, "start /vm/topmost"],
+  ])("is followed to the top of its chain only if the operator says so (%s)", (usesOverlay, last) => {
+    const { start, world, check, seen } = overlaid("/vm/top");
+    world.overlays.set("/vm/top", ["/vm/topmost"]);
+    check.accept("db1", "ann", usesOverlay);
+    start();
+    expect(seen.steps.at(-1)).toBe(last);
+  });
+
+  it("is not chosen among several", () => {
+    const { start, check } = overlaid("/vm/one", "/vm/other");
+    check.accept("db1", "ann", true);
+    expect(start).toThrow(/\/vm\/one on its disk vda and .*; set the correct one with `virsh edit db1`$/);
+  });
+});

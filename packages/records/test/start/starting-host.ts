@@ -1,0 +1,132 @@
+import type { StateVersion } from "@berth/claims";
+import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
+import type { LogEntry } from "../../src/ports.ts";
+import { type Acquire, StartCheck } from "../../src/start/start-check.ts";
+import { StartSequence } from "../../src/start/start-sequence.ts";
+import type { RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
+import { immediately } from "../../src/task.ts";
+import { disksOf } from "../../src/written-disks.ts";
+import { disk, record } from "./fixtures.ts";
+import { virtualTime } from "./virtual-time.ts";
+
+export const present = (id: string, shared = false): FoundDisk => ({ status: { is: "present" }, shared, ids: [id] });
+export const missing: FoundDisk = { status: { is: "missing" }, shared: false, ids: [] };
+export const silent: FoundDisk = { status: { is: "unknown", why: "no response" }, shared: true, ids: [] };
+
+/** The disks are vda, vdb and so on. */
+export function definition(...paths: readonly string[]): string {
+  const disks = paths.map(
+    (path, index) => `<disk type='file'><source file='${path}'/><target dev='vd${"abc"[index]}'/></disk>`,
+  );
+  return `<domain><name>db1</name><devices>${disks.join("")}</devices></domain>`;
+}
+
+/** h1's record of db1, whose disk /vm/db has the id `a`. */
+export const onDisk = (change: Partial<StoredRecord> = {}) =>
+  record({ xml: definition("/vm/db"), disks: [disk("/vm/db")], ...change });
+
+const placesOf = (xml = "") => disksOf(xml).map(({ source }) => source.place);
+
+/** The start check and start sequence of h2, which has the disk /vm/db. `steps` lists what they change. */
+export function startingHost(first?: StoredRecord) {
+  const time = virtualTime();
+  const world = {
+    records: new Map(first === undefined ? [] : [[first.guest, first]]),
+    files: new Map<string, FoundFirmware>([["/vm/db", present("a")]]),
+    /** Null if the storage does not respond. */
+    overlays: new Map<string, readonly string[] | null>(),
+    unacquirable: new Set<string>(),
+    defined: undefined as string | undefined,
+    stated: undefined as string | undefined,
+    uuid: undefined as string | undefined,
+    isDisposable: false,
+    isManaged: false,
+    needsDefinition: false,
+    runsLocally: true,
+    isStateDiskFull: false,
+    onInspect: () => {},
+    onConverge: () => {},
+  };
+  const seen = {
+    steps: [] as string[],
+    logs: [] as LogEntry[],
+    requests: [] as string[],
+    accepted: [] as string[],
+    acquired: [] as string[],
+    guarded: [] as string[],
+    installed: [] as RecordedFirmware[],
+    appliedPolicies: [] as unknown[],
+    inspections: 0,
+  };
+  const step = (text: string) => immediately(() => void seen.steps.push(text));
+  const inspect = (paths: readonly string[]) =>
+    immediately(() => {
+      seen.inspections += 1;
+      world.onInspect();
+      return paths.map((path) => ({ path, inode: "1", ...(world.files.get(path) ?? missing) }));
+    });
+  const acquire: Acquire = (xml) =>
+    immediately(() => {
+      const failing = placesOf(xml).find((place) => world.unacquirable.has(place));
+      if (failing !== undefined) throw new Error(`${failing} cannot be acquired`);
+      seen.acquired.push(...placesOf(xml));
+    });
+  const check = new StartCheck({
+    ...time.timers,
+    self: "h2",
+    log: (entry) => seen.logs.push(entry),
+    records: {
+      get: (guest) => world.records.get(guest),
+      places: (except) =>
+        [...world.records.values()].flatMap(({ guest, xml }) => (guest === except ? [] : placesOf(xml))),
+    },
+    recordExchange: { request: (guests) => seen.requests.push(...guests) },
+    inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
+    inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
+    promisedUuid: () => world.uuid,
+    isDisposable: () => world.isDisposable,
+    newerOverlays: (path, known) =>
+      immediately(() => {
+        const found = world.overlays.get(path);
+        return found === null ? undefined : (found ?? []).filter((overlay) => !known.has(overlay));
+      }),
+    onAccepted: (guest) => seen.accepted.push(guest),
+  });
+  const sequence = new StartSequence({
+    startCheck: check,
+    records: {
+      markApplied: (applied) => world.records.set(applied.guest, { ...applied, applied: true }),
+    },
+    recorder: { recordStart: () => step("record") },
+    diskAccess: { use: (_guest, _purpose, work) => work(acquire) },
+    replicas: {
+      guard: (_guest, unguarded) => (xml) => {
+        seen.guarded.push(...placesOf(xml));
+        return unguarded(xml);
+      },
+    },
+    isManaged: () => world.isManaged,
+    needsDefinition: () => world.needsDefinition,
+    runsLocally: () => world.runsLocally,
+    definitionOf: () => immediately(() => world.defined),
+    *define(_guest, xml) {
+      world.defined = xml;
+      yield* step(`define ${placesOf(xml)}`);
+    },
+    setAppliedPolicy(_uuid, policy) {
+      if (world.isStateDiskFull) throw new Error("no space left");
+      seen.appliedPolicies.push(policy);
+    },
+    *installFirmware(firmware) {
+      seen.installed.push(firmware);
+      yield* step(`install ${firmware.path}`);
+    },
+    *converge() {
+      world.onConverge();
+      yield* step("converge");
+    },
+  });
+  const start = (required?: StateVersion) =>
+    time.finish(sequence.prepare("db1", required, () => step(`start ${placesOf(world.defined)}`)));
+  return { ...time, world, seen, acquire, check, sequence, start };
+}
