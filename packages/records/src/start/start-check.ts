@@ -144,7 +144,8 @@ export class StartCheck {
   ): Task<StartVerdict> {
     const stale = yield* this.#awaitRecord(guest, required);
     const record = this.recordOf(guest);
-    if (stale !== undefined || record === undefined) return { obstacle: stale };
+    // A waived start restores an outdated record too, so it needs the facts.
+    if (record === undefined || (stale !== undefined && this.waiver(guest) === undefined)) return { obstacle: stale };
     try {
       yield* acquire(xml ?? record.xml);
     } catch (error) {
@@ -153,7 +154,7 @@ export class StartCheck {
     }
     const [gathered] = (yield* this.#gather([record])) as [StartFacts];
     const facts = xml === undefined ? gathered : { ...gathered, starting: disksOf(xml) };
-    return { obstacle: dataObstacle(facts), facts };
+    return { obstacle: stale ?? dataObstacle(facts), facts };
   }
 
   /**

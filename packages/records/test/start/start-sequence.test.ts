@@ -132,6 +132,22 @@ describe("a record that is not here", () => {
     expect([seen.steps, seen.acquired, timers.nowMs()]).toEqual([[], [], 1_000]);
   });
 
+  it("is replaced by the older one that is here if an operator accepts that, with its firmware state", () => {
+    const { start, seen, check } = startingHost(onDisk({ firmware: [copied] }));
+    check.accept("db1", "ann", false);
+    start(newer);
+    expect(seen.steps).toEqual(["install /tpm", "define /vm/db", "converge", "start /vm/db"]);
+    expect(seen.logs).toMatchObject([{ text: expect.stringContaining("has not reached this host") }]);
+  });
+
+  it("is not replaced by an older one whose disks are missing, where policy describes the guest", () => {
+    const { start, seen, check, world } = startingHost(onDisk());
+    world.files.clear();
+    check.accept("db1", "ann", false);
+    start(newer);
+    expect(seen.steps).toEqual(["converge", "start "]);
+  });
+
   it("is checked too if it arrives during the check", () => {
     const { start, world } = startingHost(onDisk());
     const moved = onDisk({ ...newer, disks: [disk("/vm/db", { ids: ["b"] })] });
