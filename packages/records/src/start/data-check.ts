@@ -2,6 +2,7 @@ import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { type FoundDisk, type FoundFirmware, isSameDisk } from "../disks.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
+import type { DiskMoves } from "./disk-moves.ts";
 import { canInstall, firmwareNames, hasOriginal } from "./firmware.ts";
 
 export interface StartFacts {
@@ -11,6 +12,8 @@ export interface StartFacts {
   readonly isForecast?: boolean;
   readonly record: StateRecord;
   readonly starting: readonly WrittenDisk[];
+  /** Set if the disks that policy moves were inspected at their new paths. */
+  readonly moves?: DiskMoves | undefined;
   /** What this host has at the paths of `record.disks` and `record.firmware`, in the same order. */
   readonly disks: readonly FoundDisk[];
   readonly firmware: readonly FoundFirmware[];
@@ -54,12 +57,22 @@ export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk
 function diskObstacle(
   disk: RecordedDisk,
   here: FoundDisk | undefined,
-  { starting, record: { host }, isOwn, isForecast }: StartFacts,
+  { starting, record: { host }, isOwn, isForecast, moves }: StartFacts,
 ): string | undefined {
   if (here === undefined || !isInUse(disk, starting)) return undefined;
   const { place } = disk.source;
   const { status } = here;
   const where = disk.shared ? `on storage that ${host} has` : `on ${host}`;
+  const moved = moves?.sources.get(place);
+  if (moved !== undefined) {
+    const subject = `policy moves its disk ${place} to ${moved.place}, which`;
+    if (status.is === "unknown") return `${subject} cannot be checked: ${status.why}`;
+    if (isForecast && here.awaitsAcquire && (disk.shared || isOwn)) return undefined;
+    if (status.is === "missing") return `${subject} is missing; the data is ${where}`;
+    // Another host may have an older policy than the record, and an old copy at the path that this policy names.
+    if (isOwn || isSameDisk(disk, here)) return undefined;
+    return `${subject} is not the disk that it last wrote; the data is ${where}`;
+  }
   if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
   // The owner could not inspect the disk either, so only its kind of storage is known.
   if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;

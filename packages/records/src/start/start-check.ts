@@ -6,9 +6,10 @@ import { guestWord } from "@berth/model";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
-import { all, sleep, type Task } from "../task.ts";
+import { all, attempt, sleep, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
+import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 
 export interface StartCheckPorts
   extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
@@ -21,6 +22,8 @@ export interface StartCheckPorts
   readonly recordExchange: { request(guests: readonly GuestId[]): void };
   /** The UUID that policy states for the guest, if any. */
   promisedUuid(guest: GuestId): string | undefined;
+  /** The definition that policy states for the guest, if any. */
+  statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
   /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
   newerOverlays(path: string, known: ReadonlySet<string>): Task<readonly string[] | undefined>;
@@ -55,6 +58,8 @@ interface Acceptance {
   readonly usesOverlay: boolean;
   readonly untilMs: number;
 }
+
+type Subject = Pick<StartFacts, "record" | "moves">;
 
 /** Lifetime of an unused permission, since the circumstances for which it was given may change. */
 const acceptanceMs = 10 * 60_000;
@@ -120,12 +125,20 @@ export class StartCheck {
   /** Serves the readiness check. Costs one child process per mount. */
   *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
-    const facts = yield* this.#gather(records);
+    const recorded = yield* this.#gather(records.map((record) => ({ record })));
+    const blocked = recorded.filter((facts) => dataObstacle({ ...facts, isForecast: true }) !== undefined);
+    const moved = yield* this.#gather(
+      blocked.flatMap(({ record }) => {
+        const moves = this.#movesOf(record, record.xml);
+        return moves === undefined ? [] : [{ record, moves }];
+      }),
+    );
+    const decisive = new Map([...blocked, ...moved].map((facts) => [facts.record.guest, facts]));
     return new Map(
-      facts.flatMap((each) => {
-        const why = dataObstacle({ ...each, isForecast: true });
-        const isUnknown = each.disks.some(({ status }) => status.is === "unknown");
-        return why === undefined ? [] : [[each.record.guest, { why, isUnknown }]];
+      [...decisive].flatMap(([guest, facts]) => {
+        const why = dataObstacle({ ...facts, isForecast: true });
+        const isUnknown = facts.disks.some(({ status }) => status.is === "unknown");
+        return why === undefined ? [] : [[guest, { why, isUnknown }]];
       }),
     );
   }
@@ -135,25 +148,24 @@ export class StartCheck {
    *
    * @param required the version that the guest's register names
    * @param xml the definition to start. @default the recorded one
+   * @param appliesPolicy whether policy is applied before the start, so that a disk may be at the path that it names
    */
   *checkData(
     guest: GuestId,
     required: StateVersion | undefined,
     xml: string | undefined,
     acquire: Acquire,
+    appliesPolicy = false,
   ): Task<StartVerdict> {
     const stale = yield* this.#awaitRecord(guest, required);
     const record = this.recordOf(guest);
     // A waived start restores an outdated record too, so it needs the facts.
     if (record === undefined || (stale !== undefined && this.waiver(guest) === undefined)) return { obstacle: stale };
-    try {
-      yield* acquire(xml ?? record.xml);
-    } catch (error) {
-      // With a waiver, the guest may start from other disks than the recorded ones.
-      if (this.waiver(guest) === undefined) throw error;
-    }
-    const [gathered] = (yield* this.#gather([record])) as [StartFacts];
-    const facts = xml === undefined ? gathered : { ...gathered, starting: disksOf(xml) };
+    const starting = xml ?? record.xml;
+    const moves = appliesPolicy ? this.#movesOf(record, starting) : undefined;
+    const recorded = yield* attempt(this.#inspect({ record }, starting, acquire));
+    const isMoved = moves !== undefined && (!recorded.ok || dataObstacle(recorded.value) !== undefined);
+    const facts = isMoved ? yield* this.#inspect({ record, moves }, starting, acquire) : unwrap(recorded);
     return { obstacle: stale ?? dataObstacle(facts), facts };
   }
 
@@ -205,21 +217,39 @@ export class StartCheck {
     return stale();
   }
 
-  *#gather(records: readonly StateRecord[]): Task<StartFacts[]> {
-    if (records.every(({ disks, firmware }) => disks.length + firmware.length === 0))
-      return records.map((record) => ({ record, starting: [], disks: [], firmware: [] }));
-    const sources = records.flatMap(({ disks }) => disks.map(({ source }) => source));
-    const places = records.flatMap(({ firmware }) => firmware);
+  #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {
+    return diskMoves(xml, policy?.stated, this.#ports.statedXml(guest));
+  }
+
+  *#inspect(subject: Subject, xml: string, acquire: Acquire): Task<StartFacts> {
+    try {
+      yield* acquire(subject.moves?.xml ?? xml);
+    } catch (error) {
+      // With a waiver, the guest may start from other disks than the recorded ones.
+      if (this.waiver(subject.record.guest) === undefined) throw error;
+    }
+    const [facts] = (yield* this.#gather([subject])) as [StartFacts];
+    return { ...facts, starting: disksOf(xml) };
+  }
+
+  *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
+    if (subjects.every(({ record }) => record.disks.length + record.firmware.length === 0))
+      return subjects.map(({ record }) => ({ record, starting: [], disks: [], firmware: [] }));
+    const sources = subjects.flatMap(({ record, moves }) =>
+      record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
+    );
+    const places = subjects.flatMap(({ record }) => record.firmware);
     const [[...disks], [...firmware]] = yield* all([
       this.#ports.inspectDisks(sources),
       this.#ports.inspectFirmware(places),
     ]);
-    return records.map((record) => {
+    return subjects.map(({ record, moves }) => {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
       return {
         record,
         starting,
+        moves,
         isOwn: record.host === versionHost(this.#ports.self),
         disks: disks.splice(0, record.disks.length),
         firmware: firmware.splice(0, record.firmware.length),

@@ -64,7 +64,7 @@ export class StartSequence {
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const own = record?.applied === true ? yield* ports.definitionOf(guest) : undefined;
-    const verdict = yield* startCheck.checkData(guest, required, own, acquire);
+    const verdict = yield* startCheck.checkData(guest, required, own, acquire, true);
     const current = startCheck.recordOf(guest);
     // Start over if a newer record arrived during the check.
     if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
@@ -72,6 +72,11 @@ export class StartSequence {
     startCheck.enforce(guest, verdict);
     if (current !== undefined) yield* this.#restore(current, verdict, own);
     yield* ports.converge(guest);
+    if (verdict.facts?.moves !== undefined) {
+      // Convergence may have left a disk where it was, as it does if the promise only warns.
+      const converged = yield* ports.definitionOf(guest);
+      startCheck.enforce(guest, yield* startCheck.checkData(guest, required, converged, acquire));
+    }
     if (ports.runsLocally(guest)) yield* this.#checkChain(guest, acquire);
   }
 

@@ -1,7 +1,9 @@
 import { describe, expect, it } from "vitest";
+import type { FoundDisk } from "../../src/disks.ts";
 import { Refusal } from "../../src/refusal.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
 import { disk, tpm } from "./fixtures.ts";
-import { definition, missing, onDisk, present, startingHost } from "./starting-host.ts";
+import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
 
 const newer = { epoch: 1, serial: 2, host: "h1" };
 const copied = tpm({ files: { permall: "keys" } });
@@ -164,6 +166,110 @@ it("fails if a disk cannot be acquired, unless a waived start does not use that 
   Object.assign(world, { isDisposable: true, defined: definition("/vm/fresh") });
   start();
   expect(seen.steps).toEqual(["converge", "start /vm/fresh"]);
+});
+
+describe("a disk whose path policy has changed", () => {
+  const moved = (here: FoundDisk, change: Partial<StoredRecord> = {}) => {
+    const host = startingHost(onDisk({ policy: { stated: definition("/vm/db") }, ...change }));
+    const { world } = host;
+    world.stated = definition("/new/db");
+    world.files = new Map([["/new/db", here]]);
+    world.onConverge = () => {
+      world.defined = world.stated;
+    };
+    const forecast = () => host.finish(host.check.dataObstacles(["db1"])).get("db1");
+    return { ...host, forecast };
+  };
+
+  it.each([
+    ["the same disk is there", present("a"), "h1"],
+    ["this host wrote it last", present("copy"), "h2"],
+  ])("is used at its new path if %s", (_, here, host) => {
+    const { start, seen, forecast } = moved(here, { host });
+    expect(forecast()).toBeUndefined();
+    start();
+    expect([seen.steps.at(-1), seen.logs]).toEqual(["start /new/db", []]);
+  });
+
+  it("is acquired at its new path if the old volume is gone", () => {
+    const { start, seen, world } = moved(present("a"));
+    world.unacquirable.add("/vm/db");
+    start();
+    expect(new Set(seen.acquired)).toEqual(new Set(["/new/db"]));
+  });
+
+  it.each([
+    [
+      present("copy"),
+      "h1",
+      "policy moves its disk /vm/db to /new/db, which is not the disk that it last wrote; the data is on h1",
+    ],
+    [missing, "h2", "policy moves its disk /vm/db to /new/db, which is missing; the data is on h2"],
+    [silent, "h2", "policy moves its disk /vm/db to /new/db, which cannot be checked: no response"],
+  ])("keeps the guest off if its data may not be there (%j on %s)", (here, host, why) => {
+    const { start, forecast } = moved(here, { host });
+    expect(forecast()).toEqual({ why, isUnknown: here === silent });
+    expect(start).toThrow(why);
+  });
+
+  it.each([
+    ["h1", true, true],
+    ["h1", false, false],
+    ["h2", false, true],
+  ])("is expected on an inactive volume that may hold it (by %s, shared: %s)", (host, shared, isExpected) => {
+    const { forecast, start } = moved(
+      { ...missing, awaitsAcquire: true },
+      { host, disks: [disk("/vm/db", { shared })] },
+    );
+    expect(forecast() === undefined).toBe(isExpected);
+    expect(start).toThrow("which is missing");
+  });
+
+  it("is not looked for at its new path while it is at its old one", () => {
+    const { start, world, forecast, seen } = moved(present("copy"));
+    world.files.set("/vm/db", present("a"));
+    start();
+    expect([forecast(), seen.steps.at(-1)]).toEqual([undefined, "start /new/db"]);
+  });
+
+  it("keeps the guest off if convergence leaves it at its old path", () => {
+    const { start, world } = moved(present("a"));
+    world.files.set("/vm/db", present("old copy"));
+    world.onConverge = () => {};
+    expect(start).toThrow("/vm/db is not the disk that it last wrote");
+  });
+
+  it("does not excuse another disk", () => {
+    const xml = definition("/vm/db", "/vm/log");
+    const { start, world } = moved(present("a"), {
+      xml,
+      policy: { stated: xml },
+      disks: [disk("/vm/db"), disk("/vm/log")],
+    });
+    world.stated = definition("/new/db", "/vm/log");
+    expect(start).toThrow("its disk /vm/log is missing");
+  });
+
+  it.each([
+    ["the recorded policy is unknown", undefined, definition("/new/db")],
+    ["a block job has moved it since", definition("/vm/first"), definition("/new/db")],
+    ["policy only swaps two disks", definition("/vm/db", "/new/db"), definition("/new/db", "/vm/db")],
+    ["policy removes it", definition("/vm/db"), definition()],
+    ["policy is invalid", definition("/vm/db"), "<domain"],
+    [
+      "policy puts an overlay on it",
+      definition("/vm/db"),
+      definition("/new/db").replace(
+        "<target",
+        "<backingStore type='file'><source file='/vm/db'/></backingStore><target",
+      ),
+    ],
+  ])("is still required at its old path if %s", (_, before, stated) => {
+    const { forecast, world } = moved(present("a"));
+    world.records.set("db1", onDisk(before === undefined ? {} : { policy: { stated: before } }));
+    world.stated = stated;
+    expect(forecast()?.why).toBe("its disk /vm/db is missing; the data is on h1");
+  });
 });
 
 describe("an unrecorded overlay", () => {

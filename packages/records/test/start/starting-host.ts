@@ -84,6 +84,7 @@ export function startingHost(first?: StoredRecord) {
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
     promisedUuid: () => world.uuid,
+    statedXml: () => world.stated,
     isDisposable: () => world.isDisposable,
     newerOverlays: (path, known) =>
       immediately(() => {

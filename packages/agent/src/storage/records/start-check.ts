@@ -23,6 +23,7 @@ export function hostStartCheck(dependencies: Dependencies): StartCheck {
       const promise = policy.promises.get(guest);
       return promise && promisedDefinition(promise).uuid;
     },
+    statedXml: (guest) => policy.promises.get(guest)?.resources.spec?.xml,
     isDisposable(guest) {
       const promise = policy.promises.get(guest);
       return promise !== undefined && guestRule(promise, agent).rule.data === "disposable";
