@@ -152,6 +152,11 @@ export type HostEvent =
       /** No other host has a current replica of one of the guest's disks. */
       readonly hasSoleReplica?: boolean;
     }
+  /** The state records that this host would start guests from. No `version` means that any record will do. */
+  | {
+      readonly kind: "records-held";
+      readonly guests: readonly { readonly guest: GuestId; readonly version: StateVersion | undefined }[];
+    }
   /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";

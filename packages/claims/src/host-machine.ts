@@ -11,7 +11,7 @@ import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
 import { buildPlacementSnapshot } from "./guests/placement-input.ts";
-import { onReadiness } from "./guests/readiness.ts";
+import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
@@ -115,6 +115,9 @@ export class HostMachine implements Host {
         return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);
+        return;
+      case "records-held":
+        onRecordsHeld(guests.context, event);
         return;
       case "readiness":
         onReadiness(guests.context, event);

@@ -81,6 +81,8 @@ export interface GuestView {
   readonly owned: boolean;
   /** For an owned guest: the record version that its claim names, and whether a majority has yet to confirm it. */
   readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
+  /** The record version that the register named when this host last read it, unless the claim has changed since. */
+  readonly requiredRecord?: StateVersion;
   /**
    * No state record exists under this claim yet, and no start in progress will write one. The agent must record the
    * paused copy as just started.

@@ -189,6 +189,8 @@ export const productionRules = Object.freeze({
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
+  /** Nor does a host take a guest from its owner without the state record that the register names. */
+  fencesWithRecord: (hasRecord: boolean): boolean => hasRecord,
   /** No running guest is stopped for a host that cannot start it. */
   stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
   /** A drain never disrupts a guest more than the operator allowed, whatever fails meanwhile. */

@@ -139,6 +139,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     hypervisor,
     hypervisorUp: hypervisor,
     obstacles: new Map(),
+    heldRecords: new Map(),
     weight: 1,
     memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,

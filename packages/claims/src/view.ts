@@ -29,6 +29,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     reason,
     owned: claim.is === "owned",
     ...(version && { record: { version, isPending: g.isVersionPending } }),
+    ...(g.knownVersion !== undefined && g.promise?.mode !== "gossip" && { requiredRecord: g.knownVersion }),
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,

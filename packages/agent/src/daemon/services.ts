@@ -169,6 +169,7 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const requirements = new HostRequirements({ ...deps, policyService });
   const check = new ReadinessCheck({
     startCheck: deps.startCheck,
+    guest: (guest) => base.ownership.guest(guest),
     replicas: { obstacles: (guests) => taskOf(() => deps.replicas.obstacles(guests)) },
     requirements,
     activeGuests: () => base.domains.activeGuests(),
@@ -244,7 +245,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("hypervisors-changed", () => readiness.request(undefined, 0));
   events.on("record-changed", (guest) => readiness.request([guest]));
   events.on("domain-changed", (guest) => readiness.request([guest]));
-  events.on("protocol-note", ({ code, guest }) => code === "ACT_FAILED" && guest && readiness.request([guest]));
+  events.on("protocol-note", (note) => readiness.onProtocolNote(note));
   events.on("store-obstacles", (obstacles) => readiness.onStoreObstacles(obstacles));
   for (const event of [
     "promised-guests-changed",

@@ -1,6 +1,6 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
 import { maxNoticeLength } from "@berth/p2p/agent-notice";
-import { Readiness } from "@berth/records/readiness/readiness";
+import { Readiness, type ReadinessPorts } from "@berth/records/readiness/readiness";
 import type { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
@@ -12,6 +12,7 @@ import type { HostRequirements } from "./host-requirements.ts";
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly startCheck: ReadinessPorts["startCheck"];
   readonly requirements: Pick<HostRequirements, "applies">;
 }
 
@@ -24,12 +25,13 @@ export class ReadinessService implements Service {
   #notice: NoticeOf<"readiness"> = { kind: "readiness", obstacles: [] };
 
   constructor(dependencies: Dependencies, check: Pick<ReadinessCheck, "run">) {
-    const { home, clock, network, domains, ownership, protocol } = dependencies;
+    const { home, clock, network, domains, ownership, protocol, startCheck } = dependencies;
     this.#deps = dependencies;
     this.#replicated = new ReplicatedValue(dependencies, "readiness", () => this.#notice);
     this.readiness = new Readiness({
       self: home.self,
       check,
+      startCheck,
       nowMs: () => clock.now().bootMs,
       after: realTimers.after,
       guest: (guest) => ownership.guest(guest),

@@ -42,11 +42,12 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const check = new ReadinessCheck({
     startCheck,
     requirements,
+    guest: ownership.guest,
     replicas: { obstacles: () => immediately(() => new Map()) },
     activeGuests: () => context.domains.activeGuests(),
   });
   const protocol = { handle: (event: HostEvent) => void fed.push(event) };
-  const service = new ReadinessService({ ...context, ownership, protocol, requirements }, wrap(check));
+  const service = new ReadinessService({ ...context, ownership, protocol, startCheck, requirements }, wrap(check));
   const { readiness } = service;
   const setPolicy = (promises: readonly EnvironmentPromise[]) => {
     const { policy } = context;

@@ -2,7 +2,7 @@
 
 import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
-import { stateVersionOf, withStateVersion } from "../state-version.ts";
+import { isRecordCurrent, stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
@@ -15,6 +15,8 @@ import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts"
 export const reservedMs = 5_000;
 /** Retry interval for a register that does not contain the migration ticket yet. */
 const ticketRetryMs = 1_000;
+/** Longer than readiness needs to report a missing state record. The record's arrival ends the wait. */
+const recordRetryMs = 5_000;
 
 export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now): void {
   const attempt = claimant.attempts.get(attemptKey(reply.ballot));
@@ -85,7 +87,7 @@ function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
   proposal: Proposal,
-  { evenIfReserved, ticket, needsTicket }: Extract<Intent, { kind: "claim" }>,
+  { evenIfReserved, ticket, needsTicket, heldRecord }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
   const { rules, self, holder } = claimant.deps;
@@ -98,6 +100,13 @@ function decideClaim(
   const isTicketConfirmed = ticket !== undefined && rules.resumesArrived(ticket, current);
   if (needsTicket === true && !isTicketConfirmed) {
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + ticketRetryMs });
+    return;
+  }
+  const isTakeover = current !== undefined && current.owner !== null && current.owner !== self;
+  const hasRecord = heldRecord === undefined || isRecordCurrent(heldRecord, stateVersionOf(current?.runId));
+  if (isTakeover && !rules.fencesWithRecord(hasRecord)) {
+    const retryAtMs = now.bootMs + recordRetryMs;
+    claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs, lacksRecord: true });
     return;
   }
   const unfenced = claimant.deps.fencesDisks(proposal.guest)

@@ -16,6 +16,8 @@ export type Intent =
       readonly ticket?: string;
       /** This host cannot boot the guest, so it claims it only with the migrated copy that the ticket names. */
       readonly needsTicket?: boolean;
+      /** The state record that this host would start the guest from. @default any record will do */
+      readonly heldRecord?: StateVersion | undefined;
     }
   /**
    * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or
@@ -85,6 +87,8 @@ export type Ended =
       readonly retryAtMs: number;
       /** Only a minority has the value, so the host that it names may not own the guest or know of the claim. */
       readonly isLeftOver?: true;
+      /** The value names a newer state record than the claim's `heldRecord`. */
+      readonly lacksRecord?: true;
     }
   /** A higher ballot exists, too few voters replied, or too little of the lease is left. */
   | { readonly kind: "failed"; readonly retryAtMs: number; readonly reason: string };

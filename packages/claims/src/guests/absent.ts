@@ -112,10 +112,17 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   context.here.claimPace.begin(now);
   setPhase(g, "claiming", "no host runs it; claim in progress");
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
+  const heldRecord = context.here.heldRecords.get(g.guest);
   context.claimant.propose(
     g.guest,
-    { kind: "claim", evenIfReserved, leavesMissing: !skipsOwnerWait(context, g) },
-    ownerOf(g),
+    {
+      kind: "claim",
+      evenIfReserved,
+      leavesMissing: !skipsOwnerWait(context, g),
+      heldRecord,
+    },
+    // Naming the owner sends FENCE together with PREPARE, before the register shows which record is required.
+    heldRecord === undefined ? ownerOf(g) : undefined,
   );
   context.advertChanged(g);
   return true;

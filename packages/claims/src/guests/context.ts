@@ -10,6 +10,7 @@ import type { Outbox } from "../outbox.ts";
 import type { StartupBarrier } from "../placement/startup-barrier.ts";
 import type { DeadManTimes } from "../ready.ts";
 import type { Rules } from "../rules.ts";
+import type { StateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ClaimPace } from "./claim-pace.ts";
@@ -89,6 +90,8 @@ export interface LocalState {
   samePolicySinceMs: number | undefined;
   /** Why a host cannot start a guest, by host and guest (`readiness.ts`). */
   readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
+  /** The state records that this host would start guests from, where a start depends on one. */
+  readonly heldRecords: Map<GuestId, StateVersion>;
   /** The hosts that an operator confirmed dead, each with its newest incarnation at that time. */
   readonly confirmedOff: Map<HostId, number>;
   /** The destinations of this host's migrations in progress. */

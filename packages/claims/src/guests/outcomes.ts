@@ -6,6 +6,7 @@ import { setClaim } from "./claim-change.ts";
 import { verifyClaim } from "./claim-verification.ts";
 import type { ControllerContext } from "./context.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
+import { onRecordMissing } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
 import { requireObservation } from "./state/action.ts";
 import { endArrival } from "./state/arrival.ts";
@@ -30,6 +31,7 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       // A host that only read the register keeps its delay: back-to-back PREPAREs would preempt a claimant forever.
       delayProposal(g, outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs);
       onElsewhere(context, g, outcome.intent, outcome.value, now);
+      if (outcome.lacksRecord === true) onRecordMissing(context, g, outcome.value);
       if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
       return;
     case "failed":

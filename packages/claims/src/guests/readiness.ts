@@ -1,8 +1,11 @@
 /** Records which guests a host cannot start, as reported by its agent. A host that reports nothing counts as ready. */
 import type { HostEvent, StartObstacle } from "../events.ts";
 import type { PlacementGuest } from "../placement/snapshot.ts";
-import type { GuestId, HostId } from "../types.ts";
+import { isRecordCurrent } from "../state-version.ts";
+import type { ClaimValue, GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
+import { allowProposal } from "./state/candidacy.ts";
+import { learnVersion, retrySilenceCheck } from "./state/known-claim.ts";
 import { discardPlan } from "./state/vacancy.ts";
 import { type GuestState, isActive } from "./state.ts";
 
@@ -23,6 +26,43 @@ export function onReadiness(
     if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is)))) discardPlan(g.vacancy);
     context.touch(g);
   }
+}
+
+export function onRecordsHeld(
+  context: ControllerContext,
+  { guests }: Extract<HostEvent, { kind: "records-held" }>,
+): void {
+  for (const { guest, version } of guests) {
+    const g = context.all.get(guest);
+    const wasWaiting = g !== undefined && lacksRecord(context, g);
+    if (version === undefined) context.here.heldRecords.delete(guest);
+    else context.here.heldRecords.set(guest, version);
+    if (wasWaiting && !lacksRecord(context, g)) retryClaim(context, g);
+  }
+}
+
+/** A claim was given up before any fence. On this note, the agent requests the record or reports an obstacle. */
+export function onRecordMissing(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
+  learnVersion(g, value);
+  // The record may have arrived while the register was being read.
+  if (!lacksRecord(context, g)) {
+    retryClaim(context, g);
+    return;
+  }
+  const text = `${g.guest} is not taken over yet: its last state record has not reached this host`;
+  context.outbox.log({ level: "warning", code: "RECORD_MISSING", guest: g.guest, text });
+}
+
+function retryClaim(context: ControllerContext, g: GuestState): void {
+  allowProposal(g);
+  retrySilenceCheck(g);
+  context.touch(g);
+}
+
+/** Whether the register, as last read, names a newer state record than this host would start the guest from. */
+function lacksRecord({ here }: ControllerContext, g: GuestState): boolean {
+  const held = here.heldRecords.get(g.guest);
+  return held !== undefined && !isRecordCurrent(held, g.knownVersion);
 }
 
 /** A pending first check does not exclude a host: it takes milliseconds, and all hosts must compute the same plan. */

@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import type { OperatorCommand, PromisedGuest, StartObstacle } from "../../src/index.ts";
+import { describe, expect, test } from "vitest";
+import type { OperatorCommand, PromisedGuest, StartObstacle, StateVersion } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
@@ -113,4 +113,56 @@ test("no host claims a guest, or fences its owner, before its first readiness ch
   expect(fleet.messages.filter(({ message }) => message.kind === "fence")).toEqual([]);
   for (const host of [a, b]) report(fleet, host);
   expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(1_500);
+});
+
+describe("a host whose state record is older than the register's", () => {
+  const version = { epoch: 1, serial: 2, host: "h1" };
+  const older = { ...version, serial: 1 };
+
+  function outdated(rules = {}) {
+    const { fleet, owner, a, b, command } = settled({}, rules);
+    const holds = (host: string, held?: StateVersion) =>
+      fleet.deliver(host, { kind: "records-held", guests: [{ guest: "g", version: held }] });
+    fleet.deliver(owner, { kind: "recorded", guest: "g", version });
+    for (const host of [a, b]) holds(host, older);
+    fleet.advance(1_000);
+    const fences = () => fleet.messages.filter(({ message }) => message.kind === "fence").length;
+    const required = (host: string) => fleet.machine(host).agent?.guest("g")?.requiredRecord;
+    const notes = () =>
+      [a, b].flatMap((host) => fleet.machine(host).notes.filter(({ code }) => code === "RECORD_MISSING"));
+    return { fleet, owner, a, b, command, holds, fences, required, notes };
+  }
+
+  test("fences nobody, and learns which record it needs until the guest is claimed", () => {
+    const { fleet, owner, a, b, holds, fences, required, notes } = outdated();
+    fleet.powerOff(owner);
+    fleet.advance(40_000);
+    expect([fleet.running("g"), fences(), required(a), required(b)]).toEqual([[], 0, version, version]);
+    expect(notes()[0]?.text).toBe("g is not taken over yet: its last state record has not reached this host");
+    holds(b, version);
+    fleet.advance(10_000);
+    expect([fleet.running("g"), required(a)]).toEqual([[b], undefined]);
+  });
+
+  test.each([version, undefined])("claims as soon as the record arrives or is waived (%j)", (held) => {
+    const { fleet, owner, a, b, holds, notes } = outdated();
+    fleet.powerOff(owner);
+    fleet.advanceUntil(() => notes().length > 0, 20_000);
+    for (const host of [a, b]) holds(host, held);
+    expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(500);
+  });
+
+  test("claims a released guest without delay, since that fences nobody", () => {
+    const { fleet, a, command, notes } = outdated();
+    command({ kind: "release", guest: "g", to: a });
+    fleet.advance(4_000);
+    expect([fleet.running("g"), notes()]).toEqual([[a], []]);
+  });
+
+  test("fences the owner if the rule is removed", () => {
+    const { fleet, owner, fences } = outdated({ fencesWithRecord: () => true });
+    fleet.powerOff(owner);
+    fleet.advance(20_000);
+    expect(fences()).toBeGreaterThan(0);
+  });
 });

@@ -1,5 +1,6 @@
-/** Forecasts whether a start would succeed on this host, from its replicas, its data and the guest's requirements. */
+/** Forecasts whether a start would succeed on this host, from its record, replicas, data and requirements. */
 import type { GuestId, StartObstacle } from "@berth/claims";
+import type { BasePorts } from "../ports.ts";
 import type { StartCheck } from "../start/start-check.ts";
 import { all, attempt, type Task } from "../task.ts";
 import { obstacleOf, type Shortfall } from "./verdict.ts";
@@ -25,8 +26,8 @@ export interface RequirementPorts {
   groupsOf(guests: readonly GuestId[]): Task<readonly CheckGroup[]>;
 }
 
-export interface ReadinessCheckPorts {
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles">;
+export interface ReadinessCheckPorts extends Pick<BasePorts, "guest"> {
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitRecords" | "dataObstacles">;
   readonly replicas: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string | undefined>> };
   readonly requirements: RequirementPorts;
   /** The guests that had a process on this host at the last poll. */
@@ -70,6 +71,10 @@ export class ReadinessCheck {
   *#verdicts(group: CheckGroup): Task<Verdicts> {
     const { replicas, startCheck } = this.#ports;
     const { guests } = group;
+    const strict = guests.filter((guest) => startCheck.waiver(guest) === undefined);
+    const outdated = yield* startCheck.awaitRecords(
+      new Map(strict.map((guest) => [guest, this.#ports.guest(guest)?.requiredRecord])),
+    );
     if (group.refresh !== undefined) yield* group.refresh();
     const [stale, data, unmet] = yield* all([
       replicas.obstacles(guests),
@@ -78,7 +83,7 @@ export class ReadinessCheck {
     ]);
     return new Map(
       guests.map((guest) => {
-        const why = stale.get(guest);
+        const why = outdated.get(guest) ?? stale.get(guest);
         if (why !== undefined) return [guest, { guest, why }];
         const record = startCheck.recordOf(guest);
         return [guest, obstacleOf({ guest, record, data: data.get(guest), shortfalls: unmet.get(guest) ?? [] })];

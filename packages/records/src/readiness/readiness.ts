@@ -1,10 +1,13 @@
-import type { GuestId, HostId, StartObstacle } from "@berth/claims";
+import type { GuestId, HostId, StartObstacle, StateVersion } from "@berth/claims";
 import type { BasePorts } from "../ports.ts";
+import { isSameValue } from "../same-value.ts";
+import type { StartCheck } from "../start/start-check.ts";
 import { run, type Task, within } from "../task.ts";
 import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 
 export interface ReadinessPorts extends Omit<BasePorts, "log"> {
+  readonly startCheck: Pick<StartCheck, "heldVersion">;
   readonly check: Pick<ReadinessCheck, "run">;
   /** The guests that policy allows on this host, does not want down, and whose driver has a readiness check. */
   candidates(): readonly GuestId[];
@@ -34,6 +37,8 @@ export class Readiness {
   readonly #unchecked = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
   #storeObstacles: ReadonlyMap<GuestId, StartObstacle> = new Map();
+  /** The record versions that the protocol was last told. */
+  readonly #held = new Map<GuestId, StateVersion>();
   readonly #changedMs = new Map<GuestId, number>();
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
@@ -82,6 +87,7 @@ export class Readiness {
       this.#obstacles.delete(guest);
       this.#changedMs.delete(guest);
     }
+    this.#feedHeld(removed);
     for (const guest of added) this.#obstacles.set(guest, { guest, why: "not checked yet", kind: "unchecked" });
     this.#publish();
     this.request(added, 0);
@@ -106,6 +112,10 @@ export class Readiness {
   /** Rechecks the peer's guests, which may fail over within seconds and should not be placed on old results. */
   onPeerDown(host: HostId): void {
     this.request([...this.#guests].filter((guest) => this.#ports.guest(guest)?.claim?.owner === host));
+  }
+
+  onProtocolNote({ code, guest }: { readonly code: string; readonly guest?: GuestId }): void {
+    if (guest !== undefined && (code === "ACT_FAILED" || code === "RECORD_MISSING")) this.request([guest]);
   }
 
   tick(): void {
@@ -166,6 +176,7 @@ export class Readiness {
       this.#requested.delete(guest);
       this.#checking.add(guest);
     }
+    this.#feedHeld(guests);
     if (guests.length > 0)
       run(this.#ports.check.run(guests, (checked, verdicts) => this.#onChecked(checked, verdicts)));
   }
@@ -181,6 +192,7 @@ export class Readiness {
   }
 
   #applyVerdicts(verdicts: Verdicts): void {
+    this.#feedHeld([...verdicts.keys()]);
     let hasChanged = false;
     for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;
@@ -205,6 +217,18 @@ export class Readiness {
     const obstacles = [...guests].flatMap((guest) => this.#ownObstacle(guest) ?? []);
     this.#ports.publish(fitIntoNotice(obstacles, this.#ports.maxNoticeLength));
     this.#feed(this.#ports.self, obstacles);
+  }
+
+  /** Lets a claim compare this host's record with the register's version before it fences the owner. */
+  #feedHeld(checked: readonly GuestId[]): void {
+    const guests = checked.flatMap((guest) => {
+      const version = this.#guests.has(guest) ? this.#ports.startCheck.heldVersion(guest) : undefined;
+      if (isSameValue(version, this.#held.get(guest))) return [];
+      if (version === undefined) this.#held.delete(guest);
+      else this.#held.set(guest, version);
+      return [{ guest, version }];
+    });
+    if (guests.length > 0 && !this.#isStopped) this.#ports.handle({ kind: "records-held", guests });
   }
 
   #feed(host: HostId, obstacles: readonly StartObstacle[]): void {

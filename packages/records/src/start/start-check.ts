@@ -122,6 +122,27 @@ export class StartCheck {
     this.#ports.log({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
   }
 
+  /** Requests the required records that are not here, and waits briefly. Returns the obstacles that remain. */
+  *awaitRecords(required: ReadonlyMap<GuestId, StateVersion | undefined>): Task<ReadonlyMap<GuestId, string>> {
+    const { records, recordExchange } = this.#ports;
+    const stale = () =>
+      [...required].flatMap(([guest, version]) => {
+        const why = staleRecord(records.get(guest), version);
+        return why === undefined ? [] : [[guest, why] as const];
+      });
+    if (stale().length > 0) recordExchange.request(stale().map(([guest]) => guest));
+    for (let waitedMs = 0; stale().length > 0 && waitedMs < recordWaitMs; waitedMs += recordPollMs)
+      yield* sleep(this.#ports, recordPollMs);
+    return new Map(stale());
+  }
+
+  /** The newest required version that a start here would satisfy. Undefined if it would satisfy any. */
+  heldVersion(guest: GuestId): StateVersion | undefined {
+    if (this.waiver(guest) !== undefined) return undefined;
+    const { epoch = 0, serial = 0, host = "" } = this.#ports.records.get(guest) ?? {};
+    return { epoch, serial, host };
+  }
+
   /** Serves the readiness check. Costs one child process per mount. */
   *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
@@ -157,7 +178,7 @@ export class StartCheck {
     acquire: Acquire,
     appliesPolicy = false,
   ): Task<StartVerdict> {
-    const stale = yield* this.#awaitRecord(guest, required);
+    const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
     const record = this.recordOf(guest);
     // A waived start restores an outdated record too, so it needs the facts.
     if (record === undefined || (stale !== undefined && this.waiver(guest) === undefined)) return { obstacle: stale };
@@ -206,15 +227,6 @@ export class StartCheck {
     yield* acquire(xml);
     this.enforce(guest, yield* this.checkChain(guest, xml));
     this.onStarted(guest);
-  }
-
-  *#awaitRecord(guest: GuestId, required: StateVersion | undefined): Task<string | undefined> {
-    const { records, recordExchange } = this.#ports;
-    const stale = () => staleRecord(records.get(guest), required);
-    if (stale() !== undefined) recordExchange.request([guest]);
-    for (let waitedMs = 0; stale() !== undefined && waitedMs < recordWaitMs; waitedMs += recordPollMs)
-      yield* sleep(this.#ports, recordPollMs);
-    return stale();
   }
 
   #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {

@@ -1,7 +1,9 @@
-import { expect, it } from "vitest";
+import type { GuestView } from "@berth/claims";
+import { describe, expect, it } from "vitest";
 import { type CheckGroup, ReadinessCheck } from "../../src/readiness/readiness-check.ts";
 import type { Shortfall } from "../../src/readiness/verdict.ts";
 import { immediately, response, run } from "../../src/task.ts";
+import { record } from "../start/fixtures.ts";
 import { onDisk, present, startingHost } from "../start/starting-host.ts";
 
 function checkingHost(group: (guest: string) => Partial<CheckGroup> = () => ({})) {
@@ -11,6 +13,7 @@ function checkingHost(group: (guest: string) => Partial<CheckGroup> = () => ({})
   const hypervisors: Record<string, string> = { db1: "kvm", web: "kvm", running: "kvm", box: "lxc", dom: "xen" };
   const check = new ReadinessCheck({
     startCheck: host.check,
+    guest: () => ({ requiredRecord: host.world.required }) as GuestView,
     replicas: { obstacles: () => immediately(() => replicas) },
     activeGuests: () => new Set(["running"]),
     requirements: {
@@ -73,4 +76,39 @@ it("gives no verdict where the hypervisor fails, and does not hold others up whe
     [["dom"], {}],
     [["box"], {}],
   ]);
+});
+
+describe("a record that the register names and this host lacks", () => {
+  const outdated = () => {
+    const host = checkingHost();
+    host.world.required = { epoch: 1, serial: 2, host: "h1" };
+    return host;
+  };
+
+  it("is requested, and is an obstacle only if it has not arrived after a second", () => {
+    const { reportsOf, seen, advance, replicas } = outdated();
+    replicas.set("db1", "out of date");
+    const reports = reportsOf("db1");
+    advance(999);
+    expect([reports, seen.requests]).toEqual([[], ["db1"]]);
+    advance(1);
+    const why = "its last state was recorded on h1, and that record has not reached this host";
+    expect(reports).toEqual([[["db1"], { db1: { guest: "db1", why } }]]);
+  });
+
+  it("is no obstacle while it is in flight, and decides which disks are checked", () => {
+    const { reportsOf, advance, world } = outdated();
+    world.files.clear();
+    const reports = reportsOf("db1");
+    advance(50);
+    world.records.set("db1", record({ serial: 2 }));
+    advance(20);
+    expect(reports).toStrictEqual([[["db1"], { db1: undefined }]]);
+  });
+
+  it("is no obstacle once an operator accepts other data", () => {
+    const { reportsOf, check } = outdated();
+    check.accept("db1", "ann", false);
+    expect(reportsOf("db1")).toStrictEqual([[["db1"], { db1: undefined }]]);
+  });
 });

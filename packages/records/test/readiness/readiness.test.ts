@@ -2,6 +2,7 @@ import type { GuestView, HostEvent, StartObstacle } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import { Readiness } from "../../src/readiness/readiness.ts";
 import { sleep } from "../../src/task.ts";
+import { record } from "../start/fixtures.ts";
 import { startingHost } from "../start/starting-host.ts";
 
 /** The readiness of h2, after the first check of guests that h1 owns. A check takes `world.checkMs`. */
@@ -20,6 +21,7 @@ function readyHost(guests = ["db1", "web"], lacking: readonly string[] = []) {
   const readiness = new Readiness({
     ...host.timers,
     self: "h2",
+    startCheck: host.check,
     guest: (guest) => ({ claim: { owner: world.owners.get(guest) ?? "h1" } }) as GuestView,
     handle: (event) => fed.push(event),
     candidates: () => world.guests,
@@ -124,7 +126,55 @@ describe("the report", () => {
   });
 });
 
+describe("the protocol learns which record a start would use", () => {
+  const heldOf = (fed: HostEvent[]) =>
+    fed.splice(0).flatMap((event) => (event.kind === "records-held" ? event.guests : []));
+  const none = { guest: "db1", version: { epoch: 0, serial: 0, host: "" } };
+
+  it("before a new guest is ready, and then only of changes", () => {
+    const { fed, checksWithin } = readyHost(["db1"]);
+    expect(fed.map(({ kind }) => kind)).toEqual(["readiness", "records-held", "readiness"]);
+    expect(heldOf(fed)).toEqual([none]);
+    checksWithin(40);
+    expect(fed).toEqual([]);
+  });
+
+  it("when a check begins and when it ends", () => {
+    const { fed, starting, world, readiness, advance } = readyHost(["db1"]);
+    fed.length = 0;
+    world.checkMs = 500;
+    readiness.request();
+    for (const [serial, ms] of [
+      [1, 100],
+      [2, 500],
+    ] as const) {
+      starting.records.set("db1", record({ serial }));
+      advance(ms);
+      expect(heldOf(fed)).toEqual([{ guest: "db1", version: { epoch: 1, serial, host: "h1" } }]);
+    }
+  });
+
+  it("that any will do while a waiver lasts, or once the guest is no longer checked", () => {
+    const { fed, check, world, readiness, checksWithin } = readyHost(["db1"]);
+    const any = { guest: "db1", version: undefined };
+    fed.length = 0;
+    check.accept("db1", "ann", false);
+    checksWithin(631);
+    world.guests = [];
+    readiness.onGuestsChanged();
+    expect(heldOf(fed)).toEqual([any, none, any]);
+  });
+});
+
 describe("a guest is checked", () => {
+  it("when its start fails or its claim lacks a record", () => {
+    const { checksWithin, readiness } = readyHost(["db1", "web", "mail"]);
+    readiness.onProtocolNote({ code: "ACT_FAILED", guest: "db1" });
+    readiness.onProtocolNote({ code: "CLAIMED", guest: "mail" });
+    readiness.onProtocolNote({ code: "RECORD_MISSING", guest: "web" });
+    expect(checksWithin(1)).toEqual(["db1,web at 100"]);
+  });
+
   it("every 30 s, and less often in a large fleet", () => {
     expect(readyHost().checksWithin(61)).toEqual(["db1,web at 30100", "db1,web at 60100"]);
     const large = readyHost(

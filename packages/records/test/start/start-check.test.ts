@@ -113,7 +113,7 @@ describe("the check of the backing chain", () => {
     world.overlays.set("/vm/db", null);
     const obstacle = () => finish(check.checkChain("db1", definition("/vm/db"))).obstacle;
     expect(obstacle()).toBe("the storage of its disk /vm/db does not respond");
-    world.files.set("/vm/db", Object.assign(present("a"), { inode: undefined }));
+    world.files.set("/vm/db", present("device", true));
     expect(obstacle()).toBeUndefined();
   });
 

@@ -38,6 +38,7 @@ export function startingHost(first?: StoredRecord) {
     unacquirable: new Set<string>(),
     defined: undefined as string | undefined,
     stated: undefined as string | undefined,
+    required: undefined as StateVersion | undefined,
     uuid: undefined as string | undefined,
     isDisposable: false,
     isManaged: false,
@@ -63,7 +64,10 @@ export function startingHost(first?: StoredRecord) {
     immediately(() => {
       seen.inspections += 1;
       world.onInspect();
-      return paths.map((path) => ({ path, inode: "1", ...(world.files.get(path) ?? missing) }));
+      return paths.map((path) => {
+        const found = world.files.get(path) ?? missing;
+        return { ...found, path, ...(!found.ids.includes("device") && { inode: "1" }) };
+      });
     });
   const acquire: Acquire = (xml) =>
     immediately(() => {

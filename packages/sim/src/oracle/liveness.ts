@@ -89,7 +89,7 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
   const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
   const isExplained = reasons.some((reason) =>
-    /missing|data is on|out of date|only on|last start here failed/.test(reason),
+    /missing|data is on|out of date|only on|has not reached|last start here failed/.test(reason),
   );
   return eligible.length === 0 || isExplained
     ? undefined

@@ -1,4 +1,5 @@
 import { runName } from "../../claimant/unfenced.ts";
+import { type StateVersion, stateVersionOf } from "../../state-version.ts";
 import type { Now } from "../../time.ts";
 import type { ClaimValue } from "../../types.ts";
 
@@ -11,6 +12,8 @@ export const verifyIntervalMs = 30_000;
 interface Fields {
   /** The newest known claim, from gossip or from the register. */
   known: ClaimValue | undefined;
+  /** The state record that `known` names, if it was read from the register. Adverts do not carry it. */
+  knownVersion: StateVersion | undefined;
   knownSinceMs: number;
   /** When (boot time) the register was last read because the named owner does not advertise its claim. */
   lastVerifiedMs: number;
@@ -22,6 +25,7 @@ export type KnownClaimState = Readonly<Fields>;
 
 export const initialKnownClaim: KnownClaimState = {
   known: undefined,
+  knownVersion: undefined,
   knownSinceMs: 0,
   lastVerifiedMs: 0,
   silenceAskedMs: 0,
@@ -29,6 +33,7 @@ export const initialKnownClaim: KnownClaimState = {
 
 export function learnClaim(g: Fields, claim: ClaimValue, now: Now): void {
   g.known = claim;
+  g.knownVersion = undefined;
   g.knownSinceMs = now.bootMs;
 }
 
@@ -36,6 +41,11 @@ export function learnClaim(g: Fields, claim: ClaimValue, now: Now): void {
 export function learnFromRegister(g: Fields, value: ClaimValue, now: Now): void {
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
   g.known = { ...value, runId: runName(value.runId) };
+  learnVersion(g, value);
+}
+
+export function learnVersion(g: Fields, value: ClaimValue | undefined): void {
+  g.knownVersion = stateVersionOf(value?.runId);
 }
 
 export function restoreKnownClaim(g: Fields, claim: ClaimValue): void {
@@ -44,6 +54,7 @@ export function restoreKnownClaim(g: Fields, claim: ClaimValue): void {
 
 export function forgetKnownClaim(g: Fields): void {
   g.known = undefined;
+  g.knownVersion = undefined;
 }
 
 /** In gossip mode, the wait before a claim counts from when this host last had a reason not to claim. */
