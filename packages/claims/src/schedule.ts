@@ -2,10 +2,13 @@
 export class Schedule {
   readonly #due = new Map<string, number>();
   readonly #heap: { readonly atMs: number; readonly name: string }[] = [];
+  /** Cached, because every step reads it several times. */
+  #nextMs: number | undefined;
 
   /** Sets or replaces the due time (boot time) of a name. Infinity removes the name. */
   set(name: string, atMs: number): void {
     if (this.#due.get(name) === atMs) return;
+    this.#nextMs = undefined;
     if (!Number.isFinite(atMs)) {
       this.#due.delete(name);
       return;
@@ -16,12 +19,16 @@ export class Schedule {
 
   /** The earliest due time; infinity if the schedule is empty. */
   get nextMs(): number {
-    this.#dropStale();
-    return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
+    if (this.#nextMs === undefined) {
+      this.#dropStale();
+      this.#nextMs = this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
+    }
+    return this.#nextMs;
   }
 
   take(nowMs: number): readonly string[] {
     const names: string[] = [];
+    this.#nextMs = undefined;
     for (;;) {
       this.#dropStale();
       const top = this.#heap[0];

@@ -54,7 +54,7 @@ export class GossipStore {
   readonly #guestsMax: number;
   readonly #onOverflow: (origin: HostId) => void;
   readonly #entries = new Map<string, GossipEntry>();
-  readonly #digests = new Uint32Array(bucketCount);
+  readonly #digests = Array.from({ length: bucketCount }, () => 0);
   readonly #buckets: Set<string>[] = Array.from({ length: bucketCount }, () => new Set());
   readonly #origins = new Map<HostId, Origin>();
   readonly #byGuest = new Map<GuestId, Map<HostId, GuestAdvert>>();
@@ -144,7 +144,7 @@ export class GossipStore {
   }
 
   get digests(): readonly number[] {
-    return [...this.#digests];
+    return this.#digests.slice();
   }
 
   differing(digests: readonly number[]): readonly number[] {
@@ -205,7 +205,7 @@ export class GossipStore {
     if (entry.body === null) return;
     const bucket = bucketOf(id);
     const hash = mix(hashText(id) ^ mix(entry.seq + Math.imul(entry.life, 0x9e3779b1)));
-    this.#digests[bucket] = (this.#digests[bucket] ?? 0) ^ hash;
+    this.#digests[bucket] = ((this.#digests[bucket] ?? 0) ^ hash) >>> 0;
   }
 }
 

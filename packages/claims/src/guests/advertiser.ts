@@ -40,7 +40,8 @@ export class Advertiser {
       this.#answers.consider(guest);
       if (g.observed !== undefined) this.#duplicates.check(g.observed.uuid, guest, now);
     }
-    this.#toAdvertise.clear();
+    // Clearing allocates a new table, even if the set is empty.
+    if (this.#toAdvertise.size > 0) this.#toAdvertise.clear();
     if (this.#answers.update(now) || hostChanged)
       gossip.advertise("host", hostAdvert(this.#context, now, this.#answers.current), now);
   }

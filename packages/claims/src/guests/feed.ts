@@ -34,13 +34,17 @@ export function buildFeed(
     if (!isProtected(context, g)) continue;
     guests.push(feedGuest(context, g));
   }
-  return { bootId, inc, deadline, ...times, guests };
+  return { bootId, inc, deadline, killMs: times.killMs, stopMs: times.stopMs, pollMs: times.pollMs, guests };
 }
 
 function deadManTimes({ rules, holder, membership, here }: ControllerContext): DeadManTimes {
-  const ms = (name: keyof DeadManTimes) =>
-    rules.deadManMs(here.deadManTimes[name], membership.config.profile[name], holder.wasGrantedByCurrent);
-  here.deadManTimes = { killMs: ms("killMs"), stopMs: ms("stopMs"), pollMs: ms("pollMs") };
+  const before = here.deadManTimes;
+  const { profile } = membership.config;
+  here.deadManTimes = {
+    killMs: rules.deadManMs(before.killMs, profile.killMs, holder.wasGrantedByCurrent),
+    stopMs: rules.deadManMs(before.stopMs, profile.stopMs, holder.wasGrantedByCurrent),
+    pollMs: rules.deadManMs(before.pollMs, profile.pollMs, holder.wasGrantedByCurrent),
+  };
   return here.deadManTimes;
 }
 

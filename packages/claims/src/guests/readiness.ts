@@ -13,6 +13,7 @@ export function onReadiness(
   context: ControllerContext,
   { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>,
 ): void {
+  if (obstacles.length === 0 && !context.here.obstacles.has(host)) return;
   const before = context.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
   const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
   if (after.size === 0) context.here.obstacles.delete(host);

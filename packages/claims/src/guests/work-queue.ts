@@ -58,19 +58,27 @@ export class WorkQueue {
 
   /** When the next evaluation is due (boot time). */
   get nextMs(): number {
-    const isDue =
-      this.#dirty.size > 0 ||
-      batchKinds.some((kind) => this.#awaitingSlot[kind].size > 0 && freeSlots(this.#here, kind) > 0);
-    return isDue ? 0 : this.#schedule.nextMs;
+    return this.#dirty.size > 0 || this.#canAdmit ? 0 : this.#schedule.nextMs;
+  }
+
+  get #canAdmit(): boolean {
+    const { claiming, starting } = this.#awaitingSlot;
+    return (
+      (claiming.size > 0 && freeSlots(this.#here, "claiming") > 0) ||
+      (starting.size > 0 && freeSlots(this.#here, "starting") > 0)
+    );
   }
 
   /** Returns the guests that are due, highest priority first. */
   take(all: ReadonlyMap<GuestId, GuestState>, now: Now): readonly GuestId[] {
-    for (const name of this.#schedule.take(now.bootMs)) this.#dirty.add(name);
+    if (this.#schedule.nextMs <= now.bootMs) for (const name of this.#schedule.take(now.bootMs)) this.#dirty.add(name);
     this.#sweepSome(all, now);
-    for (const kind of batchKinds) this.#admit(this.#awaitingSlot[kind], freeSlots(this.#here, kind));
+    if (this.#canAdmit)
+      for (const kind of batchKinds) this.#admit(this.#awaitingSlot[kind], freeSlots(this.#here, kind));
+    if (this.#dirty.size === 0) return [];
     const names = [...this.#dirty];
     this.#dirty.clear();
+    if (names.length === 1) return names;
     return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
   }
 

@@ -36,7 +36,7 @@ export class LongLease {
   readonly #attempts = new Map<number, { readonly until: Deadline | undefined; readonly acks: VoterId[] }>();
   /** The voters that have granted the current request. */
   readonly #agreed = new Set<VoterId>();
-  #wanted = "";
+  #wanted: readonly (number | boolean)[] = [];
   #lastAttempt = 0;
   #isGranted = false;
   #isGivenBack = false;
@@ -69,8 +69,8 @@ export class LongLease {
     const { self, hypervisor, holds, holder, membership, rules } = this.#deps;
     if (holds.isEmpty) return false;
     holds.tick(now);
-    const wanted = `${holds.version}/${holder.identity.inc}/${membership.config.number}/${this.#isGivenBack}/${this.ownUntilMs}`;
-    const isNew = wanted !== this.#wanted;
+    const wanted = [holds.version, holder.identity.inc, membership.config.number, this.#isGivenBack, this.ownUntilMs];
+    const isNew = wanted.some((part, index) => part !== this.#wanted[index]);
     if (isNew) {
       this.#wanted = wanted;
       this.#attempts.clear();

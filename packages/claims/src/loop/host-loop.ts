@@ -127,7 +127,7 @@ export class HostLoop {
     for (const logEvent of ready.notes) this.#ports.log(logEvent);
     const { persist, feed, send, act, keeper: extenderCommands } = ready;
     if (persist.length + send.length + act.length === 0 && feed === undefined && extenderCommands === undefined) return;
-    const blocks = persist.flatMap(blockedBy);
+    const blocks = persist.length === 0 ? [] : persist.flatMap(blockedBy);
     const batch: Batch = { ready, written: persist.length === 0, takenMs: now.bootMs, blocks, number: ++this.#taken };
     if (persist.length > 0) this.#revokeGrants(persist);
     for (const host of blocks) this.#blockedUpTo.set(host, batch.number);

@@ -110,7 +110,9 @@ export class Voter {
             ...state.holds.stops.field(now),
           });
         const late = this.#late.list(config, now);
-        return { ...header, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
+        // The most frequent message: a spread would make it several times as costly to build.
+        const { inc, attempt } = request;
+        return { fleet, cfg, life, voter: state.disk, kind: "renew-reply", inc, attempt, verdict, late };
       }
       case "hold": {
         const granted = onHold(this.#deps, config, from, request, now);
