@@ -100,8 +100,9 @@ export class DeadManProcess {
         const { feed } = machine;
         const isOver = feed === undefined || holderRemainingMs(feed.deadline, now) <= 0;
         machine.stoppedMs = isOver ? now.bootMs : Math.max(machine.stoppedMs, this.#loop.suspendedMs(now));
-        machine.frozenGuests = this.#core.frozen.map(({ guest }) => guest);
-        machine.surrenderedGuests = this.#core.frozen.flatMap(({ guest, surrendered }) => (surrendered ? guest : []));
+        const { frozen } = this.#core;
+        machine.frozenGuests = frozen.map(({ guest }) => guest);
+        machine.surrenderedGuests = frozen.filter(({ surrendered }) => surrendered).map(({ guest }) => guest);
         if (feeds) machine.feedWatchdog();
       },
       log: ({ text }) => {

@@ -17,7 +17,7 @@ interface Attempt {
 }
 
 export class LeaseOracle {
-  #attempts = new Map<HostId, Map<string, Attempt>>();
+  #attempts = new Map<HostId, Attempt[]>();
   #validUntil = new Map<HostId, number>();
   /** For each host: the end of its long lease, and its requests for one by attempt. */
   #held = new Map<
@@ -72,27 +72,34 @@ export class LeaseOracle {
   sent(from: HostId, message: Message, nowMs: number): void {
     if (message.kind === "hold") this.#holdSent(from, message, nowMs);
     if (message.kind !== "renew") return;
-    const attempts = entryOf(this.#attempts, from, () => new Map<string, Attempt>());
-    const key = attemptKey(message);
-    if (attempts.has(key)) return;
-    attempts.set(key, { life: message.life, attempt: message.attempt, sentAtMs: nowMs, acks: new Set() });
-    for (const [old, { sentAtMs }] of attempts) {
-      if (sentAtMs >= nowMs - this.#fenceMs) break;
-      attempts.delete(old);
-    }
+    const attempts = entryOf(this.#attempts, from, (): Attempt[] => []);
+    if (findAttempt(attempts, message) !== undefined) return;
+    attempts.push({ life: message.life, attempt: message.attempt, sentAtMs: nowMs, acks: new Set() });
+    while ((attempts[0]?.sentAtMs ?? nowMs) < nowMs - this.#fenceMs) attempts.shift();
   }
 
   /** A reply that arrives after its renewal would have expired grants no lease. */
   arrived(to: HostId, message: Message, nowMs: number): void {
     if (message.kind === "hold-reply" && message.granted) this.#holdGranted(to, message);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
-    const attempt = this.#attempts.get(to)?.get(attemptKey(message));
+    const attempt = findAttempt(this.#attempts.get(to) ?? [], message);
     if (attempt === undefined) return;
     attempt.acks.add(message.voter);
     if (this.#claims.majorityConfig(attempt.acks) === undefined) return;
     const untilMs = attempt.sentAtMs + this.#fenceMsOf(message.cfg);
     if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.renewedUntilMs(to), untilMs));
   }
+}
+
+function findAttempt(
+  attempts: readonly Attempt[],
+  { life, attempt }: Pick<Renew, "life" | "attempt">,
+): Attempt | undefined {
+  for (let at = attempts.length - 1; at >= 0; at--) {
+    const each = attempts[at];
+    if (each?.attempt === attempt && each.life === life) return each;
+  }
+  return undefined;
 }
 
 function attemptKey(message: Pick<Renew, "life" | "attempt">): string {

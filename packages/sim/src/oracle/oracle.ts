@@ -12,7 +12,7 @@ import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
 import type { ReplicaOracle } from "./replicas.ts";
-import { incarnationOf, voterOf } from "./stored-identity.ts";
+import { incarnationOf, knownHost, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -130,8 +130,8 @@ export class Oracle {
     this.outages.sent(from, message);
     this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
-    const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
-    if (known?.kind === "voter-host" && message.inc <= known.value.fenced) {
+    const known = knownHost(from, to);
+    if (known !== undefined && message.inc <= known.fenced) {
       this.report(
         "FENCED_GRANTED",
         `${from.name} grants ${to} inc ${message.inc}, although its disk records that incarnation as fenced`,

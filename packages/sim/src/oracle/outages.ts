@@ -9,7 +9,7 @@ import { grantMs, type HostEvent, type Message, type Profile } from "@berth/clai
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
-import { entryOf } from "../time/map-entry.ts";
+import { entryOf, memoized } from "../time/map-entry.ts";
 import { Instructions } from "./instructions.ts";
 import { LostStoreOracle } from "./lost-stores.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
@@ -26,6 +26,7 @@ const decisionMs = 500;
  */
 const resumeMs = 6_000;
 const never = Number.NEGATIVE_INFINITY;
+const ownedKey = memoized((guest: string) => `owned/${guest}`);
 
 export class OutageOracle implements OutageEvidence {
   readonly causes: Record<string, number> = {};
@@ -233,7 +234,7 @@ export class OutageOracle implements OutageEvidence {
     const { guest } = process;
     const isRival = (other: Machine): boolean =>
       other !== machine &&
-      (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(`owned/${guest}`)));
+      (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(ownedKey(guest))));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
     if (process.isFrozen === true)
       copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));

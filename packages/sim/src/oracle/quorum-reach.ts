@@ -2,11 +2,11 @@
  * Tracks which hosts can reach a quorum, by sampling links, processes and disks. A host's actual lease is ignored,
  * because the oracle checks whether the host makes use of a reachable quorum.
  */
-import type { Configuration, DurableRecord, Profile } from "@berth/claims";
+import type { Configuration, Profile, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { fencedBy } from "./claims.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
-import { incarnationOf, voterOf } from "./stored-identity.ts";
+import { identityOf, knownHost, voterOf } from "./stored-identity.ts";
 
 /** Time for a round trip, including the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
@@ -34,11 +34,15 @@ export interface Reach {
   readonly extenders: Map<Machine, number>;
   agent: Machine["agent"];
   inc: number;
+  /** The voter id and the nonce on the host's disk at the latest sample. */
+  voter: VoterId | undefined;
+  nonce: string | undefined;
 }
 
 export class QuorumReach {
   readonly #fleet: ObservedFleet;
-  readonly #reaches = new Map<Machine, Reach>();
+  /** By node number. */
+  readonly #reaches: (Reach | undefined)[] = [];
   #config: Configuration | undefined;
   /** The latest sample at which a voter change was incomplete while a member was unreachable. */
   interruptedMs = never;
@@ -48,18 +52,23 @@ export class QuorumReach {
   }
 
   of(machine: Machine): Reach {
-    let reach = this.#reaches.get(machine);
+    let reach = this.#reaches[machine.node];
     if (reach === undefined) {
-      const times = { lostMs: never, leaseDueMs: never, upMs: never, downMs: never, stoppedMs: never };
       reach = {
-        ...times,
+        lostMs: never,
+        leaseDueMs: never,
+        upMs: never,
+        downMs: never,
+        stoppedMs: never,
         sinceMs: Number.POSITIVE_INFINITY,
         voters: new Map(),
         extenders: new Map(),
         agent: undefined,
         inc: 0,
+        voter: undefined,
+        nonce: undefined,
       };
-      this.#reaches.set(machine, reach);
+      this.#reaches[machine.node] = reach;
     }
     return reach;
   }
@@ -74,9 +83,13 @@ export class QuorumReach {
       if (!machine.isResponsive || isNew) reach.downMs = nowMs;
       if (machine.agent?.stopped !== false || isNew) reach.stoppedMs = nowMs;
       reach.agent = machine.agent;
+      const identity = identityOf(machine);
+      const inc = identity?.inc ?? 0;
       // A lease belongs to one incarnation.
-      if (reach.inc !== incarnationOf(machine)) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs);
-      reach.inc = incarnationOf(machine);
+      if (reach.inc !== inc) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs);
+      reach.inc = inc;
+      reach.nonce = identity?.nonce;
+      reach.voter = voterOf(machine);
     }
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
@@ -110,7 +123,8 @@ export class QuorumReach {
     // While renewals succeed no extension is requested, so the grant of a voter that misses them expires.
     const keptMs = lostMs < queue.nowMs ? config.profile.renewMs : bridgedMs;
     for (const [peer, sinceMs] of voters) {
-      const isVoter = config.voters.some(({ voter }) => voter === voterOf(peer));
+      const own = this.of(peer).voter;
+      const isVoter = config.voters.some(({ voter }) => voter === own);
       if (isVoter && sinceMs <= grantedMs) extenders.set(peer, queue.nowMs);
     }
     for (const peer of machines) {
@@ -118,7 +132,8 @@ export class QuorumReach {
       if (reachedMs === undefined) continue;
       const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
       const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
-      if (!areUp || !isClear || !admits(peer, machine) || queue.nowMs - reachedMs > keptMs) extenders.delete(peer);
+      if (!areUp || !isClear || !this.#admits(peer, machine) || queue.nowMs - reachedMs > keptMs)
+        extenders.delete(peer);
     }
     return extenders.size > config.voters.length / 2;
   }
@@ -132,16 +147,17 @@ export class QuorumReach {
     for (const { voter, host } of config.voters) {
       const peer = fleet.machineNamed(host);
       if (peer === undefined) continue;
-      const isReachable = voterOf(peer) === voter && this.isLinked(machine, peer);
+      const isReachable = this.of(peer).voter === voter && this.isLinked(machine, peer);
       const mayGrant =
-        !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && admits(peer, machine));
+        !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && this.#admits(peer, machine));
       if (!isReachable || !mayGrant) voters.delete(peer);
       else {
-        if (!voters.has(peer)) voters.set(peer, nowMs);
-        sinceMs.push(voters.get(peer) ?? nowMs);
+        const knownMs = voters.get(peer);
+        if (knownMs === undefined) voters.set(peer, nowMs);
+        insertSorted(sinceMs, knownMs ?? nowMs);
       }
     }
-    return sinceMs.sort((a, b) => a - b)[Math.floor(config.voters.length / 2)] ?? Number.POSITIVE_INFINITY;
+    return sinceMs[Math.floor(config.voters.length / 2)] ?? Number.POSITIVE_INFINITY;
   }
 
   /** Whether both agents are running and no message between them is lost or delayed. */
@@ -150,12 +166,18 @@ export class QuorumReach {
     const areUp = this.of(a).downMs < queue.nowMs && this.of(b).downMs < queue.nowMs;
     return areUp && network.isClear(a.node, b.node) && network.isClear(b.node, a.node);
   }
+
+  /** Whether the voter's disk has this machine's incarnation and has not fenced it. */
+  #admits(voter: Machine, host: Machine): boolean {
+    const known = knownHost(voter, host.identity);
+    const { nonce, inc } = this.of(host);
+    return known !== undefined && known.nonce === nonce && fencedBy(known) < inc;
+  }
 }
 
-/** Whether the voter's disk has this machine's incarnation and has not fenced it. */
-function admits(voter: Machine, host: Machine): boolean {
-  const known = voter.disk.records.get(`voter-host/${host.identity}`) as DurableRecord | undefined;
-  const own = host.disk.records.get("identity") as DurableRecord | undefined;
-  if (known?.kind !== "voter-host" || own?.kind !== "identity") return false;
-  return known.value.nonce === own.value.nonce && fencedBy(known.value) < own.value.inc;
+/** For a handful of values, this is much faster than `sort`. */
+function insertSorted(sorted: number[], value: number): void {
+  let at = sorted.length;
+  for (; at > 0 && (sorted[at - 1] as number) > value; at--) sorted[at] = sorted[at - 1] as number;
+  sorted[at] = value;
 }

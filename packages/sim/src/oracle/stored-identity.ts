@@ -1,9 +1,25 @@
-import type { DurableRecord, VoterId } from "@berth/claims";
+import type { DurableRecord, HostId, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
+import { memoized } from "../time/map-entry.ts";
+
+/** A key that is built anew must be hashed anew, which costs more than the lookup. */
+const knownHostKey = memoized((host: HostId) => `voter-host/${host}`);
+
+type Stored<K> = Extract<DurableRecord, { kind: K }>["value"];
+
+export function identityOf(machine: Machine): Stored<"identity"> | undefined {
+  const record = machine.disk.records.get("identity") as DurableRecord | undefined;
+  return record?.kind === "identity" ? record.value : undefined;
+}
 
 export function incarnationOf(machine: Machine): number {
-  const record = machine.disk.records.get("identity") as DurableRecord | undefined;
-  return record?.kind === "identity" ? record.value.inc : 0;
+  return identityOf(machine)?.inc ?? 0;
+}
+
+/** What a voter's disk records about a host. */
+export function knownHost(voter: Machine, host: HostId): Stored<"voter-host"> | undefined {
+  const record = voter.disk.records.get(knownHostKey(host)) as DurableRecord | undefined;
+  return record?.kind === "voter-host" ? record.value : undefined;
 }
 
 export function voterOf(machine: Machine): VoterId | undefined {

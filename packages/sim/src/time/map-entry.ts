@@ -6,3 +6,9 @@ export function entryOf<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   }
   return value;
 }
+
+/** Caches the results of a pure function forever, so it suits only a few distinct keys. */
+export function memoized<K, V>(compute: (key: K) => V): (key: K) => V {
+  const results = new Map<K, V>();
+  return (key) => results.get(key) ?? entryOf(results, key, () => compute(key));
+}

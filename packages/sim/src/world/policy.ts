@@ -1,4 +1,5 @@
 import type { FleetHost, PromisedGuest } from "@berth/claims";
+import { memoized } from "../time/map-entry.ts";
 import { Prng } from "../time/prng.ts";
 import type { DesiredGuest } from "./fleet.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
@@ -60,9 +61,9 @@ interface Listed extends PolicyReader {
   readonly member: boolean;
 }
 
-export function uuidOf(name: string): string {
+export const uuidOf = memoized((name: string): string => {
   const random = Prng.stream(1, name);
   const part = (): string => random.bits().toString(16).padStart(8, "0");
   const text = part() + part() + part() + part();
   return `${text.slice(0, 8)}-${text.slice(8, 12)}-${text.slice(12, 16)}-${text.slice(16, 20)}-${text.slice(20)}`;
-}
+});
