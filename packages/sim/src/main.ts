@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
@@ -15,6 +16,7 @@ import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 const usage = `usage: npm run sim -- [options]
   --seed N [--hosts H]           run one fleet and print its log
   --seed S --seeds K             run K fleets from seed S; stop at the first violation and print its replay command
+  --seed random                  draw the seed, or the first seed, at random and print it
   --profile P --timing T         fix the profile (fast lan lan-watchdog standard wan) or timing (ordinary adversarial)
   --rare                         add a cloned host, a host confirmed dead or a quorum reset to every fleet
   --lasting                      lose one host of every fleet permanently
@@ -25,7 +27,7 @@ const usage = `usage: npm run sim -- [options]
   --mixed                        let each seed choose which of the six options above apply
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
-  --keep-going                   with --seeds: continue after a violation and list all failing seeds at the end
+  --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds
   --scenario NAME|all [--update] run a scenario and compare its log with the golden log (or rewrite that)
@@ -50,8 +52,8 @@ async function main(): Promise<number> {
   if (values.scenario !== undefined) return scenarios(values.scenario, values.update === true);
   if (values.mutant !== undefined) return mutantRuns(values.mutant);
   if (values.seeds !== undefined) return seeds(toNumber("seeds", values.seeds));
-  if (values.seed !== undefined && values.shorten === true) return shortestTrace(toNumber("seed", values.seed));
-  if (values.seed !== undefined) return oneSeed(toNumber("seed", values.seed));
+  if (values.seed !== undefined && values.shorten === true) return shortestTrace(toSeed(values.seed));
+  if (values.seed !== undefined) return oneSeed(toSeed(values.seed));
   return print(usage, 64);
 }
 
@@ -141,12 +143,12 @@ function oneSeed(seed: number): number {
 }
 
 async function seeds(count: number): Promise<number> {
-  const first = values.seed === undefined ? 1 : toNumber("seed", values.seed);
+  const first = values.seed === undefined ? 1 : toSeed(values.seed);
   const jobs = values.jobs === undefined ? {} : { jobs: toNumber("jobs", values.jobs) };
   let lastProgressMs = 0;
   const keepGoing = values["keep-going"] === true;
-  const onProgress = (soFar: ManySeeds, block: SeedTotals): void => {
-    if (keepGoing) for (const failure of block.failures) process.stderr.write(`${failureText(failure)}\n`);
+  const onProgress = (soFar: ManySeeds, latest: SeedTotals): void => {
+    if (keepGoing) for (const failure of latest.failures) process.stderr.write(`${failureText(failure)}\n`);
     if (soFar.realMs - lastProgressMs < 5000 || soFar.ran >= count) return;
     lastProgressMs = soFar.realMs;
     const leftS = ((soFar.realMs / soFar.ran) * (count - soFar.ran)) / 1000;
@@ -242,6 +244,13 @@ function speed(totals: ManySeeds): string {
 function duration(seconds: number): string {
   if (seconds < 90) return `${Math.round(seconds)} s`;
   return seconds < 5400 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
+}
+
+function toSeed(text: string): number {
+  if (text !== "random") return toNumber("seed", text);
+  const seed = randomInt(1, 1_000_000_000);
+  print(`random seed: ${seed}`, 0);
+  return seed;
 }
 
 function toNumber(option: string, text: string): number {

@@ -4,11 +4,6 @@ import type { Violation } from "../oracle/violation.ts";
 import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 
-export interface SeedBlock {
-  readonly first: number;
-  readonly count: number;
-}
-
 export interface SeedTotals {
   ran: number;
   virtualMs: number;
@@ -18,11 +13,6 @@ export interface SeedTotals {
   readonly data: DataFigures;
   /** How often each cause explained a pause or termination. */
   readonly causes: Record<string, number>;
-}
-
-export interface SeedWorkerData {
-  readonly generatorOptions: GeneratorOptions;
-  readonly keepGoing: boolean;
 }
 
 export function emptyTotals(): SeedTotals {
@@ -38,17 +28,7 @@ export function addTotals(totals: SeedTotals, more: Readonly<SeedTotals>): void 
   for (const [cause, count] of Object.entries(more.causes)) totals.causes[cause] = (totals.causes[cause] ?? 0) + count;
 }
 
-export function runBlock(
-  { first, count }: SeedBlock,
-  { generatorOptions: draw, keepGoing }: SeedWorkerData,
-): SeedTotals {
-  const totals = emptyTotals();
-  for (let seed = first; seed < first + count && (keepGoing || totals.failures.length === 0); seed++)
-    addTotals(totals, totalsOf(seed, draw));
-  return totals;
-}
-
-function totalsOf(seed: number, draw: GeneratorOptions): SeedTotals {
+export function totalsOf(seed: number, draw: GeneratorOptions): SeedTotals {
   try {
     const { violation, ...result } = runFleet(generateFleet(seed, draw));
     return { ...result, ran: 1, failures: violation === undefined ? [] : [{ seed, violation }] };
@@ -58,6 +38,6 @@ function totalsOf(seed: number, draw: GeneratorOptions): SeedTotals {
   }
 }
 
-parentPort?.on("message", (block: SeedBlock) => {
-  parentPort?.postMessage(runBlock(block, workerData as SeedWorkerData));
+parentPort?.on("message", (seed: number) => {
+  parentPort?.postMessage(totalsOf(seed, workerData as GeneratorOptions));
 });
