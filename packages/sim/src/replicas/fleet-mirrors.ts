@@ -1,8 +1,10 @@
+import { run, unwrap } from "@berth/records/task";
+import type { Machine } from "../host/machine.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import { ReplicaOracle } from "../oracle/replicas.ts";
 import { Prng } from "../time/prng.ts";
 import type { Fleet } from "../world/fleet.ts";
-import { Mirror } from "./mirror.ts";
+import { type HandlerRequest, type HandlerResult, Mirror } from "./mirror.ts";
 
 export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
   return fleet.spec.guests.flatMap(({ name, replicas, runsAlreadyOn }) => {
@@ -21,10 +23,7 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
               (copy.exemption !== "wake-up" ||
                 oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
           ),
-      fencePeer: (node) => {
-        const { agent, isResponsive: answering } = fleet.machineAt(node);
-        return (answering && agent?.records?.replicas.fencePeer(name)) || "pending";
-      },
+      fencePeer: (node) => askAgent(fleet.machineAt(node), name),
       log: (node, text) => fleet.log(fleet.machineAt(node).name, `replica of ${name} ${text}`),
       lost: (text) => oracle.report("LOST_WRITE", text),
     });
@@ -35,4 +34,17 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
     oracle.replicas.set(name, new ReplicaOracle(mirror, oracle.claims));
     return [mirror];
   });
+}
+
+/** Like `berth mark-replica`, the handler waits for a stopped agent, and asks again if there is none or it exits. */
+function askAgent({ agent }: Machine, resource: string): HandlerRequest {
+  const keeper = agent?.records?.replicas;
+  if (agent === undefined || keeper === undefined) return () => "pending";
+  let result: HandlerResult | undefined;
+  agent.whenAwake(() =>
+    run(keeper.fencePeer(resource), (outcome) => {
+      result = unwrap(outcome).kind;
+    }),
+  );
+  return () => result ?? (agent.alive ? undefined : "pending");
 }

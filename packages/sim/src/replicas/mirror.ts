@@ -18,6 +18,9 @@ export interface MirrorSpec {
 
 export type HandlerResult = "recorded" | "pending" | "refused";
 
+/** Returns the result, or undefined while the agent is working on the request. */
+export type HandlerRequest = () => HandlerResult | undefined;
+
 export interface MirrorPorts {
   readonly queue: EventQueue;
   readonly random: Prng;
@@ -26,7 +29,7 @@ export interface MirrorPorts {
   /** Whether the owner's copy of the guest executes on this node. */
   executes(node: number): boolean;
   /** Makes one request from the `fence-peer` handler to the agent. */
-  fencePeer(node: number): HandlerResult;
+  fencePeer(node: number): HandlerRequest;
   log(node: number, text: string): void;
   lost(text: string): void;
 }
@@ -49,9 +52,13 @@ export interface Replica {
   crashedAsPrimary: boolean;
   discards: boolean;
   handler:
-    | { readonly session: number; readonly done: (isOutdated: boolean) => void; answer?: HandlerResult }
+    | { readonly session: number; readonly done: (isOutdated: boolean) => void; request?: HandlerRequest }
     | undefined;
   isPromoting: boolean;
+  /** The peer's role when the link last worked. */
+  sawPeerPrimary: boolean;
+  /** Whether the agent's list of acquired disks has the replica. That list is in tmpfs. */
+  isAcquired: boolean;
 }
 
 const tickMs = 100;
@@ -103,6 +110,17 @@ export class Mirror {
     return { isPrimary, isUpToDate: isGood(replica), isPeerInSync: link === "connected" && isPeerGood };
   }
 
+  /** Undefined without a connection. A replica that has not noticed a dead link reports the role that it last saw. */
+  peerRole(replica: Replica): "primary" | "secondary" | undefined {
+    if (replica.link !== "connected") return undefined;
+    return (this.isLinked ? this.#peerOf(replica).isPrimary : replica.sawPeerPrimary) ? "primary" : "secondary";
+  }
+
+  /** Like `drbdadm disconnect --force`. */
+  disconnect(replica: Replica): void {
+    this.#disconnect(replica, "standalone");
+  }
+
   /** Promotes a replica for a start. If the peer is still primary, the replica is disconnected from it by force. */
   promote(replica: Replica, done: (isPrimary: boolean) => void): void {
     if (replica.isSuspended) this.demote(replica);
@@ -149,7 +167,7 @@ export class Mirror {
     if (replica === undefined) return;
     replica.crashedAsPrimary ||= replica.isPrimary;
     Object.assign(replica, { isPrimary: false, isSuspended: false, isPromoting: false, discards: false });
-    replica.handler = undefined;
+    Object.assign(replica, { handler: undefined, isAcquired: false });
     this.#disconnect(replica, "waiting");
   }
 
@@ -197,6 +215,7 @@ export class Mirror {
 
   #watchLink(replica: Replica): void {
     const { queue, random } = this.#ports;
+    if (this.isLinked) replica.sawPeerPrimary = this.#peerOf(replica).isPrimary;
     if (replica.link !== "connected" || this.isLinked) {
       replica.noticesAtMs = undefined;
       return;
@@ -223,13 +242,12 @@ export class Mirror {
   #runHandler(replica: Replica): void {
     const { handler } = replica;
     if (handler === undefined) return;
-    if (handler.answer === undefined || handler.answer === "pending") {
-      handler.answer = this.#ports.fencePeer(replica.node);
-      return;
-    }
+    const answer = handler.request === undefined ? "pending" : handler.request();
+    if (answer === "pending") handler.request = this.#ports.fencePeer(replica.node);
+    if (answer === "pending" || answer === undefined) return;
     replica.handler = undefined;
-    const isOutdated = handler.answer === "recorded" && handler.session === this.#session;
-    this.#ports.log(replica.node, `fence-peer handler exits: ${handler.answer}`);
+    const isOutdated = answer === "recorded" && handler.session === this.#session;
+    this.#ports.log(replica.node, `fence-peer handler exits: ${answer}`);
     replica.knowsPeerOutdated ||= isOutdated;
     handler.done(isOutdated);
   }
@@ -316,5 +334,7 @@ function newReplica(node: number): Replica {
     discards: false,
     handler: undefined,
     isPromoting: false,
+    sawPeerPrimary: false,
+    isAcquired: false,
   };
 }

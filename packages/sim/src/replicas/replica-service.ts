@@ -1,5 +1,6 @@
 /** Simulates the replica service in `packages/agent/src/storage`. Both use `Replicas` for their decisions. */
 import { type Host, type RecordedReplicas, type ReplicaEvidence, Replicas, type StartObstacle } from "@berth/claims";
+import { immediately, type Task } from "@berth/records/task";
 import type { StateRecord } from "../data/state-record.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import type { HandlerResult, Mirror, Replica } from "./mirror.ts";
@@ -111,7 +112,11 @@ export class ReplicaService {
     if (hasStarted) this.#accepted.delete(guest);
   }
 
-  fencePeer(guest: string): HandlerResult {
+  fencePeer(guest: string): Task<{ readonly kind: HandlerResult }> {
+    return immediately(() => ({ kind: this.#fencePeer(guest) }));
+  }
+
+  #fencePeer(guest: string): HandlerResult {
     const { core, machine } = this.#agent;
     const view = core.guest(guest);
     if (view?.owned !== true && this.#ports.flaws.marksUnclaimed !== true) {
