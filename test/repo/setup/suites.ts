@@ -111,6 +111,13 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt"],
     serial: true,
   },
+  mutation: {
+    description:
+      "100 random mechanical mutants of the record, start, replica and stop code, of which 90 must be caught",
+    files: ["test/repo/mutation/mutation.integration.test.ts"],
+    needs: [],
+    serial: true,
+  },
   package: {
     description: "installation, upgrade, rollback and removal of the Debian package under systemd",
     files: [
