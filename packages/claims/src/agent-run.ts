@@ -6,6 +6,7 @@ import type { GuestController } from "./guests/guest-controller.ts";
 import type { HoldOrders } from "./hold/hold-orders.ts";
 import type { LongLease } from "./hold/long-lease.ts";
 import type { RestartGrace } from "./hold/restart-grace.ts";
+import type { StopCommands } from "./hold/stop-commands.ts";
 import type { Holder } from "./holder/holder.ts";
 import type { Membership } from "./membership.ts";
 import type { StartupBarrier } from "./placement/startup-barrier.ts";
@@ -23,6 +24,7 @@ export interface AgentRun {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly holds: HoldOrders;
+  readonly stopCommands: StopCommands;
   readonly longLease: LongLease;
   readonly grace: RestartGrace;
   readonly claimant: Claimant;

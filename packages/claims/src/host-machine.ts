@@ -207,7 +207,7 @@ export class HostMachine implements Host {
       }
       case "stop": {
         const { guest, by, forMs, stamp: serial } = command;
-        agentRun.holds.stops.order({ guest, by, serial, ...(forMs !== undefined && { remainingMs: forMs }) }, now);
+        agentRun.stopCommands.begin({ guest, by, serial, ...(forMs !== undefined && { remainingMs: forMs }) }, now);
         return;
       }
       case "restarting":
@@ -261,7 +261,8 @@ export class HostMachine implements Host {
       if (++rounds > roundsMax) throw new TypeError("guest evaluation does not converge");
       // Apply the proposal outcomes first. An evaluation without them would repeat the proposal, and a second claim on
       // top of this host's own claim looks like a lost claim.
-      guests.onOutcomes(claimant.takeOutcomes(), now);
+      guests.onOutcomes(agentRun.stopCommands.onOutcomes(claimant.takeOutcomes(), now), now);
+      agentRun.stopCommands.tick(now);
       guests.run(now, clearing !== "none");
       claimant.flush(now);
     } while (guests.nextMs <= now.bootMs);
@@ -314,6 +315,7 @@ export class HostMachine implements Host {
         agentRun.longLease.nextMs,
         agentRun.holds.nextMs,
         agentRun.holds.stops.nextMs,
+        agentRun.stopCommands.nextMs,
         agentRun.collection.nextMs,
         agentRun.grace.nextMs,
         clearing,

@@ -15,7 +15,9 @@ export {
   holdMaxMs,
   holdsMax,
   type StopOrder,
+  stopCommandMs,
 } from "./hold/hold-messages.ts";
+export { withoutStop } from "./hold/stop-field.ts";
 export type * from "./host.ts";
 export * from "./lease-extender/types.ts";
 export { commonWake } from "./loop/common-wake.ts";

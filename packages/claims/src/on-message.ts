@@ -1,6 +1,7 @@
 import type { AgentRun } from "./agent-run.ts";
+import { stopOf } from "./hold/stop-field.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
-import type { GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
+import type { GossipEntry, GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { claimLeaseMs } from "./profile.ts";
 import type { Rules } from "./rules.ts";
@@ -106,7 +107,17 @@ function onGossip(outbox: Outbox, agentRun: AgentRun, from: HostId, message: Gos
   if (message.kind === "gossip-digest" && message.cfg < membership.config.number)
     outbox.send(from, membership.notice(membership.config, false));
   gossip.onMessage(from, message, now);
-  guests.onAdverts(gossip.takeUpdates(), now);
+  const updates = gossip.takeUpdates();
+  learnAdvertisedStops(agentRun, updates, now);
+  guests.onAdverts(updates, now);
+}
+
+/** A host that neither runs guests nor votes hears of no lift in hold messages, so it must not learn of stops. */
+function learnAdvertisedStops(agentRun: AgentRun, updates: readonly GossipEntry[], now: Now): void {
+  const { here, membership, guests, holds } = agentRun;
+  if (!here.hypervisor && !membership.config.voters.some(({ host }) => host === guests.context.self)) return;
+  const orders = updates.flatMap(({ body }) => (body?.kind === "guest" ? (stopOf(body.guest, body.runId) ?? []) : []));
+  holds.stops.merge(orders, now);
 }
 
 function isGossip(message: Message): message is GossipMessage {

@@ -38,6 +38,8 @@ export interface OwnedClaim {
    * The guest started on other data than its last confirmed record: it stays paused until a majority has the new one.
    */
   readonly blocksResume?: true;
+  /** The guest has shut itself down and is to stay off, so its release writes a stop order. */
+  readonly stoppedItself?: true;
   /** In gossip mode: the epoch of the voters' earlier claim. Their register names this host until it is released. */
   readonly registered?: number;
 }
@@ -54,6 +56,8 @@ export interface ReleasedClaim {
   readonly word?: string;
   /** The version of the last state record written under the claim, which the voters may not have yet. */
   readonly version?: StateVersion;
+  /** As in {@link OwnedClaim}. */
+  readonly stoppedItself?: true;
   /** As in {@link OwnedClaim}. */
   readonly registered?: number;
 }
@@ -92,8 +96,8 @@ export type DurableRecord =
     }
   /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }
-  /** Releases up to 0.2.0+500fbbe ignore this record. */
-  | { readonly kind: "stops"; readonly value: readonly StopOrder[] }
+  /** Releases up to 0.2.0+500fbbe ignore this record, and those up to 0.2.0+e1c7737 ignore `olderLifts`. */
+  | { readonly kind: "stops"; readonly value: readonly StopOrder[]; readonly olderLifts?: readonly StopOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that creates the voter, never by the state machine; see `voter.ts`. */
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }

@@ -10,7 +10,7 @@ import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation, FrozenState } from "./dead-man/types.ts";
 import type { ActionOutcome } from "./events.ts";
-import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
+import type { Hold, HoldOrder, StopOrder } from "./hold/hold-messages.ts";
 import type { DrainLimit } from "./move/move-state.ts";
 import { placementRules } from "./placement/placement-rules.ts";
 import { claimLeaseMs, grantMs } from "./profile.ts";
@@ -285,6 +285,12 @@ export const productionRules = Object.freeze({
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
   /** An unknown hold that is no newer than an evicted one has ended, whatever a returning host believes. */
   isEvictedHold: (serial: number, evicted: number): boolean => serial <= evicted,
+  /** A stop takes effect only once it is chosen in the guest's register, so that a failed one cannot return. */
+  awaitsStopBallot: (): boolean => true,
+  /** Every write of a register keeps its stop order, so a host that missed the stop learns of it with its claim. */
+  inheritedStop: (found: StopOrder | undefined): StopOrder | undefined => found,
+  /** A new order outranks the one that it replaces in the register, whatever the clocks say. */
+  nextStopSerial: (wanted: number, current: number): number => Math.max(wanted, current + 1),
   /** A stop overrides policy. */
   obeysStop: (): boolean => true,
   /** Every majority has a voter that knows of a confirmed stop, so a host that missed the stop cannot win the guest. */

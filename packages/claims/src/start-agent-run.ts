@@ -15,6 +15,7 @@ import { storedLastRuns } from "./guests/last-runs.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
 import { LongLease } from "./hold/long-lease.ts";
 import { RestartGrace } from "./hold/restart-grace.ts";
+import { StopCommands } from "./hold/stop-commands.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
 import { Membership } from "./membership.ts";
@@ -68,6 +69,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     holder,
     random,
     startupBarrier,
+    stops: holds.stops,
     self: host,
     resourcesOf,
     fencesDisks: (guest) => guests.fencesDisks(guest),
@@ -105,6 +107,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     membership,
     holder,
     holds,
+    stopCommands: new StopCommands(guests.context),
     longLease,
     grace,
     claimant,

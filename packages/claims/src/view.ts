@@ -8,7 +8,7 @@ import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
-import { isRestart } from "./hold/hold-messages.ts";
+import { isRestart, type StopOrder } from "./hold/hold-messages.ts";
 import type { GuestView, HostSummary, HostView } from "./host.ts";
 import { majority } from "./quorum.ts";
 import type { Now } from "./time.ts";
@@ -79,12 +79,7 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
         isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
       },
     }),
-    ...(!holds.stops.isEmpty && {
-      stops: holds.stops.list(now).map((order) => ({
-        ...order,
-        isConfirmed: agentRun.guests.context.rules.isStopConfirmed(membership.voterIds, holds.stops.votersWith(order)),
-      })),
-    }),
+    ...stopsView(agentRun, now),
     ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
     ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
@@ -97,4 +92,23 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
   const sealed = voter.state.sealed !== undefined;
   const registers = voter.state.registers.size;
   return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed, registers } };
+}
+
+/** A command whose ballot is still open is listed in place of the guest's order. */
+function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
+  const { holds, stopCommands, membership, guests } = agentRun;
+  const [{ stops }, { pending }] = [holds, stopCommands];
+  if (stops.isEmpty && pending.length === 0) return {};
+  const commanded = new Set(pending.map(({ guest }) => guest));
+  const chosen = stops.list(now).filter(({ guest }) => !commanded.has(guest));
+  // Voters of older releases ignore the register, so they must also have their copies. They report only the newest.
+  const isConfirmed = (order: StopOrder) =>
+    stops.overflow(order.guest) !== undefined ||
+    guests.context.rules.isStopConfirmed(membership.voterIds, stops.votersWith(order));
+  return {
+    stops: [
+      ...pending.map((order) => ({ ...order, isConfirmed: false })),
+      ...chosen.map((order) => ({ ...order, isConfirmed: isConfirmed(order) })),
+    ],
+  };
 }

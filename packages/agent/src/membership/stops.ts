@@ -14,6 +14,16 @@ export function lastStopOrder({ stops }: StopState, guest: GuestId): KnownStop |
   return stops?.find((order) => order.guest === guest);
 }
 
+/** What has become of a command, given the order that this host listed right after it. */
+export function stopOutcome(state: StopState, issued: KnownStop): "pending" | "confirmed" | "replaced" {
+  const order = lastStopOrder(state, issued.guest);
+  if (order === undefined || order.serial < issued.serial) return "pending";
+  // The ballot may have raised the serial, and a short stop may have ended already.
+  const isSameKind = (order.remainingMs === 0) === (issued.remainingMs === 0);
+  if (order.by !== issued.by || (order.serial > issued.serial && !isSameKind)) return "replaced";
+  return order.isConfirmed ? "confirmed" : "pending";
+}
+
 export function stopsInForce({ stops = [] }: StopState): KnownStop[] {
   return stops.filter(({ remainingMs }) => remainingMs !== 0);
 }

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestId, HostSummary, LogEvent } from "@berth/claims";
+import { type GuestId, type HostSummary, type LogEvent, stopCommandMs } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { lastStopOrder } from "../membership/stops.ts";
+import { lastStopOrder, stopOutcome } from "../membership/stops.ts";
 
 export interface GuestPowerDependencies {
   readonly eventLog: { write(event: LogEvent): void };
@@ -13,8 +13,6 @@ export interface GuestPowerDependencies {
 
 /** Must be shorter than the 3 s timeout of a remote command. */
 const rebootResponseMs = 2_000;
-/** Must be shorter than the 5 s timeout of local API clients. */
-const confirmMs = 4_000;
 const confirmPollMs = 20;
 
 /** Resolves when the hypervisor has accepted the reboot, or after 2 s. A later failure is logged. @throws AgentError */
@@ -40,19 +38,27 @@ export async function rebootGuest(
 
 /** Resolves when a majority of the voters has persisted this host's latest stop order. @throws AgentError */
 export async function awaitStopOrder({ ownership }: GuestPowerDependencies, guest: GuestId): Promise<void> {
-  const latest = () => lastStopOrder(ownership.standing(), guest);
-  const serial = latest()?.serial;
-  for (const endMs = performance.now() + confirmMs; performance.now() < endMs; await delay(confirmPollMs)) {
-    const order = latest();
-    if (order?.serial !== serial)
-      throw new AgentError("OPERATION_FAILED", `a later command of ${order?.by} about ${guest} has replaced this one`, {
-        remedy: "check `berth get guests`, and repeat the command if it is still wanted",
-      });
-    if (order?.isConfirmed === true) return;
+  const issued = lastStopOrder(ownership.standing(), guest);
+  for (
+    const endMs = performance.now() + stopCommandMs;
+    issued && performance.now() < endMs;
+    await delay(confirmPollMs)
+  ) {
+    const standing = ownership.standing();
+    const outcome = stopOutcome(standing, issued);
+    if (outcome === "confirmed") return;
+    if (outcome === "replaced")
+      throw new AgentError(
+        "OPERATION_FAILED",
+        `a later command of ${lastStopOrder(standing, guest)?.by} about ${guest} has replaced this one`,
+        {
+          remedy: "check `berth get guests`, and repeat the command if it is still wanted",
+        },
+      );
   }
   throw new AgentError(
     "AGENT_UNREACHABLE",
-    `no quorum has confirmed the command about ${guest} within ${confirmMs / 1_000} s: it may still take effect`,
+    `no quorum has confirmed the command about ${guest} within ${stopCommandMs / 1_000} s: it may still take effect`,
     { remedy: "check `berth status`; repeating it is safe" },
   );
 }

@@ -30,7 +30,7 @@ export interface Context {
 export interface Effect {
   /** Commands for the ownership protocol, in order. A hold against any of them refuses the whole command. */
   readonly steps: readonly OperatorCommand[];
-  /** Set if there is nothing to do. The command is then neither audited nor executed. */
+  /** Set if nothing is known to need a change. Unless it has steps, the command is neither audited nor executed. */
   readonly unchanged?: boolean;
   /** Guests that may start elsewhere as a result. */
   readonly guests?: readonly GuestId[];

@@ -91,7 +91,7 @@ export class Operations implements Service {
     const workflow = runWorkflow(this.#port, { ...request, operator: auditEntry(request, self).operator });
     if (workflow !== undefined) return workflow;
     const plan = this.#check(request, self);
-    if (request.dry_run === true || plan.unchanged === true) return plan;
+    if (request.dry_run === true || (plan.unchanged === true && plan.steps.length === 0)) return plan;
     if (plan.host !== self) {
       await this.#forward(request, plan);
       return plan;

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
+import { type KnownStop, stopOutcome } from "../../src/membership/stops.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
@@ -17,9 +18,9 @@ function withView(view: Partial<AgentSnapshot["claims"]["guests"][number]>): Age
   return withClaims({ guests: fleet().claims.guests.map((one) => ({ ...one, ...view })) });
 }
 
-function withOlder(host: string): AgentSnapshot {
+function withOlder(host: string, features = ["holds"]): AgentSnapshot {
   const snapshot = fleet();
-  const peers = snapshot.peers.map((peer) => (peer.member.hostId === host ? { ...peer, features: ["holds"] } : peer));
+  const peers = snapshot.peers.map((peer) => (peer.member.hostId === host ? { ...peer, features } : peer));
   return { ...snapshot, peers };
 }
 
@@ -48,11 +49,36 @@ it.each(["web3", "removed"])("lifts the stop of %s without its owner or a promis
   expect(steps).toMatchObject([{ kind: "stop", guest, forMs: 0 }]);
 });
 
-it("refuses another stop at the limit of stopped guests, but allows a start", () => {
+it("limits the number of stops only while a member reads none in the registers, and always allows a start", () => {
   const guests = ["web3", ...Array.from({ length: 232 }, (_, at) => `idle${1_000 + at}`)];
-  const full = withClaims({ stops: guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true })) });
-  const check = (command: Command) => checkRequest({ command, strict: true }, full).steps;
-  const message = "233 guests are stopped, which is the limit";
-  expect(() => check(stop("web1"))).toThrow(expect.objectContaining({ code: "REFUSED", message }));
-  expect(check({ kind: "start", guest: "web3", operator })).toMatchObject([{ forMs: 0 }]);
+  const stops = guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true }));
+  const check = (command: Command, snapshot: AgentSnapshot) =>
+    checkRequest({ command, strict: true }, withClaims({ stops }, snapshot)).steps;
+  const mixed = withOlder("h2", ["holds", "guest-power"]);
+  const message = "233 guests are stopped, which is the limit of the release on h2";
+  expect(() => check(stop("web1"), mixed)).toThrow(expect.objectContaining({ code: "REFUSED", message }));
+  expect(check({ kind: "start", guest: "web3", operator }, mixed)).toMatchObject([{ forMs: 0 }]);
+  expect(check(stop("web1"), fleet())).toMatchObject([{ kind: "stop", guest: "web1" }]);
+});
+
+it("clears the register of a guest that is not known to be stopped, unless that would refuse the command", () => {
+  const check = (snapshot: AgentSnapshot) =>
+    checkRequest({ command: { kind: "start", guest: "web1", operator } }, snapshot);
+  expect(check(fleet())).toMatchObject({ unchanged: true, steps: [{ kind: "stop", guest: "web1", forMs: 0 }] });
+  for (const snapshot of [held(), withOlder("h2")])
+    expect(check(snapshot)).toMatchObject({ unchanged: true, steps: [] });
+});
+
+it.each<[string, Partial<KnownStop> | undefined]>([
+  ["pending", undefined],
+  ["pending", { isConfirmed: false }],
+  ["pending", { serial: 4, by: "bob" }],
+  ["confirmed", {}],
+  ["confirmed", { serial: 6 }],
+  ["confirmed", { remainingMs: 0 }],
+  ["replaced", { serial: 6, remainingMs: 0 }],
+  ["replaced", { by: "bob" }],
+])("a stop is %s if the guest's order differs by %j", (outcome, change) => {
+  const issued = { guest: "web1", serial: 5, by: operator, isConfirmed: false };
+  expect(stopOutcome({ stops: change ? [{ ...issued, isConfirmed: true, ...change }] : [] }, issued)).toBe(outcome);
 });

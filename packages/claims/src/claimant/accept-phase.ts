@@ -8,6 +8,7 @@ import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
 import { heldBy, resourceHolder } from "./resource-claims.ts";
+import { stopToWrite } from "./stop-write.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
 export const tooManyUnfenced = "too many previous owners are not yet fenced from its disks";
@@ -78,6 +79,7 @@ export function isMinorityValue({ deps: { rules, membership } }: Claiming, { bes
 export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const { holder, rules, membership } = claimant.deps;
   proposal.phase = "ready";
+  if (!("leader" in proposal.intent)) proposal.stop = stopToWrite(claimant.deps, proposal, now);
   const group = attempt.groupOf(proposal);
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;

@@ -1,4 +1,5 @@
 /** One ballot and the guests that share it: at most {@link guestsPerMessage}, so that they fit into one message. */
+import { registerNameMax, withStop } from "../hold/stop-field.ts";
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../types.ts";
@@ -44,6 +45,7 @@ export class Attempt {
       best: undefined,
       owners: new Map(),
       value: undefined,
+      stop: undefined,
       inheritedUnfenced: [],
     });
   }
@@ -115,7 +117,10 @@ export class Attempt {
           isSelected(proposal) &&
           !proposal.accepts.includes(voter)
         )
-          values.push({ guest: proposal.guest, value: proposal.value });
+          values.push({
+            guest: proposal.guest,
+            value: { ...proposal.value, runId: withStop(proposal.value.runId, proposal.stop, registerNameMax) },
+          });
       if (values.length > 0) outbox.send(host, { kind: "accept", ...header(deps), ballot: this.ballot, values });
     }
   }

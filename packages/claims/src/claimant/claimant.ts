@@ -69,6 +69,12 @@ export class Claimant implements Claiming {
     this.#conflicts.delete(guest);
   }
 
+  /** Abandons the guest's proposal if it is an operator's stop or start. */
+  abandonStop(guest: GuestId): void {
+    const open = this.#attemptByRegister.get(guest)?.proposals.get(guest);
+    if ((open ?? this.#waiting.find((w) => w.guest === guest))?.intent.kind === "stop") this.abandon(guest);
+  }
+
   /** Fences the host regardless of its lease. Resent until a majority acknowledges the request or it times out. */
   confirmDead(host: HostId, inc: number, now: Now, operator: string): void {
     this.fences.ask(host, inc, now, operator);

@@ -1,3 +1,4 @@
+import type { StopOrders } from "../hold/stop-orders.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
@@ -15,6 +16,7 @@ export interface ClaimantDependencies {
   readonly holder: Holder;
   readonly random: Random;
   readonly startupBarrier: StartupBarrier;
+  readonly stops: StopOrders;
   readonly self: HostId;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
   readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];

@@ -17,7 +17,10 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     const proposal = attempt.proposals.get(result.guest);
     if (proposal === undefined || proposal.phase !== "accepting" || proposal.value === undefined) continue;
     if (result.rejectedBy !== undefined) claimant.sawBallot(result.rejectedBy);
-    if (result.rejectedBy !== undefined || result.fenced === true) {
+    // A voter refuses any value that names a fenced owner. A stop grants that owner nothing, and must not wait for the
+    // next claim: it counts once a majority has confirmed the ballot, and the next write stores it.
+    const isRefused = result.fenced === true && proposal.intent.kind !== "stop";
+    if (result.rejectedBy !== undefined || isRefused) {
       onRejected(claimant, attempt, proposal, reply.voter, now);
       continue;
     }
@@ -28,6 +31,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     const everywhere = isAcceptedByAll(group, membership.voterIds);
     const isChosen = group.every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
     if (leader?.value === undefined || !isChosen) continue;
+    if (leader.stop !== undefined) claimant.deps.stops.merge([leader.stop], now);
     if (leader.intent.kind === "refresh") {
       const { owner } = leader.value;
       if (owner !== claimant.deps.self) {

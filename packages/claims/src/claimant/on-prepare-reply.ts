@@ -1,5 +1,7 @@
 /** Handles PREPARE replies (protocol, step 7): the highest value accepted in a majority decides what is written. */
 
+import { tombstone } from "../collection/collect-messages.ts";
+import { stopOf, withoutStop } from "../hold/stop-field.ts";
 import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
 import { isRecordCurrent, stateVersionOf, withStateVersion } from "../state-version.ts";
@@ -54,7 +56,12 @@ function onPromise(
   if (acceptedBallot !== undefined && value !== undefined) {
     const owner = reply.owners.find((o) => o.host === value.owner && o.inc === value.inc);
     if (proposal.best === undefined || rules.isHigher(acceptedBallot, proposal.best.ballot))
-      proposal.best = { ballot: acceptedBallot, value, at: [reply.voter] };
+      proposal.best = {
+        ballot: acceptedBallot,
+        value: { ...value, runId: withoutStop(value.runId) },
+        stop: stopOf(proposal.guest, value.runId),
+        at: [reply.voter],
+      };
     else if (attemptKey(acceptedBallot) === attemptKey(proposal.best.ballot)) proposal.best.at.push(reply.voter);
     if (owner !== undefined)
       proposal.owners.set(reply.voter, { host: owner.host, inc: owner.inc, fromMs: now.bootMs + owner.remainingMs });
@@ -72,6 +79,10 @@ function decide(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: N
       return;
     case "release":
       decideRelease(claimant, attempt, proposal, proposal.intent, now);
+      return;
+    case "stop":
+      proposal.value = proposal.best?.value ?? tombstone;
+      accept(claimant, attempt, proposal, now);
       return;
     case "hold":
       decideResourceClaim(claimant, attempt, proposal, proposal.intent.leader, now);

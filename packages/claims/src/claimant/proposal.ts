@@ -1,3 +1,4 @@
+import type { StopOrder } from "../hold/hold-messages.ts";
 import type { StateVersion } from "../state-version.ts";
 import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../types.ts";
 import type { ResourceId } from "./resource-claims.ts";
@@ -32,7 +33,10 @@ export type Intent =
       readonly next?: HostId | undefined;
       readonly word?: string | undefined;
       readonly version?: StateVersion | undefined;
-    };
+      readonly stoppedItself?: true | undefined;
+    }
+  /** Writes a stop or its end, and leaves the rest of the register as it is, whoever owns the guest. */
+  | { readonly kind: "stop"; readonly order: StopOrder };
 
 /**
  * A proposal made on behalf of the claim of `leader` (`resource-claims.ts`). `hold` takes a resource claim, and `look`
@@ -52,12 +56,21 @@ export interface Proposal {
   readonly promises: VoterId[];
   readonly rejections: VoterId[];
   readonly accepts: VoterId[];
-  /** The highest accepted value among the promises, and the voters that returned it. */
-  best: { readonly ballot: Ballot; readonly value: ClaimValue; readonly at: VoterId[] } | undefined;
+  /** The highest accepted value among the promises, split from its stop order, and the voters that returned it. */
+  best:
+    | {
+        readonly ballot: Ballot;
+        readonly value: ClaimValue;
+        readonly stop: StopOrder | undefined;
+        readonly at: VoterId[];
+      }
+    | undefined;
   /** For each voter that promised: the owner that it returned, and from when (boot time) it would fence that owner. */
   readonly owners: Map<VoterId, { readonly host: HostId; readonly inc: number; readonly fromMs: number }>;
   /** The value to write, from phase `fencing` on. */
   value: ClaimValue | undefined;
+  /** The stop order that is written with the value. */
+  stop: StopOrder | undefined;
   /**
    * For a resource that another guest held: that guest's former hosts, which may still reach the disks. Undefined if
    * there are too many.

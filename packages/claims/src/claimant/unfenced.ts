@@ -4,6 +4,7 @@
  * register, so the next owner learns of them if this one fails before its first start. An agent that does not know this
  * format treats the whole string as the run id.
  */
+import { withoutStop } from "../hold/stop-field.ts";
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 
@@ -24,7 +25,7 @@ export function runName(runId: string): string {
 }
 
 export function unfencedOf(runId: string): readonly Unfenced[] {
-  const [, ...hosts] = withStateVersion(runId, undefined).split(separator);
+  const [, ...hosts] = withStateVersion(withoutStop(runId), undefined).split(separator);
   return hosts.map((text) => {
     const cut = text.lastIndexOf("@");
     return { host: text.slice(0, cut), inc: Number(text.slice(cut + 1)) };

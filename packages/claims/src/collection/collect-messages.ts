@@ -2,7 +2,7 @@
 import type { Ballot, ClaimValue, GuestId } from "../types.ts";
 
 /**
- * The steps, in order. `check` and `confirm` go to every member and change nothing; the others go to every voter.
+ * The steps, in order. `check` and `confirm` go to every member and change no register; the others go to every voter.
  *
  * - `check`: confirm that no state of these guests is left.
  * - `promise`: like PREPARE.

@@ -106,7 +106,7 @@ export class Collection {
 
   /** Handles a request as a member, and also as a voter if this host is one. */
   onRequest(from: HostId, request: Collect, now: Now): void {
-    const { self, rules, outbox, membership, voter, claimant } = this.#deps;
+    const { self, rules, outbox, membership, voter, claimant, holds } = this.#deps;
     const { fleet, cfg, life, ballot, step } = request;
     if (ballot.host !== from || cfg !== membership.config.number) return;
     if (this.#members === undefined || !rules.asksSameMembers(request.members, hashOf(this.#members))) return;
@@ -117,6 +117,8 @@ export class Collection {
     // Postpone this host's own scan, because two collectors would outbid each other.
     if (from !== self && this.#round === undefined) this.#nextMs = Math.max(this.#nextMs, now.bootMs + 10 * pauseMs);
     const asked = request.registers.filter(({ guest }) => !isForMembers(step) || this.#hasForgotten(guest));
+    // Every member has passed the check by now. All forget together, so that none tells another of the order again.
+    if (step === "confirm") holds.stops.forget(asked, now);
     const done =
       isVoter && voter !== undefined
         ? onCollect({ state: voter.state, rules, outbox }, { ...request, registers: asked }, now)

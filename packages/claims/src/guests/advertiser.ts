@@ -32,7 +32,8 @@ export class Advertiser {
   }
 
   publish(hostChanged: boolean, now: Now): void {
-    const { all, gossip } = this.#context;
+    const { all, gossip, holds } = this.#context;
+    for (const guest of holds.stops.takeChangedAdverts()) this.changed(guest);
     for (const guest of this.#toAdvertise) {
       const g = all.get(guest);
       if (g === undefined) continue;
@@ -59,6 +60,8 @@ export class Advertiser {
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);
       const g = this.#context.all.get(guest);
       if (g !== undefined && learnFromGossip(this.#context, g, entry, now)) this.changed(guest);
+      if (entry.origin === g?.known?.owner && this.#context.holds.stops.overflow(guest) !== undefined)
+        this.changed(guest);
       if (g !== undefined) this.#context.touch(g);
       this.#answers.consider(guest);
       if (entry.body !== null) this.#duplicates.check(entry.body.uuid, guest, now);

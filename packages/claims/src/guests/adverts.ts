@@ -1,4 +1,6 @@
 import { runName } from "../claimant/unfenced.ts";
+import type { StopOrder } from "../hold/hold-messages.ts";
+import { stopOf, withStop } from "../hold/stop-field.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
 import { answerTags, cordonTags, encodeTags } from "../placement/host-tags.ts";
@@ -15,12 +17,17 @@ import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
 const memoryStepKib = 65_536;
 
+/** The longest name of an operator. It leaves room in the `runId` for the stage. */
+const advertNameMax = 256;
+
 /** Covers guests that this host owns, runs (promised or not) or has just released; null if nothing is to report. */
 export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
   // An incoming migrated copy is not advertised until it is claimed, so that it does not count as a duplicate.
   if (g.arrival !== undefined) return null;
   const claim = claimToAdvertise(context, g);
-  if (claim === undefined && !isActive(g)) return null;
+  const stop = stopToAdvertise(context, g);
+  if (claim === undefined && !isActive(g) && stop === undefined) return null;
+  const run = withStop(claim?.runId ?? "", stop, advertNameMax);
   const promise = effectivePromise(g);
   const advert: GuestAdvert = {
     kind: "guest",
@@ -31,12 +38,24 @@ export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdv
     owner: claim?.owner ?? null,
     inc: claim?.inc ?? 0,
     epoch: claim?.epoch ?? 0,
-    runId: claim?.runId ?? "",
+    runId: g.claim.is === "owned" && g.stage !== undefined ? `${run}\t${g.stage}` : run,
     startedAtMs: g.observed?.startedAtMs ?? 0,
     state: advertisedState(g),
     classMatch: promise?.classMatch ?? false,
   };
   return claim?.next === undefined ? advert : { ...advert, next: claim.next };
+}
+
+/** Returns a stop order for which hold messages have no room, unless another owner advertises its end. */
+function stopToAdvertise(
+  { holds, gossip, self }: ControllerContext,
+  { guest, known }: GuestState,
+): StopOrder | undefined {
+  const order = holds.stops.overflow(guest);
+  const owner = known?.owner ?? self;
+  if (order === undefined || owner === self) return order;
+  const theirs = stopOf(guest, gossip.store.guest(guest).get(owner)?.runId ?? "");
+  return theirs?.serial === order.serial && theirs.remainingMs === 0 ? undefined : order;
 }
 
 /**
@@ -56,12 +75,7 @@ function claimToAdvertise(context: ControllerContext, g: GuestState): ClaimValue
   const owned = ownedClaim(g);
   if (owned !== undefined) {
     const { inc, epoch, runId } = owned;
-    return {
-      owner: context.self,
-      inc,
-      epoch,
-      runId: g.stage === undefined ? runName(runId) : `${runName(runId)}\t${g.stage}`,
-    };
+    return { owner: context.self, inc, epoch, runId: runName(runId) };
   }
   const { known } = g;
   if (known === undefined) return undefined;

@@ -185,6 +185,7 @@ function reasonToLeave(
 ): Leaving | undefined {
   const destination = () => nextHost(context, g, now);
   if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
+  if (ownedClaim(g)?.stoppedItself === true) return { why: "it has shut itself down", next: undefined };
   if (isHeld(context, g)) return undefined;
   if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };
   if (g.release !== undefined)

@@ -77,13 +77,13 @@ export class Promises {
   }
 
   #applyPromise(promise: PromisedGuest, now: Now): void {
-    const { all, gossip, advertChanged } = this.#context;
+    const { all, gossip, holds, advertChanged } = this.#context;
     const isUnknown = !all.has(promise.guest);
     const g = stateOf(this.#context, promise.guest);
     if (g.lastPromise?.eligible !== promise.eligible) forgetStartFailures(g);
     if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
     acceptPromise(g, promise, !this.#everPromised.has(promise.guest));
-    if (isActive(g)) advertChanged(g);
+    if (isActive(g) || holds.stops.overflow(g.guest) !== undefined) advertChanged(g);
     // Hosts that received this policy earlier may already have claimed the guest.
     if (isUnknown)
       for (const [origin, body] of gossip.store.guest(g.guest))

@@ -1,7 +1,6 @@
 /** A guest that keeps crashing is restarted with backoff, and tried once on another host. */
 
 import type { StartAwaits } from "../events.ts";
-import { fitsOneMessage } from "../hold/hold-messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../types.ts";
 import { force, shutdownMsOf } from "./actions.ts";
@@ -52,7 +51,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   }
   if (failure === undefined && !endedByItself(context, g, now)) return;
   const cause = failure ?? seen?.cause;
-  if (context.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(context, g, now)) return;
+  if (context.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(context, g)) return;
   const hasCrashed = failure !== undefined || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
   countEnding(runs, forMs, endings[cause ?? ""] ?? "ended by itself", cause === "destroyed", now);
@@ -73,12 +72,12 @@ export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestS
   outbox.log({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
 
-/** Issues a stop order if the promise requires one after a shutdown from inside. False if the guest is to restart. */
-function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }: GuestState, now: Now): boolean {
-  if (promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down") return false;
-  const order = { guest, by: "the guest itself", serial: 0 };
-  if (!fitsOneMessage([...stops.list(now).filter(({ remainingMs }) => remainingMs !== 0), order])) return false;
-  stops.order(order, now);
+/** Marks the claim if the promise requires a stop after a shutdown from inside. False if the guest is to restart. */
+function stopItself(context: ControllerContext, g: GuestState): boolean {
+  const [{ promise }, claim] = [g, ownedClaim(g)];
+  if (claim === undefined || promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down")
+    return false;
+  setClaim(context, g, { is: "owned", claim: { ...claim, stoppedItself: true } });
   return true;
 }
 

@@ -69,7 +69,7 @@ export function releaseClaim(
   const { outbox, rules } = context;
   const owned = ownedClaim(g);
   if (owned === undefined) return;
-  const { inc, epoch, registered } = owned;
+  const { inc, epoch, registered, stoppedItself } = owned;
   const version = claimedVersion(g);
   const claim = {
     inc,
@@ -78,11 +78,12 @@ export function releaseClaim(
     ...(word !== undefined && { word }),
     ...(version !== undefined && { version }),
     ...(registered !== undefined && { registered }),
+    ...(stoppedItself && { stoppedItself }),
   };
   if (rules.forgetsBeforeTelling()) setClaim(context, g, { is: "released", claim });
   else replaceClaim(g, { is: "released", claim });
   noteReleased(context, g.guest);
-  if (g.promise?.wanted === "down") noteLastRun(context, g.guest, epoch);
+  if (g.promise?.wanted === "down" || stoppedItself) noteLastRun(context, g.guest, epoch);
   if (next !== undefined) noteHandedOver(context, g.guest, now);
   completeRelease(g);
   avoidAfterRelease(g, now.bootMs + reservedMs);
@@ -111,7 +112,7 @@ export function proposeRelease(context: ControllerContext, g: GuestState, now: N
     context.wakeGuest(g, g.nextTryMs);
     return;
   }
-  const { registered, next, word, version } = released;
+  const { registered, next, word, version, stoppedItself } = released;
   const epoch = registered ?? released.epoch;
-  context.claimant.propose(g.guest, { kind: "release", epoch, next, word, version });
+  context.claimant.propose(g.guest, { kind: "release", epoch, next, word, version, stoppedItself });
 }

@@ -32,12 +32,28 @@ export interface HoldOrder {
   readonly owner?: HostId;
 }
 
-/** Limit on active stop orders (about 200), and likewise on lifted ones. All share one message with the holds. */
+/** How long a stop or start may take to be confirmed. Must be shorter than the 5 s timeout of local API clients. */
+export const stopCommandMs = 4_000;
+
+/** The space for active stop orders (about 200) in a hold message, and likewise for lifted ones. */
 const stopBytesMax = 20_000;
 
-export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]): boolean {
+type NamedStop = Pick<StopOrder, "guest" | "by">;
+
+/** Returns as many of the first orders as fit. */
+export function fittingStops<T extends NamedStop>(stops: readonly T[], bytesMax = stopBytesMax): readonly T[] {
   const bytesOf = (text: string) => JSON.stringify(text).replace(/[^ -~]/g, "...").length;
-  return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMax;
+  let bytes = 0;
+  for (const [at, { guest, by }] of stops.entries()) {
+    bytes += 75 + bytesOf(guest) + bytesOf(by);
+    if (bytes > bytesMax) return stops.slice(0, at);
+  }
+  return stops;
+}
+
+/** Releases up to 0.2.0+e1c7737 learn of no more stops than this allows. */
+export function fitsOneMessage(stops: readonly NamedStop[]): boolean {
+  return fittingStops(stops).length === stops.length;
 }
 
 export interface StopOrder {

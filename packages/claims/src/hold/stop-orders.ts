@@ -1,23 +1,30 @@
 /**
- * Stop orders: guests that an operator has stopped (protocol, step 15). They spread like hold orders, but need no lease
- * and may be indefinite.
+ * This host's copy of the stop orders that were chosen in the guests' registers (protocol, step 15). Status shows it,
+ * and it is all that releases up to 0.2.0+e1c7737 know of stops.
  *
- * A lifted stop is kept, because a host that was off meanwhile would otherwise bring it back.
+ * The copy has each guest's latest order, in force or lifted, until the guest's register is collected. The newest
+ * orders spread with the hold messages. The rest, the overflow, spreads in the guests' adverts.
  */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, VoterId } from "../types.ts";
-import { fitsOneMessage, persistIntervalMs, type StopOrder, skewMs } from "./hold-messages.ts";
+import { fittingStops, persistIntervalMs, type StopOrder, skewMs, type WithStops } from "./hold-messages.ts";
 
 interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {
   /** When the stop ends (boot time); 0 once it is lifted, and infinity if it is indefinite. */
   readonly untilMs: number;
 }
 
+/** The space in a reply for lifts from the overflow. */
+const answerBytesMax = 4_000;
+
 export class StopOrders {
   readonly #outbox: Outbox;
-  #orders = new Map<GuestId, TrackedOrder>();
+  readonly #orders = new Map<GuestId, TrackedOrder>();
+  /** The orders that hold messages carry. */
+  #newest: ReadonlyMap<GuestId, TrackedOrder> = new Map();
+  #changedAdverts = new Set<GuestId>();
   /** The serials that each voter last reported from its disk. */
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
   /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
@@ -30,13 +37,20 @@ export class StopOrders {
   constructor(deps: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
     this.#outbox = deps.outbox;
     this.#ticked = now;
-    for (const order of durable.find((r) => r.kind === "stops")?.value ?? [])
-      this.#orders.set(order.guest, toTracked(order, now));
-    this.#schedule(now);
+    const { value = [], olderLifts = [] } = durable.find((r) => r.kind === "stops") ?? {};
+    for (const order of [...value, ...olderLifts]) this.#orders.set(order.guest, toTracked(order, now));
+    this.#arrange(now);
+    for (const guest of this.#orders.keys()) this.#noteOverflow(guest);
   }
 
+  /** Whether this agent run has never known an order. */
   get isEmpty(): boolean {
-    return this.#orders.size === 0;
+    return this.#orders.size === 0 && this.version === 0;
+  }
+
+  /** A new order is numbered above this, so that it is among the newest even if its host's clock is slow. */
+  get highestSerial(): number {
+    return Math.max(0, ...[...this.#newest.values()].map(({ serial }) => serial));
   }
 
   /** Returns who stopped the guest; undefined unless a stop is in force. */
@@ -46,35 +60,67 @@ export class StopOrders {
   }
 
   list(now: Now): readonly StopOrder[] {
-    return [...this.#orders.values()].map(({ untilMs, ...order }) =>
-      Number.isFinite(untilMs)
-        ? { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) }
-        : order,
-    );
+    return sorted(this.#orders.values()).map((order) => toOrder(order, now));
   }
 
-  field(now: Now = this.#ticked): { readonly stops?: readonly StopOrder[] } {
-    return this.isEmpty ? {} : { stops: this.list(now) };
+  /** Returns the later of this host's order for the guest and `other`. */
+  latest(guest: GuestId, other: StopOrder | undefined, now: Now): StopOrder | undefined {
+    const own = this.#orders.get(guest);
+    return own === undefined || (other !== undefined && replaces(toTracked(other, now), own))
+      ? other
+      : toOrder(own, now);
   }
 
-  /** Whether the sender of `orders` has every order of this table. */
+  /** Returns the field of a message. */
+  field(now: Now = this.#ticked): WithStops {
+    return this.isEmpty ? {} : { stops: [...this.#newest.values()].map((order) => toOrder(order, now)) };
+  }
+
+  /** Like {@link field}, with the lifts from the overflow that `received` lacks: older releases read no adverts. */
+  answer(received: readonly StopOrder[] | undefined, now: Now): WithStops {
+    const { stops } = this.field(now);
+    const stale = (received ?? []).filter(({ remainingMs }) => remainingMs !== 0);
+    const lifts = stale.flatMap(({ guest }) => this.overflow(guest, now) ?? []).filter((own) => own.remainingMs === 0);
+    return stops === undefined ? {} : { stops: [...stops, ...fittingStops(lifts, answerBytesMax)] };
+  }
+
+  /** Returns the guest's order if hold messages have no room for it. */
+  overflow(guest: GuestId, now: Now = this.#ticked): StopOrder | undefined {
+    const own = this.#orders.get(guest);
+    return own === undefined || this.#newest.has(guest) ? undefined : toOrder(own, now);
+  }
+
+  /** Returns the guests whose {@link overflow} has changed since the last call. */
+  takeChangedAdverts(): ReadonlySet<GuestId> {
+    const changed = this.#changedAdverts;
+    if (changed.size > 0) this.#changedAdverts = new Set();
+    return changed;
+  }
+
+  /** Whether the sender of `orders` has every order that a hold message would tell it. */
   isKnownFrom(orders: readonly StopOrder[] = []): boolean {
     const theirs = new Map(orders.map((order) => [order.guest, order]));
-    return [...this.#orders.values()].every(({ guest, serial, untilMs }) => {
+    return [...this.#newest.values()].every(({ guest, serial, untilMs }) => {
       const order = theirs.get(guest);
       return order?.serial === serial && (order.remainingMs === 0) === (untilMs === 0);
     });
   }
 
-  order(order: StopOrder, now: Now): void {
-    this.merge([{ ...order, serial: Math.max(order.serial, (this.#orders.get(order.guest)?.serial ?? 0) + 1) }], now);
+  merge(orders: readonly StopOrder[], now: Now): void {
+    const updates = new Map<GuestId, TrackedOrder>();
+    for (const order of orders) {
+      const { guest } = order;
+      const received = toTracked(order, now);
+      if (replaces(received, updates.get(guest) ?? this.#orders.get(guest))) updates.set(guest, received);
+    }
+    if (updates.size > 0) this.#change([...updates.values()], now);
   }
 
-  merge(orders: readonly StopOrder[], now: Now): void {
-    const updates = orders
-      .map((order) => toTracked(order, now))
-      .filter((received) => replaces(received, this.#orders.get(received.guest)));
-    if (updates.length > 0) this.#change(updates, now);
+  /** Deletes the orders of guests that every member has forgotten. */
+  forget(guests: readonly { readonly guest: GuestId }[], now: Now): void {
+    if (guests.filter(({ guest }) => this.#orders.delete(guest)).length === 0) return;
+    this.version += 1;
+    this.#change([], now);
   }
 
   onReport(voter: VoterId, orders: readonly StopOrder[] = []): void {
@@ -89,26 +135,34 @@ export class StopOrders {
   tick(now: Now): void {
     this.#ticked = now;
     if (now.bootMs < this.nextMs) return;
-    const ended = [...this.#orders.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
-    this.#change(
-      ended.map((order) => ({ ...order, untilMs: 0 })),
-      now,
-    );
+    const timed = [...this.#orders.values()].filter(isTimed);
+    // An advert's remaining time does not count down.
+    for (const { guest } of timed) this.#noteOverflow(guest);
+    const ended = timed.filter(({ untilMs }) => untilMs <= now.bootMs).map((order) => ({ ...order, untilMs: 0 }));
+    this.#change(ended, now);
   }
 
   #change(updates: readonly TrackedOrder[], now: Now): void {
-    const before = this.#orders;
-    const all = [...new Map([...before, ...updates.map((order) => [order.guest, order] as const)]).values()];
-    all.sort((a, b) => b.serial - a.serial || (a.guest < b.guest ? -1 : 1));
-    const lifted = all.filter(({ untilMs }) => untilMs === 0);
-    while (!fitsOneMessage(lifted)) lifted.pop();
-    this.#orders = new Map(
-      [...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]),
-    );
-    for (const order of updates)
-      if (before.has(order.guest) || this.#orders.has(order.guest)) this.#announce(order, before.get(order.guest));
-    this.#outbox.persist({ kind: "stops", value: this.list(now) });
-    this.#schedule(now);
+    for (const order of updates) {
+      this.#announce(order, this.#orders.get(order.guest));
+      this.#orders.set(order.guest, order);
+    }
+    const before = this.#newest;
+    this.#arrange(now);
+    for (const guest of [...before.keys(), ...updates.map((order) => order.guest)]) this.#noteOverflow(guest);
+    this.#persist(now);
+  }
+
+  #noteOverflow(guest: GuestId): void {
+    if (!this.#newest.has(guest)) this.#changedAdverts.add(guest);
+  }
+
+  /** An older release sends all of `value` in one message, so it gets every stop but only the newest lifts. */
+  #persist(now: Now): void {
+    const all = this.list(now);
+    const isOlderLift = ({ guest, remainingMs }: StopOrder) => remainingMs === 0 && !this.#newest.has(guest);
+    const [value, olderLifts] = [all.filter((order) => !isOlderLift(order)), all.filter(isOlderLift)];
+    this.#outbox.persist({ kind: "stops", value, ...(olderLifts.length > 0 && { olderLifts }) });
   }
 
   #announce({ guest, serial, by, untilMs }: TrackedOrder, before: TrackedOrder | undefined): void {
@@ -119,14 +173,33 @@ export class StopOrders {
       this.#outbox.log({ level: "info", code: "STOP_ENDS", guest, text: `${guest} is no longer stopped` });
   }
 
-  #schedule(now: Now): void {
-    const ends = [...this.#orders.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0 && Number.isFinite(ms));
+  /** Selects the newest orders, and schedules the next tick. */
+  #arrange(now: Now): void {
+    const all = sorted(this.#orders.values());
+    const [inForce, lifted] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
+    this.#newest = new Map([...fittingStops(inForce), ...fittingStops(lifted)].map((order) => [order.guest, order]));
+    const ends = all.filter(isTimed).map(({ untilMs }) => untilMs);
     this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(now.bootMs + persistIntervalMs, ...ends);
   }
 }
 
+/** Stops before lifts, and each newest first. */
+function sorted(orders: Iterable<TrackedOrder>): TrackedOrder[] {
+  const rank = ({ untilMs }: TrackedOrder) => Number(untilMs === 0);
+  return [...orders].sort((a, b) => rank(a) - rank(b) || b.serial - a.serial || (a.guest < b.guest ? -1 : 1));
+}
+
+function isTimed({ untilMs }: TrackedOrder): boolean {
+  return untilMs > 0 && Number.isFinite(untilMs);
+}
+
 function toTracked({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): TrackedOrder {
   return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
+}
+
+function toOrder({ untilMs, ...order }: TrackedOrder, now: Now): StopOrder {
+  if (!Number.isFinite(untilMs)) return order;
+  return { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) };
 }
 
 /** For the same serial, the shorter remaining time wins, because a host that was off has not counted that time. */

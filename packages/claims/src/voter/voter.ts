@@ -117,7 +117,7 @@ export class Voter {
       case "hold": {
         const granted = onHold(this.#deps, config, from, request, now);
         const orders = [...state.holds.list(now), ...state.holds.endsOf(request.orders)];
-        const stops = state.holds.stops.field(now);
+        const stops = state.holds.stops.answer(request.stops, now);
         return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops };
       }
       case "prepare":

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { Claimant } from "../../src/claimant/claimant.ts";
+import { StopOrders } from "../../src/hold/stop-orders.ts";
 import { Holder } from "../../src/holder/holder.ts";
 import { Membership } from "../../src/membership.ts";
 import type { Fence, FenceReply, Prepare, PrepareReply } from "../../src/messages.ts";
@@ -27,6 +28,7 @@ function newClaimant() {
     holder,
     random,
     startupBarrier,
+    stops: new StopOrders({ outbox }, [], at(0)),
     self: "h1",
     resourcesOf: () => [],
     fencesDisks: () => false,

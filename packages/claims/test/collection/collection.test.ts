@@ -55,6 +55,20 @@ test("the registers of a former guest, its UUID and its disk are deleted, and it
   expect(epochOnReturn(fleet)).toBe(1);
 });
 
+test("a stop is deleted on every host with the register of its guest, and no other stop is", () => {
+  const fleet = retired();
+  const stopped = () => hosts.map((host) => fleet.view(host)?.stops?.map(({ guest }) => guest));
+  for (const guest of ["g", "stays"])
+    fleet.deliver("h4", { kind: "operator", command: { kind: "stop", guest, by: "ann", stamp: 1 } });
+  fleet.advance(ampleMs);
+  expect(stopped()).toEqual(hosts.map(() => ["g", "stays"]));
+  reportRemains(fleet);
+  expectRegisters(fleet, collected);
+  expect(stopped()).toEqual(hosts.map(() => ["stays"]));
+  for (const host of hosts) expect(fleet.machine(host).store.get("stops")?.value).toHaveLength(1);
+  expect(epochOnReturn(fleet)).toBe(1);
+});
+
 test("register deletion does not wait for an observer", () => {
   const members = [...hosts, "laptop"].map((host) => ({
     host,

@@ -1,6 +1,6 @@
 /** Stop orders keep a guest off even when hosts miss the order. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
-import { fitsOneMessage, type HostId } from "../../src/index.ts";
+import { fitsOneMessage, type HostId, withoutStop } from "../../src/index.ts";
 import { applyRecord } from "../../src/records.ts";
 import type { Rules } from "../../src/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -23,7 +23,16 @@ function steady(rules: Partial<Rules> = {}) {
   return { fleet, order };
 }
 
-/** Whether h5, which never receives the stop order, ever starts the guest. */
+function dropStopField(fleet: SmallFleet, host: HostId): void {
+  const { store } = fleet.machine(host);
+  const record = store.get("voter-register/g");
+  if (record?.kind !== "voter-register" || record.value?.value === undefined) throw new Error("g has no register");
+  const { value } = record.value;
+  applyRecord(store, { ...record, value: { ...record.value, value: { ...value, runId: withoutStop(value.runId) } } });
+  fleet.startAgent(host);
+}
+
+/** Whether h5, which finds the stop order neither in a message nor in the register, ever starts the guest. */
 function startsOnUninformedHost(rules: Partial<Rules>, changesVoters: boolean): boolean {
   const { fleet, order } = steady(rules);
   fleet.drop = (from, to, { kind }) =>
@@ -31,11 +40,14 @@ function startsOnUninformedHost(rules: Partial<Rules>, changesVoters: boolean): 
   order("h1");
   fleet.advanceUntil(() => fleet.view("h1")?.stops?.[0]?.isConfirmed === true, 1_000);
   fleet.powerOff("h4");
+  fleet.advance(100);
+  // Older releases drop the order whenever they write the register.
+  for (const host of ["h1", "h2", "h3"]) dropStopField(fleet, host);
   if (changesVoters) {
     fleet.deliver("h6", { kind: "operator", command: { kind: "change-voters", voters: configuration(["h6"]).voters } });
     fleet.advanceUntil(() => fleet.view("h5")?.config.number === 2, 30_000);
   }
-  fleet.advance(25_000);
+  fleet.advance(40_000);
   expect(fleet.view("h5")?.stops).toBeUndefined();
   return fleet.machine("h5").actions.includes("start-paused g");
 }
@@ -107,8 +119,10 @@ function staysOffAfter(
     });
   if (wasAsked) {
     fleet.machine("h1").hanging.add("shutdown");
-    for (const forMs of [60_000, 0])
+    for (const forMs of [60_000, 0]) {
       fleet.deliver("h1", { kind: "operator", command: { kind: "stop", guest: "g", by: "ann", forMs, stamp: 1 } });
+      fleet.advance(10);
+    }
   }
   fleet.machine("h1").domains.delete("g");
   fleet.deliver("h1", { kind: "observed", guests: [{ guest: "g", uuid: "uuid-g", state: "off", cause }] });
@@ -133,11 +147,11 @@ test("isOwnShutdown needs both its check of the cause and its check for a reques
   expect(staysOffAfter("crashed", {}, ignoresCause).runs).toBe(false);
 });
 
-test("at the limit of stopped guests, a guest with on_shutdown=stop that shuts down is restarted, and no other stop is dropped", () => {
-  expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: true, by: undefined });
+test("beyond the stops of one message, a guest with on_shutdown=stop that shuts down stays off, and no other stop is dropped", () => {
+  expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: false, by: "the guest itself" });
 });
 
-test("stop orders are limited by their size in bytes", () => {
+test("the stop orders of one message are limited by their size in bytes", () => {
   const stops = (count: number, guest: string) => Array.from({ length: count }, () => ({ guest, by: "root" }));
   expect(fitsOneMessage(stops(200, "web-frontend-12"))).toBe(true);
   expect(fitsOneMessage(stops(30, "語".repeat(256)))).toBe(false);

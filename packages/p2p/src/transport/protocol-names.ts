@@ -41,6 +41,8 @@ export const protocolFeatures: readonly string[] = [
   "port-probes",
   // Persists and obeys `berth stop`, and accepts the remote command `reboot`.
   "guest-power",
+  // Reads stop orders in registers and adverts, and so learns of any number of them.
+  "stop-registers",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

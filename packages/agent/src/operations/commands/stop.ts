@@ -1,7 +1,8 @@
-import { fitsOneMessage, type GuestId } from "@berth/claims";
+import { fitsOneMessage, type GuestId, type HostId } from "@berth/claims";
 import { isManagedType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
+import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
@@ -11,7 +12,7 @@ import { name, operation, text } from "../operation.ts";
 
 const yearSeconds = 366 * 86_400;
 
-/** Issues a stop order. Any host can issue it, and it reaches the guest's owner through the voters. */
+/** Writes a stop order into the guest's register. Any host can, and it reaches the owner through the voters. */
 export const stop = operation({
   schema: z.strictObject({
     kind: z.literal("stop"),
@@ -26,10 +27,11 @@ export const stop = operation({
     refuseOlderMembers(guest, snapshot);
     if (stoppedOf(snapshot, guest) === undefined) requireReachableOwner(guest, snapshot);
     const others = stopsInForce(snapshot.claims).filter((order) => order.guest !== guest);
-    if (!fitsOneMessage([...others, { guest, by }]))
+    const limited = membersWithout("stop-registers", snapshot);
+    if (limited.length > 0 && !fitsOneMessage([...others, { guest, by }]))
       throw refusal(
-        `${others.length} guests are stopped, which is the limit`,
-        'start one, or give it `environment_state => "down"` in policy',
+        `${others.length} guests are stopped, which is the limit of the release on ${limited.join(", ")}`,
+        'upgrade first, start one, or give it `environment_state => "down"` in policy',
       );
     const end = seconds === undefined ? {} : { forMs: Math.round(seconds * 1_000) };
     return { steps: [{ kind, guest, by, ...end, stamp: snapshot.wallClockMs }] };
@@ -44,8 +46,12 @@ export const start = operation({
     const isStopped = stoppedOf(snapshot, guest) !== undefined;
     if (!isStopped) requireGuest(guest, snapshot);
     requireVoters("start", snapshot);
-    if (!isStopped) return { steps: [], unchanged: true };
-    return { steps: [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs }] };
+    const steps = [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs } as const];
+    if (isStopped) return { steps };
+    // An unconfirmed stop may still be at one voter, or may not have reached this host. Only a ballot rules that out.
+    const isPossible =
+      guestHold(snapshot.claims, guest) === undefined && membersWithout("guest-power", snapshot).length === 0;
+    return { steps: isPossible ? steps : [], unchanged: true };
   },
 });
 
@@ -78,14 +84,18 @@ function requireVoters(action: "stop" | "start", snapshot: AgentSnapshot): void 
 }
 
 /** A member that was never reached is ignored: it cannot start the guest, because the voters refuse its claim. */
-function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
+function membersWithout(feature: string, snapshot: AgentSnapshot): readonly HostId[] {
   const isOlder = ({ self, member, peer }: Reachability) =>
     !self &&
     member !== undefined &&
     member.role !== "observer" &&
     peer !== undefined &&
-    (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes("guest-power")));
-  const older = [...reachabilityByHost(snapshot).values()].filter(isOlder).map(({ host }) => host);
+    (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes(feature)));
+  return [...reachabilityByHost(snapshot).values()].filter(isOlder).map(({ host }) => host);
+}
+
+function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
+  const older = membersWithout("guest-power", snapshot);
   if (older.length === 0) return;
   throw refusal(
     `the release on ${older.join(", ")} does not support stops, and could start ${guest} again`,

@@ -6,7 +6,15 @@
  * reachable. Otherwise its state is unknown, and the item names the host whose report is missing.
  */
 
-import type { ClaimValue, GossipEntry, GuestAdvert, GuestId, GuestView, HostId } from "@berth/claims";
+import {
+  type ClaimValue,
+  type GossipEntry,
+  type GuestAdvert,
+  type GuestId,
+  type GuestView,
+  type HostId,
+  withoutStop,
+} from "@berth/claims";
 import {
   type EnvironmentPromise,
   formatDuration,
@@ -88,7 +96,7 @@ function newestClaim(
     const { owner, inc, epoch, runId, next } = advert;
     if (epoch === 0 || epoch <= (newest?.claim.epoch ?? 0)) continue;
     newest = {
-      claim: { owner, inc, epoch, runId, ...(next === undefined ? {} : { next }) },
+      claim: { owner, inc, epoch, runId: withoutStop(runId), ...(next === undefined ? {} : { next }) },
       reportedBy: origin,
       ageMs,
     };

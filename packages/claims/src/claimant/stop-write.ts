@@ -1,0 +1,23 @@
+/** Decides which stop order a write leaves in the guest's register (protocol, step 15). */
+import type { StopOrder } from "../hold/hold-messages.ts";
+import type { Now } from "../time.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
+import type { Proposal } from "./proposal.ts";
+
+/**
+ * Every write keeps the register's order, unless this host knows a later one: an older release drops the field when it
+ * writes, and issues its own stops without it. A new order is numbered above both.
+ */
+export function stopToWrite(
+  { rules, stops }: ClaimantDependencies,
+  { guest, intent, best }: Proposal,
+  now: Now,
+): StopOrder | undefined {
+  const current = stops.latest(guest, rules.inheritedStop(best?.stop), now);
+  const above = (serial: number) => rules.nextStopSerial(serial, current?.serial ?? 0);
+  if (intent.kind === "stop") return { ...intent.order, serial: above(intent.order.serial) };
+  // A repeated release finds its own result, whose stop may have been lifted since.
+  if (intent.kind === "release" && intent.stoppedItself === true && best?.value.owner !== null)
+    return { guest, by: "the guest itself", serial: above(stops.highestSerial + 1) };
+  return current;
+}
