@@ -63,7 +63,7 @@ export class Gossip {
    */
   readonly #advertisedDirectly = new Set<HostId>();
   readonly #pending = new Map<string, GossipEntry>();
-  readonly #directRecipients = new Map<string, HostId>();
+  readonly #directRecipients = new Map<string, Set<HostId>>();
   readonly #publishedJson = new Map<string, string>();
   readonly #arrivedMs = new WeakMap<GossipEntry, number>();
   readonly #overfull = new Set<HostId>();
@@ -132,7 +132,7 @@ export class Gossip {
 
   /** Also sends this step's entry for the key directly to a host that is waiting for it. */
   sendDirectly(key: string, to: HostId): void {
-    this.#directRecipients.set(key, to);
+    this.#directRecipients.set(key, (this.#directRecipients.get(key) ?? new Set<HostId>()).add(to));
   }
 
   /** Returns all stored entries, each with the time since it arrived. */
@@ -153,11 +153,10 @@ export class Gossip {
   flush(): void {
     if (this.#pending.size === 0) return;
     const entries = [...this.#pending.values()].sort((a, b) => Number(a.key === "host") - Number(b.key === "host"));
-    for (const [key, to] of this.#directRecipients)
-      this.#push(
-        to,
-        entries.filter((entry) => entry.key === key),
-      );
+    for (const [key, hosts] of this.#directRecipients) {
+      const entry = this.#pending.get(key);
+      if (entry !== undefined) for (const to of hosts) this.#push(to, [entry]);
+    }
     this.#directRecipients.clear();
     this.#pending.clear();
     this.#push("*", entries);

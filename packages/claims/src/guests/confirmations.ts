@@ -4,7 +4,8 @@
  *
  * The outranked host asks by publishing its guest advert again. The other host answers with a tag in its host advert
  * that names the versions of both guest adverts, so an answer cannot be older than its question. Both are ordinary
- * gossip, which every release relays and repairs, so the two hosts need no direct link.
+ * gossip, which every release relays and repairs, so the two hosts need no direct link. If they have one, both also
+ * use it, because an overloaded host delays its batches of gossip by seconds.
  */
 import type { GossipEntry } from "../messages.ts";
 import { hostTags } from "../placement/host-tags.ts";
@@ -15,16 +16,19 @@ import type { ControllerContext } from "./context.ts";
 import { freshMs } from "./copies.ts";
 import { endCondition, noteCondition } from "./state/conditions.ts";
 import { effectivePromise, type GuestState, guestKey } from "./state.ts";
-import { advertisedCopy, compareCopies } from "./survivor-order.ts";
+import { advertisedCopy, type Copy, compareCopies } from "./survivor-order.ts";
 
 /** Answers in one host advert, where they displace placement keys. Others follow as the first copies end. */
 const answersMax = 64;
 
 /** Asks the hosts whose copies outrank this one, unless a question is open. Returns when it was asked (boot time). */
-export function askRivals(context: ControllerContext, g: GuestState, now: Now): number {
+export function askRivals(context: ControllerContext, g: GuestState, rivals: readonly Copy[], now: Now): number {
   if (g.outrankedSinceMs !== undefined && isExpired(context, g.outrankedSinceMs, now))
     endCondition(g, "outrankedSinceMs");
-  if (g.outrankedSinceMs === undefined) context.gossip.republish(guestKey(g.guest));
+  if (g.outrankedSinceMs === undefined) {
+    context.gossip.republish(guestKey(g.guest));
+    for (const { host } of rivals) context.gossip.sendDirectly(guestKey(g.guest), host);
+  }
   return noteCondition(g, "outrankedSinceMs", now);
 }
 
@@ -40,6 +44,11 @@ export function hasConfirmed({ gossip: { store }, self }: ControllerContext, g: 
   const advert = store.hosts.get(host);
   if (question === undefined || report === undefined || advert === undefined) return false;
   return hostTags(advert).answers?.has(answerOf(question, report)) === true;
+}
+
+interface Answer {
+  readonly to: HostId;
+  readonly text: string;
 }
 
 /** The answers that this host advertises. */
@@ -65,7 +74,7 @@ export class Answers {
   /** Returns whether the answers have changed. This host's guest adverts must be current. */
   update(now: Now): boolean {
     if (this.#contested.size === 0) return false;
-    const answers: string[] = [];
+    const answers: Answer[] = [];
     for (const guest of this.#contested) {
       if (answers.length >= answersMax) break;
       const g = this.#context.all.get(guest);
@@ -74,13 +83,15 @@ export class Answers {
       // A copy that is being suspended or destroyed must not end another one.
       else if (now.bootMs >= (g?.forced?.againMs ?? 0)) answers.push(...due);
     }
-    const hasChanged = answers.join() !== this.#current.join();
-    this.#current = answers;
-    return hasChanged;
+    const before = this.#current;
+    this.#current = answers.map(({ text }) => text);
+    if (this.#current.join() === before.join()) return false;
+    for (const { to, text } of answers) if (!before.includes(text)) this.#context.gossip.sendDirectly("host", to);
+    return true;
   }
 }
 
-function answersFor(context: ControllerContext, g: GuestState, now: Now): readonly string[] {
+function answersFor(context: ControllerContext, g: GuestState, now: Now): readonly Answer[] {
   const { gossip, self } = context;
   const key = guestKey(g.guest);
   const report = gossip.store.get(self, key);
@@ -88,14 +99,14 @@ function answersFor(context: ControllerContext, g: GuestState, now: Now): readon
   const own = advertisedCopy(self, report.body);
   if (own === undefined) return [];
   const keep = effectivePromise(g)?.keep ?? "longest_running";
-  const answers: string[] = [];
+  const answers: Answer[] = [];
   for (const [host, advert] of gossip.store.guest(g.guest)) {
     if (host === self || advert.mode !== "gossip" || advert.state === "off") continue;
     const question = gossip.store.get(host, key);
     const rival = advertisedCopy(host, advert);
     if (question === undefined || rival === undefined) continue;
     if (isExpired(context, gossip.arrivedMs(host, key) ?? 0, now)) continue;
-    if (compareCopies(g.guest, keep, own, rival) < 0) answers.push(answerOf(question, report));
+    if (compareCopies(g.guest, keep, own, rival) < 0) answers.push({ to: host, text: answerOf(question, report) });
   }
   return answers;
 }

@@ -144,7 +144,7 @@ function confirmedRivals(
   const state = g.observed?.state;
   const hasMemory = state === "running" || (state === "paused" && g.hasRun && g.claim.is === "owned");
   if (!hasMemory) return rivals;
-  const askedMs = askRivals(context, g, now);
+  const askedMs = askRivals(context, g, rivals, now);
   return rivals.filter(({ host }) =>
     runsOlderRelease(context, host)
       ? state === "paused" || seemsCurrent(context, g, host, askedMs, now)
