@@ -8,6 +8,7 @@ import type { LongLease } from "./hold/long-lease.ts";
 import type { RestartGrace } from "./hold/restart-grace.ts";
 import type { StopCommands } from "./hold/stop-commands.ts";
 import type { Holder } from "./holder/holder.ts";
+import type { ExtendedLeases } from "./lease-extender/extended-leases.ts";
 import type { Membership } from "./membership.ts";
 import type { StartupBarrier } from "./placement/startup-barrier.ts";
 import type { DeadManFeed } from "./ready.ts";
@@ -23,6 +24,7 @@ export interface AgentRun {
   rebootPending: boolean;
   readonly membership: Membership;
   readonly holder: Holder;
+  readonly extendedLeases: ExtendedLeases;
   readonly holds: HoldOrders;
   readonly stopCommands: StopCommands;
   readonly longLease: LongLease;

@@ -15,12 +15,13 @@ import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
+import { fenceRefusal } from "./lease-extender/fence-refusal.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
 import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import { Random } from "./random.ts";
-import type { Ready } from "./ready.ts";
+import type { LogEvent, Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
 import { type AgentRunDependencies, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
@@ -225,12 +226,23 @@ export class HostMachine implements Host {
         change.begin(command, now);
         return;
       case "reset-quorum":
+        if (command.deadHosts.some((host) => this.#refusesFence(agentRun, host, "RESET_REFUSED", now))) return;
         if (change.reset(command, now)) onConfigChange(agentRun, now);
         return;
     }
   }
 
-  #confirmDead({ guests, claimant }: AgentRun, { host, operator }: ConfirmDead, now: Now): void {
+  /** Logs the reason under `code` if lease extensions contradict an operator who declares `host` dead. */
+  #refusesFence({ extendedLeases }: AgentRun, host: HostId, code: LogEvent["code"], now: Now): boolean {
+    const refusal = fenceRefusal(extendedLeases.list(now), this.#init.host, host);
+    if (refusal === undefined || this.#deps.rules.believesOperator(true)) return false;
+    this.#outbox.log({ level: "alarm", code, host, text: refusal.why });
+    return true;
+  }
+
+  #confirmDead(agentRun: AgentRun, { host, operator }: ConfirmDead, now: Now): void {
+    if (this.#refusesFence(agentRun, host, "CONFIRM_DEAD_REFUSED", now)) return;
+    const { guests, claimant } = agentRun;
     const inc = guests.newestIncarnation(host);
     guests.onConfirmedOff(host, inc);
     claimant.confirmDead(host, inc, now, operator);
@@ -254,6 +266,7 @@ export class HostMachine implements Host {
       guests.onLeaseChange();
     }
     claimant.tick(now);
+    agentRun.extendedLeases.tick(now);
     gossip.tick(now);
     agentRun.collection.tick(now);
     let rounds = 0;
@@ -318,6 +331,7 @@ export class HostMachine implements Host {
         agentRun.stopCommands.nextMs,
         agentRun.collection.nextMs,
         agentRun.grace.nextMs,
+        agentRun.extendedLeases.nextMs,
         clearing,
       ),
     );

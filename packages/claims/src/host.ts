@@ -112,6 +112,13 @@ export interface GuestView {
   readonly arrival?: { readonly from: HostId; readonly ticket: string };
 }
 
+/** A host that has recently kept its lease through the lease extender, and so is alive even without a connection. */
+export interface ExtendedHost {
+  readonly host: HostId;
+  /** The hosts of the voters that are known to extend it. Empty for the viewing host itself. */
+  readonly by: readonly HostId[];
+}
+
 /**
  * A host's own state, for status, the planner and tests. The agent's snapshot includes it, so the field names are
  * fixed. `life` is the number of the agent run, and `votersHeard` counts the reachable voters.
@@ -131,6 +138,8 @@ export interface HostView {
   /** Present while this host is being drained. */
   readonly drainTerms?: DrainTerms;
   readonly cordoned?: true;
+  /** Absent if there are none. */
+  readonly extendedLeases?: readonly ExtendedHost[];
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

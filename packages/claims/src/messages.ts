@@ -189,6 +189,13 @@ export interface ConfigNotice extends Addressed {
   readonly sealed: boolean;
 }
 
+/** A voter's announcement of the hosts whose leases it extends, although their renewals do not arrive. */
+export interface Extending extends Addressed {
+  readonly kind: "extending";
+  /** Here `remainingMs` is the time for which the extension still counts as recent. */
+  readonly hosts: readonly LateHost[];
+}
+
 /** A host's advert about itself. */
 export interface HostAdvert {
   readonly kind: "host";
@@ -280,7 +287,7 @@ export type VoterReply =
   | InstallReply
   | ActivateReply;
 export type GossipMessage = GossipPush | GossipDigest | GossipSummary | GossipWant;
-export type Message = VoterRequest | VoterReply | ConfigNotice | Collect | CollectReply | GossipMessage;
+export type Message = VoterRequest | VoterReply | ConfigNotice | Extending | Collect | CollectReply | GossipMessage;
 
 /** A request with at least this many registers is expensive: it is resent less often and yields to renewals. */
 export const largeRequestFrom = 8;

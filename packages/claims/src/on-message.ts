@@ -1,5 +1,6 @@
 import type { AgentRun } from "./agent-run.ts";
 import { stopOf } from "./hold/stop-field.ts";
+import { withdrawConfirmation } from "./guests/disk-fence.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { GossipEntry, GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
@@ -34,13 +35,21 @@ export function onMessage(
     onGossip(deps.outbox, agentRun, from, message, now);
     return;
   }
+  if (message.kind === "extending") {
+    agentRun.extendedLeases.onAnnouncement(from, message, now);
+    for (const { host, inc } of message.hosts) withdrawConfirmation(agentRun, host, inc);
+    return;
+  }
   if (message.kind === "collect") {
     agentRun.collection.onRequest(from, message, now);
     return;
   }
   if (isRequest(message)) {
-    if (message.kind === "fence" && message.confirmedBy !== undefined)
-      agentRun.guests.onConfirmedOff(message.host, message.inc);
+    if (message.kind === "fence" && message.confirmedBy !== undefined) {
+      const { host, inc } = message;
+      if (deps.rules.believesOperator(agentRun.extendedLeases.isExtended(host, inc, now)))
+        agentRun.guests.onConfirmedOff(host, inc);
+    }
     // A migrated guest is paused while it is claimed. Knowing the ballot of its release saves the claim a round trip.
     if (
       message.kind === "accept" &&
@@ -63,7 +72,14 @@ export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderR
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
   for (const report of reports) {
     if (report.kind === "own") holder.onExtended(report);
-    else if (report.cfg === voter?.state.activeCfg) extendLease(voter.state, report.host, report.inc, report.expires);
+    else if (report.cfg === voter?.state.activeCfg) {
+      const { host, inc, expires } = report;
+      extendLease(voter.state, host, inc, expires);
+      // The report may have waited for a blocked main thread.
+      const grantedMs = expires.bootMs - guests.context.rules.grantMs(membership.config.profile);
+      agentRun.extendedLeases.onGranted(host, inc, grantedMs);
+      withdrawConfirmation(agentRun, host, inc);
+    }
   }
   if (wasShort && holder.isLeased(now)) guests.touchAll();
 }

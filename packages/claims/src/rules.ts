@@ -91,6 +91,8 @@ export const productionRules = Object.freeze({
   mayAdvance: (lease: LeaseView): boolean => !lease.live && !lease.quarantined,
   /** A voter fences only after the lease has expired there, and never during quarantine, hold-down or a hold. */
   mayFence: (lease: LeaseView): boolean => !lease.live && !lease.quarantined && !lease.heldDown && !lease.onHold,
+  /** An operator's word does not count against a host whose lease has just been extended: that host is alive. */
+  believesOperator: (isExtended: boolean): boolean => !isExtended,
   /** A stored fence does not count during quarantine: it may come from a minority while the old lease continues. */
   fenceStands: (lease: LeaseView): boolean => !lease.quarantined,
   /** Ballots below this number are neither promised nor accepted, regardless of the register. */

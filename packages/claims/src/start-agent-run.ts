@@ -18,6 +18,7 @@ import { RestartGrace } from "./hold/restart-grace.ts";
 import { StopCommands } from "./hold/stop-commands.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
+import { ExtendedLeases } from "./lease-extender/extended-leases.ts";
 import { Membership } from "./membership.ts";
 import type { Outbox } from "./outbox.ts";
 import { hashText } from "./placement/rendezvous.ts";
@@ -106,6 +107,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     rebootPending: identity.bootId !== bootId,
     membership,
     holder,
+    extendedLeases: new ExtendedLeases(shared),
     holds,
     stopCommands: new StopCommands(guests.context),
     longLease,

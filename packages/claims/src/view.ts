@@ -68,6 +68,7 @@ function secondsToDestroy(g: GuestState, now: Now): number | undefined {
 export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
   const { holder, membership, voter, holds, longLease } = agentRun;
   const { config } = membership;
+  const extendedLeases = agentRun.extendedLeases.list(now);
   const view: HostSummary = {
     config,
     inc: holder.identity.inc,
@@ -83,6 +84,7 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
     ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
+    ...(extendedLeases.length > 0 && { extendedLeases }),
     votersHeard: holder.reachableVoters(now),
     votersNeeded: majority(config.voters.length),
   };

@@ -1,4 +1,4 @@
-import type { HostId } from "@berth/claims";
+import { fenceRefusal, type HostId } from "@berth/claims";
 import { closestWord } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import { hostHold, refuseHeld } from "../membership/holds.ts";
@@ -38,6 +38,8 @@ export function isForWitness({ snapshot, host, strict, remote }: Context): boole
  */
 export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
   const status = strict ? requireHost(host, snapshot) : reachabilityByHost(snapshot).get(host);
+  const extended = fenceRefusal(snapshot.claims.extendedLeases, snapshot.self, host);
+  if (extended !== undefined && status?.isReachable !== true) throw refusal(extended.why, extended.remedy);
   if (status === undefined) return;
   const { self, isReachable, peer, heardBy } = status;
   if (self) throw refusal(`${host} is this host: it cannot be fenced while it runs`);

@@ -100,6 +100,14 @@ export class Fences {
     }
   }
 
+  /** One refusal disproves the operator. A repeated FENCE would succeed as soon as the host renews normally again. */
+  #endRefused({ host, inc }: Round, retryAtMs: number): FenceStatus {
+    this.#rounds.delete(key(host, inc));
+    const text = `${host} is not confirmed dead: a voter has just extended its lease`;
+    this.#deps.outbox.log({ level: "alarm", code: "CONFIRM_DEAD_REFUSED", host, text });
+    return { kind: "live", retryAtMs };
+  }
+
   #logConfirmTimeout({ host }: Round): void {
     const text = `no quorum: ${host} is not confirmed dead`;
     this.#deps.outbox.log({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
@@ -135,6 +143,8 @@ export class Fences {
       const { remainingMs } = reply.verdict;
       round.live.set(reply.voter, now.bootMs + Math.max(retryMinMs, remainingMs));
       holder.late.correct(reply.voter, { host: reply.host, inc: reply.inc, remainingMs }, now);
+      if (round.confirmedBy !== undefined)
+        return this.#endRefused(round, now.bootMs + Math.max(retryMinMs, remainingMs));
     } else {
       round.acks.push(reply.voter);
       round.live.delete(reply.voter);

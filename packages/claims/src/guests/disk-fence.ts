@@ -104,6 +104,11 @@ function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly 
   context.wakeGuest(g, now.bootMs);
 }
 
+/** Withdraws the confirmation for an incarnation that has turned out to be alive. */
+export function withdrawConfirmation({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
+  if ((here.confirmedOff.get(host) ?? 0) >= inc) here.confirmedOff.set(host, inc - 1);
+}
+
 /** Records an operator's confirmation that a host is off, so that none of its pending writes can still arrive. */
 export function confirmOff({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
   here.confirmedOff.set(host, Math.max(here.confirmedOff.get(host) ?? 0, inc));

@@ -52,6 +52,7 @@ export class Holder {
   #validUntil: Deadline | undefined;
   /** The end of the lease without the lease extender's extensions. */
   #renewedUntil: Deadline | undefined;
+  #extendedUntil: Deadline | undefined;
   #heldUntil: Deadline | undefined;
   #sentToExtender: Pick<OwnLease, "cfg" | "validUntil"> | undefined;
   #fencedBy: VoterId[] = [];
@@ -100,8 +101,9 @@ export class Holder {
 
   /** The lease extender extends only a valid lease, so there was no gap, however late this report arrives. */
   onExtended({ inc, deadline }: ExtendedLease): void {
-    if (inc === this.#identity.inc && this.#validUntil !== undefined)
-      this.#validUntil = later(this.#validUntil, deadline);
+    if (inc !== this.#identity.inc || this.#validUntil === undefined) return;
+    this.#validUntil = later(this.#validUntil, deadline);
+    this.#extendedUntil = deadline;
   }
 
   /** Passes each change of the lease to the lease extender, which also proves that this agent is not stuck. */
@@ -145,6 +147,13 @@ export class Holder {
     const { fenceMs, renewMs } = this.#deps.membership.config.profile;
     const until = later(this.#renewedUntil ?? this.#validUntil ?? now, this.#heldUntil ?? now);
     return this.isLeased(now) && holderRemainingMs(until, now) < fenceMs - 2 * renewMs;
+  }
+
+  /** Whether only the lease extender has reached a majority for two renewal periods. */
+  dependsOnExtensions(now: Now): boolean {
+    const { fenceMs, renewMs } = this.#deps.membership.config.profile;
+    if (this.#extendedUntil === undefined || this.#deps.rules.holderPassed(this.#extendedUntil, now)) return false;
+    return this.#renewedUntil === undefined || holderRemainingMs(this.#renewedUntil, now) < fenceMs - 2 * renewMs;
   }
 
   /** The remaining lease time; 0 without a lease. */
@@ -332,6 +341,7 @@ export class Holder {
     this.#deps.outbox.persist({ kind: "identity", value: this.#identity });
     this.#validUntil = undefined;
     this.#renewedUntil = undefined;
+    this.#extendedUntil = undefined;
     this.#heldUntil = undefined;
     this.#attempts = new Map();
     this.#forgetFences();

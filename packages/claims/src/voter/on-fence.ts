@@ -1,3 +1,4 @@
+import { isRecent } from "../lease-extender/recent-extension.ts";
 import type { Fence, FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { HostId, KnownHost } from "../types.ts";
@@ -7,6 +8,7 @@ import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 /**
  * Handles FENCE (protocol, step 6). It is refused while the lease is valid at this voter, and during quarantine or
  * hold-down. Otherwise the incarnation is fenced durably and permanently. One FENCE covers all guests of the host.
+ * An operator's FENCE is refused only if this voter has just extended the lease.
  *
  * An incarnation older than the known one is already fenced: its lease had expired when the newer one was admitted, and
  * it is never granted again. A valid lease of the newer incarnation is no reason to refuse. Otherwise a host that
@@ -15,7 +17,11 @@ import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now: Now): FenceReply["verdict"] {
   const { state, rules, outbox } = deps;
   const known = state.hosts.get(fence.host);
-  if (fence.confirmedBy !== undefined) state.long.end(fence.host, fence.inc, now);
+  if (fence.confirmedBy !== undefined) {
+    if (!rules.believesOperator(isRecent(state.extensions.get(fence.host), fence.inc, now)))
+      return { kind: "live", remainingMs: fenceableInMs(state, rules, fence.host, now) };
+    state.long.end(fence.host, fence.inc, now);
+  }
   if (isFenceEffective(state, rules, fence.host, fence.inc, now)) return { kind: "ack" };
   if (fence.confirmedBy === undefined && !rules.mayFence(leaseView(state, rules, fence.host, now)))
     return { kind: "live", remainingMs: fenceableInMs(state, rules, fence.host, now) };

@@ -6,6 +6,7 @@
 import { noBallot } from "../ballot.ts";
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { LongGrants } from "../hold/long-grants.ts";
+import type { RecentExtension } from "../lease-extender/recent-extension.ts";
 import type { SnapshotPage } from "../messages.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
@@ -35,6 +36,7 @@ export interface VoterState {
   /** By host: the agent run and version of the hold orders that it has. Fields from here on are kept only in memory. */
   readonly syncedOrders: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
+  readonly extensions: Map<HostId, RecentExtension>;
   readonly lastRenewalAt: Map<HostId, Now>;
   quarantineUntil: Deadline;
   holdDownUntil: Deadline | undefined;
@@ -73,6 +75,7 @@ export function loadVoter(
     sealed: undefined,
     next: { promised: noBallot },
     leases: new Map(),
+    extensions: new Map(),
     lastRenewalAt: new Map(),
     quarantineUntil,
     holdDownUntil: undefined,

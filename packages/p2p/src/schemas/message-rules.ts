@@ -8,6 +8,7 @@ export function isAllowed(role: MemberRole, message: Message): boolean {
 
 /** Whether the peer's release supports this kind of message. The peer would reject an unknown kind as malformed. */
 export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Message): boolean {
+  if (kind === "extending") return peer.can("extended-leases");
   if (kind === "collect" || kind === "collect-reply") return peer.can("collection");
   return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
 }

@@ -197,6 +197,8 @@ const notice = z.strictObject({
   sealed: z.boolean(),
 });
 
+const extending = z.strictObject({ kind: z.literal("extending"), ...head, hosts: lateHosts });
+
 const round = {
   ...request,
   ballot,
@@ -215,5 +217,6 @@ export const messageSchema: z.ZodType<Message> = z.discriminatedUnion("kind", [
   ...replies,
   ...collection,
   notice,
+  extending,
   ...gossipMessages,
 ]);

@@ -32,6 +32,7 @@ export const protocolFeatures: readonly string[] = [
   "collection",
   "replication",
   "lease-channel",
+  "extended-leases",
   "guest-networks",
   "consoles",
   "paths",

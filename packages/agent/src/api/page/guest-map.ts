@@ -87,6 +87,7 @@ function hostState(host: HostItem, { status }: PageFacts, count: number): Markup
 
 function unreachableState(host: HostItem, status: PageFacts["status"]): Markup {
   const age = host.age_seconds;
+  if (host.lease_extended) return html`<em>no peer connection</em> keeps its lease`;
   if (age === null) return html`never reached`;
   if (host.held_until !== undefined) return html`<em>unreachable ${formatDuration(age)}</em> held`;
   const { paused_after_seconds: pausedS = 0, free_after_seconds: freeS = 0, held } = status.lease;

@@ -3,6 +3,7 @@ import type { GuestItem } from "../items/status-items.ts";
 import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
+import { restoreConnection } from "./host-findings.ts";
 
 export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
   const names = status.guests.duplicates;
@@ -119,8 +120,11 @@ const failoverSeconds = ({ status: { lease } }: FindingInput): number => (lease.
 /** Whether a host became unreachable so recently that its guests are still expected to fail over automatically. */
 function isFailoverDue(input: FindingInput): boolean {
   if (input.status.lease.voters_heard < input.status.lease.voters_needed) return false;
+  if (input.status.hosts.some(({ self, lease_extended }) => self && lease_extended)) return false;
   const unreachable = input.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
-  return unreachable.some(({ age_seconds: age }) => age !== null && age < failoverSeconds(input));
+  return unreachable.some(
+    ({ age_seconds: age, lease_extended }) => !lease_extended && age !== null && age < failoverSeconds(input),
+  );
 }
 
 export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
@@ -156,11 +160,21 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
   const names = unsure.map(({ name }) => name);
   const { free_after_seconds: freeS = 5 } = input.status.lease;
   const staysOff = input.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
+  const leased = new Set(input.status.hosts.flatMap((host) => (host.lease_extended && !host.self ? host.name : [])));
+  const owners = new Map(input.guests.map(({ name, owner }) => [name, owner ?? ""]));
+  const staying = names.filter((name) => leased.has(owners.get(name) ?? ""));
+  if (staying.length === names.length)
+    return {
+      headline: `${listed(names)} ${verb(names, "stays on a host that keeps its lease, but has", "stay on hosts that keep their leases, but have")} no peer connection`,
+      lines: atMost(unsure.map(notRunningText)),
+      guests: names,
+      what_to_do: restoreConnection,
+    };
   return {
     headline: `${formatCount(names.length, "guest")} of unreachable hosts may be down`,
     lines: atMost(unsure.map(notRunningText)),
     guests: names,
-    ...(isFailoverDue(input) && !staysOff
+    ...(isFailoverDue(input) && !staysOff && staying.length === 0
       ? {
           level: "itself" as const,
           headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,

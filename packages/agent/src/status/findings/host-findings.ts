@@ -11,6 +11,9 @@ const peerReportSeconds = 15;
 /** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
 const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
 
+export const restoreConnection =
+  "Allow TCP on the agent's port (7946 unless configured otherwise), and check that the agent responds. No guest fails over while its host keeps its lease.";
+
 export function noLease({ status }: FindingInput): FindingResult | undefined {
   if (status.lease.held || !status.hypervisor_host) return undefined;
   const { host, lease } = status;
@@ -100,6 +103,21 @@ export function unreachableHosts({ status }: FindingInput): FindingResult | unde
       what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
     }),
     ...(first !== undefined && { command: reachCommand(first) }),
+    ...withoutConnection(status, gone),
+  };
+}
+
+/** Replaces the advice for dead hosts if leases show that only TCP fails, at this host or at all unreachable ones. */
+function withoutConnection(status: FindingInput["status"], gone: readonly HostItem[]): Partial<FindingResult> {
+  const here = status.hosts.filter((host) => host.self && host.lease_extended);
+  const hosts = here.length > 0 ? here : gone;
+  if (hosts.length === 0 || !hosts.every((host) => host.lease_extended)) return {};
+  const names = hosts.map(({ name }) => name);
+  return {
+    headline: `${listed(names)} ${verb(names, "keeps its lease, but has", "keep their leases, but have")} no peer connection`,
+    what_to_do: restoreConnection,
+    on: names[0] ?? status.host,
+    command: "berth doctor",
   };
 }
 

@@ -78,6 +78,8 @@ export interface HostItem {
   readonly state_reason?: string;
   /** Hosts that still reach this one although the responding host does not. If any do, only the link has failed. */
   readonly heard_by: readonly string[];
+  /** The host keeps its lease over UDP without a peer connection, so its guests do not fail over. */
+  readonly lease_extended?: true;
   readonly role: string;
   /** Whether the host last reported that it has the fleet key. Absent if it has not reported. */
   readonly signer?: boolean;

@@ -65,6 +65,9 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
   const { host, self, member, peer, advert, isReachable, ageMs } = reachability;
   const free = freeMemory(reachability);
   const admission = self || isReachable ? admissionOf(reachability, snapshot) : undefined;
+  const isExtended = self
+    ? snapshot.claims.extendedLeases?.some((each) => each.host === host)
+    : reachability.keepsLease;
   const signer = snapshot.troubles?.get(host)?.signs;
   return {
     name: host,
@@ -72,6 +75,7 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
     state: stateOf(reachability),
     ...(reachability.silence === "" ? {} : { state_reason: reachability.silence }),
     heard_by: reachability.heardBy,
+    ...(isExtended && { lease_extended: true }),
     role: member?.role ?? peer?.member.role ?? "unknown",
     ...(signer !== undefined && { signer }),
     hypervisor: member?.hypervisor ?? true,
@@ -90,9 +94,13 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
 }
 
 /** Whether a host has a lease. Null for a witness, which needs none, and for a host that has not reported it. */
-function leased({ self, isReachable, member, advert }: Reachability, { claims }: AgentSnapshot): boolean | null {
+function leased(
+  { self, isReachable, keepsLease, member, advert }: Reachability,
+  { claims }: AgentSnapshot,
+): boolean | null {
   if (member?.hypervisor === false) return null;
   if (self) return claims.leaseRemainingMs > 0;
+  if (keepsLease) return true;
   return isReachable ? (advert?.leased ?? null) : null;
 }
 

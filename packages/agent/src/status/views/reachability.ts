@@ -25,6 +25,8 @@ export interface Reachability {
   readonly silence: string;
   /** The peers that still reach the host although this host does not. */
   readonly heardBy: readonly HostId[];
+  /** The host has no connection to this one, but keeps its lease over UDP. Its guests do not fail over. */
+  readonly keepsLease: boolean;
   readonly member: FleetMember | undefined;
   readonly peer: MemberStatus | undefined;
   readonly advert: HostAdvert | undefined;
@@ -38,13 +40,15 @@ function computeReachability(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reach
   const names = new Set([self, ...members.members.map(({ hostId }) => hostId), ...peers.map((p) => p.member.hostId)]);
   const byName = new Map(members.members.map((member) => [member.hostId, member]));
   const peerByName = new Map(peers.map((peer) => [peer.member.hostId, peer]));
+  const extended = new Set(snapshot.claims.extendedLeases?.map(({ host }) => host));
   return new Map(
     [...names].sort().map((host) => {
       const identity = { host, self: host === self, member: byName.get(host), peer: peerByName.get(host) };
       const others =
         identity.self || identity.peer?.state === "up" ? [] : peersThatReach(host, snapshot, identity.peer);
-      const reachability = verdict(identity, others);
-      return [host, { ...identity, advert: adverts.get(host), ...reachability, heardBy: others }];
+      const keepsLease = !identity.self && identity.peer?.state !== "up" && extended.has(host);
+      const reachability = verdict(identity, others, keepsLease);
+      return [host, { ...identity, advert: adverts.get(host), ...reachability, heardBy: others, keepsLease }];
     }),
   );
 }
@@ -67,6 +71,7 @@ type HostIdentity = Pick<Reachability, "host" | "self" | "peer">;
 function verdict(
   { host, self, peer }: HostIdentity,
   heardBy: readonly HostId[],
+  keepsLease: boolean,
 ): Pick<Reachability, "isReachable" | "ageMs" | "silence"> {
   if (self) return { isReachable: true, ageMs: 0, silence: "" };
   const ageMs = peer?.heardAgeMs;
@@ -75,7 +80,8 @@ function verdict(
     return { isReachable: false, ageMs, silence: `${host} runs an incompatible release` };
   }
   const others = heardBy.length === 0 ? "" : `, reachable from ${heardBy.join(" and ")}`;
-  return { isReachable: false, ageMs, silence: `${silenceText(host, ageMs)}${others}` };
+  const lease = keepsLease ? ", but keeps its lease over UDP" : "";
+  return { isReachable: false, ageMs, silence: `${silenceText(host, ageMs)}${lease}${others}` };
 }
 
 export function silenceText(host: HostId, ageMs: number | undefined): string {

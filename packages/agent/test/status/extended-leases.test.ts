@@ -1,0 +1,52 @@
+import { expect, it } from "vitest";
+import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
+import { checkRequest } from "../../src/operations/check-request.ts";
+import type { Command } from "../../src/operations/command-table.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+
+const operator = "ann";
+
+/** A snapshot of h1, which lost its connection to h3 three seconds ago. `extended` keeps its lease over UDP. */
+function snapshot(extended?: string): AgentSnapshot {
+  const built = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent: { h3: 3 } });
+  if (extended === undefined) return built;
+  const extendedLeases = [{ host: extended, by: extended === "h1" ? [] : ["h2"] }];
+  return { ...built, claims: { ...built.claims, extendedLeases } };
+}
+
+const finding = (from: AgentSnapshot, wanted: string) =>
+  statusItem(from, []).findings?.find(({ code }) => code === wanted);
+
+it("announces no failover for a host that keeps its lease, and names the remedy", () => {
+  expect(finding(snapshot(), "GUEST_UNSEEN")?.headline).toBe("web3 is failing over to other hosts");
+  expect(finding(snapshot("h3"), "GUEST_UNSEEN")).toMatchObject({
+    headline: "web3 stays on a host that keeps its lease, but has no peer connection",
+    what_to_do: expect.stringContaining("Allow TCP"),
+  });
+  expect(finding(snapshot("h3"), "HOST_SILENT")).toMatchObject({
+    headline: "h3 keeps its lease, but has no peer connection",
+    what_to_do: expect.stringContaining("Allow TCP"),
+    on: "h3",
+  });
+  expect(statusItem(snapshot("h3"), []).hosts[2]).toMatchObject({
+    state: "unknown",
+    leased: true,
+    lease_extended: true,
+  });
+});
+
+it("blames this host's connections, and announces no failover, while only extensions keep its own lease", () => {
+  expect(finding(snapshot("h1"), "HOST_SILENT")?.headline).toBe("h1 keeps its lease, but has no peer connection");
+  expect(finding(snapshot("h1"), "GUEST_UNSEEN")?.headline).toBe("1 guest of unreachable hosts may be down");
+});
+
+it.each<Command>([
+  { kind: "confirm-dead", host: "h3", operator },
+  { kind: "takeover", guest: "web3", from: "h3", operator },
+  { kind: "reset-quorum", deadHosts: ["h3"], operator, reason: "fire" },
+  { kind: "reset-quorum", deadHosts: [], operator, reason: "fire" },
+])("refuses to fence a host that keeps its lease, or from such a host: %j", (command) => {
+  expect(() => checkRequest({ command }, snapshot("h3"))).toThrow("h3 keeps its lease over UDP at h2");
+  expect(() => checkRequest({ command }, snapshot("h1"))).toThrow("it cannot tell whether h3 is dead");
+});

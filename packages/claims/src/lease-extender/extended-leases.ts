@@ -1,0 +1,91 @@
+/**
+ * Tracks the hosts that keep their lease through the lease extender (protocol, step 17). Such a host may have no peer
+ * connection at all and look dead, although its guests run. Only voters see its datagrams, so they tell the others.
+ */
+import type { Holder } from "../holder/holder.ts";
+import type { ExtendedHost } from "../host.ts";
+import type { Membership } from "../membership.ts";
+import { type Extending, guestsPerMessage, type LateHost } from "../messages.ts";
+import type { Outbox } from "../outbox.ts";
+import type { Now } from "../time.ts";
+import type { HostId } from "../types.ts";
+import type { Voter } from "../voter/voter.ts";
+import { extensionRecentMs, isRecent, type RecentExtension } from "./recent-extension.ts";
+
+interface Dependencies {
+  readonly self: HostId;
+  readonly outbox: Outbox;
+  readonly membership: Membership;
+  readonly holder: Holder;
+  readonly voter: Voter | undefined;
+}
+
+export class ExtendedLeases {
+  readonly #deps: Dependencies;
+  /** By the host of another voter: the extensions in its latest announcement. */
+  readonly #announced = new Map<HostId, ReadonlyMap<HostId, RecentExtension>>();
+  #announcedMs = Number.NEGATIVE_INFINITY;
+  #hasNews = false;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** When the next announcement is due (boot time). There is at most one per renewal period. */
+  get nextMs(): number {
+    const { renewMs } = this.#deps.membership.config.profile;
+    return this.#hasNews ? this.#announcedMs + renewMs : Number.POSITIVE_INFINITY;
+  }
+
+  /** Records an extension that this host's voter granted at `atMs` (boot time). */
+  onGranted(host: HostId, inc: number, atMs: number): void {
+    const { voter, membership } = this.#deps;
+    voter?.state.extensions.set(host, { inc, untilMs: atMs + extensionRecentMs(membership.config.profile) });
+    this.#hasNews = true;
+  }
+
+  onAnnouncement(from: HostId, { hosts }: Extending, now: Now): void {
+    const entries = hosts.map(
+      ({ host, inc, remainingMs }) => [host, { inc, untilMs: now.bootMs + remainingMs }] as const,
+    );
+    this.#announced.set(from, new Map(entries));
+  }
+
+  /** Hosts whose renewals still arrive are not announced: they have a connection, and their voter may be overloaded. */
+  tick(now: Now): void {
+    const { voter, membership, outbox } = this.#deps;
+    if (voter === undefined || now.bootMs < this.nextMs) return;
+    this.#hasNews = false;
+    const { fleet, config } = membership;
+    const hosts: LateHost[] = [];
+    for (const [host, { inc, untilMs }] of voter.state.extensions) {
+      const renewedMs = voter.state.lastRenewalAt.get(host)?.bootMs ?? Number.NEGATIVE_INFINITY;
+      if (untilMs <= now.bootMs) voter.state.extensions.delete(host);
+      else if (now.bootMs - renewedMs > config.profile.renewMs)
+        hosts.push({ host, inc, remainingMs: Math.ceil(untilMs - now.bootMs) });
+    }
+    if (hosts.length === 0) return;
+    this.#announcedMs = now.bootMs;
+    outbox.send("*", { kind: "extending", fleet, cfg: config.number, hosts: hosts.slice(0, guestsPerMessage) });
+  }
+
+  /** Whether some voter has recently extended the lease of this or an earlier incarnation of the host. */
+  isExtended(host: HostId, inc: number, now: Now): boolean {
+    return this.#byVoter().some(([, extensions]) => isRecent(extensions.get(host), inc, now));
+  }
+
+  /** Lists this host only while its own renewals fail. */
+  list(now: Now): readonly ExtendedHost[] {
+    const { self, holder } = this.#deps;
+    const voters = new Map<HostId, HostId[]>(holder.dependsOnExtensions(now) ? [[self, []]] : []);
+    for (const [voter, extensions] of this.#byVoter())
+      for (const [host, { untilMs }] of extensions)
+        if (host !== self && untilMs > now.bootMs) voters.set(host, [...(voters.get(host) ?? []), voter]);
+    return [...voters].map(([host, by]) => ({ host, by: by.sort() }));
+  }
+
+  #byVoter(): (readonly [HostId, ReadonlyMap<HostId, RecentExtension>])[] {
+    const { self, voter } = this.#deps;
+    return voter === undefined ? [...this.#announced] : [[self, voter.state.extensions], ...this.#announced];
+  }
+}
