@@ -24,7 +24,8 @@ const usage = `usage: npm run sim -- [options]
   --maintenance                  add live migrations, holds and profile changes that overlap with faults
   --data                         add snapshots, disk moves, firmware writes, stale copies and missing prerequisites
   --former                       add guests that leave policy and return after their registers were deleted
-  --mixed                        let each seed choose which of the six options above apply
+  --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
+  --mixed                        let each seed choose which of the options above apply
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
@@ -71,6 +72,7 @@ function readArguments() {
         lasting: { type: "boolean" },
         people: { type: "boolean" },
         former: { type: "boolean" },
+        blocked: { type: "boolean" },
         stores: { type: "boolean" },
         maintenance: { type: "boolean" },
         replicas: { type: "boolean" },
@@ -103,6 +105,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.stores === undefined ? {} : { stores: values.stores }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
+    ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
     ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
     ...(values.people === undefined ? {} : { people: values.people }),
@@ -121,6 +124,7 @@ function replayFlags(): string {
     "maintenance",
     "data",
     "former",
+    "blocked",
     "replicas",
     "stores",
     "mixed",

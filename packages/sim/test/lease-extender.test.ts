@@ -41,3 +41,23 @@ test("a guest fails over when its agent stays blocked for a minute", () => {
   expect(start?.what).toMatch(/runs on h[23]/);
   expect(start?.afterMs).toBeLessThan(stuckMs + 10_000);
 });
+
+const blocked = (protocol: "tcp" | "udp", forMs: number, fromMs = atMs): Fault => {
+  return { atMs: fromMs, kind: "blocked", protocol, host: 0, direction: "both", forMs };
+};
+
+test.each(["tcp", "udp"] as const)("a guest keeps running while a firewall drops only %s", (protocol) => {
+  expect(interruptions([blocked(protocol, 100_000)])).toEqual([]);
+});
+
+test("a guest fails over once the firewall drops both protocols", () => {
+  const [stop, start] = interruptions([blocked("tcp", 100_000), blocked("udp", 60_000, atMs + 30_000)]);
+  expect(stop?.afterMs).toBeGreaterThan(30_000);
+  expect(start?.what).toMatch(/runs on h[23]/);
+  expect(start?.afterMs).toBeLessThan(45_000);
+});
+
+test("a guest keeps running although an operator takes its host without TCP for dead", () => {
+  const mistake: Fault = { atMs: atMs + 20_000, kind: "mistaken-confirm-dead", host: 0, on: 1 };
+  expect(interruptions([blocked("tcp", 25_000), mistake])).toEqual([]);
+});

@@ -75,7 +75,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
-      "packages/sim/test/seeds/seeds-{data,former,maintenance,replicas,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{blocked,data,former,maintenance,replicas,stores}.integration.test.ts",
     ],
     needs: ["libvirt"],
   },

@@ -45,6 +45,14 @@ export interface FaultShapes {
   readonly "agent-stall": OnHostLasting;
   /** The host's TCP connections deliver nothing, as in an MTU black hole. Datagrams get through. */
   readonly "streams-lost": OnHostLasting;
+  /** A firewall on the host drops one protocol, from and to every other host or only `peer`. */
+  readonly blocked: OnHostLasting & {
+    readonly protocol: "tcp" | "udp";
+    readonly direction: "in" | "out" | "both";
+    readonly peer?: number;
+  };
+  /** An operator on the host `on` confirms as dead a host that keeps its lease over UDP. */
+  readonly "mistaken-confirm-dead": OnHost & { readonly on: number };
   readonly "deadman-stop": OnHostLasting;
   /** The agent restarts immediately. If it is a voter, it responds again after its quarantine. */
   readonly "agent-restart": OnHost;

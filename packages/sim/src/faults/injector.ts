@@ -6,6 +6,7 @@ import { policyDelayMs } from "../oracle/facts.ts";
 import type { DesiredGuest, Fleet } from "../world/fleet.ts";
 import { healthyLink } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
+import { canDisproveDeath } from "./blocked-protocols.ts";
 import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
@@ -42,6 +43,26 @@ const networkFaults = {
       fleet.network.cutStreams(host, by);
       if (by < 0) fleet.connectAll();
     }),
+  blocked: ({ host, peer, protocol, direction, forMs }, { fleet }) =>
+    during(
+      fleet,
+      forMs,
+      `the firewall on ${fleet.machineAt(host).name} admits ${protocol.toUpperCase()} again`,
+      (by) => {
+        for (const { node } of fleet.machines) {
+          if (node === host || node !== (peer ?? node)) continue;
+          if (direction !== "in") fleet.network.block(protocol, host, node, by);
+          if (direction !== "out") fleet.network.block(protocol, node, host, by);
+        }
+        if (by < 0 && protocol === "tcp") fleet.connectAll();
+      },
+    ),
+  "mistaken-confirm-dead": ({ host, on }, { fleet, operator }) => {
+    const [target, at] = [fleet.machineAt(host), fleet.machineAt(on)];
+    // The command skips validation, as one does that was validated just before the first extension became known.
+    if (canDisproveDeath(fleet, target, at))
+      operator.send(at, { kind: "confirm-dead", host: target.name, operator: "ops" });
+  },
   outage: ({ forMs }, { fleet }) =>
     during(fleet, forMs, "the network is back", (by) => {
       fleet.network.outage(by);

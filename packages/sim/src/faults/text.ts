@@ -7,6 +7,8 @@ interface Names {
   guest(index: number): string;
 }
 
+const directions = { in: "from", out: "to", both: "from and to" } as const;
+
 const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) => string } = {
   partition: (f, n) =>
     `network partition: ${n.hosts(f.side)} on one side, the rest on the other, for ${seconds(f.forMs)}`,
@@ -22,6 +24,9 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "agent-crash": (f, n) => `the agent of ${n.host(f.host)} crashes and stays down for ${seconds(f.forMs)}`,
   "agent-stall": (f, n) => `the main thread of the agent of ${n.host(f.host)} is blocked for ${seconds(f.forMs)}`,
   "streams-lost": (f, n) => `only datagrams reach and leave ${n.host(f.host)} for ${seconds(f.forMs)}`,
+  blocked: (f, n) =>
+    `a firewall on ${n.host(f.host)} drops ${f.protocol.toUpperCase()} ${directions[f.direction]} ${f.peer === undefined ? "all hosts" : n.host(f.peer)}, for ${seconds(f.forMs)}`,
+  "mistaken-confirm-dead": (f, n) => `an operator on ${n.host(f.on)} takes ${n.host(f.host)} for dead`,
   "agent-stop": (f, n) => `the agent of ${n.host(f.host)} is stopped (SIGSTOP) for ${seconds(f.forMs)}`,
   "deadman-stop": (f, n) => `the dead-man of ${n.host(f.host)} is stopped for ${seconds(f.forMs)}`,
   "agent-restart": (f, n) => `the agent of ${n.host(f.host)}, and with it its voter, restarts`,

@@ -1,6 +1,6 @@
 import type { Fault } from "../faults/faults.ts";
 import { anyHost, directedFleet } from "./directed-fleet.ts";
-import { type Mutant, mutant } from "./mutant.ts";
+import { type Mutant, mutant, withRules } from "./mutant.ts";
 
 const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
 
@@ -23,5 +23,14 @@ export const leaseExtenderMutants: readonly Mutant[] = [
       directed: [directedFleet([anyHost, ownerStalls, { atMs: 25_000, kind: "replace-voter", out: 3, by: 4 }])],
     },
     { loop: { keepsGrants: true } },
+  ),
+  withRules(
+    {
+      name: "operator-is-believed",
+      weakens: "an operator may confirm as dead a host whose lease the voters are extending",
+      seeds: 100,
+      generatorOptions: { blocked: true },
+    },
+    { believesOperator: () => true },
   ),
 ];

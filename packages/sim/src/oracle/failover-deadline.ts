@@ -60,10 +60,17 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (good.some((machine) => isPausedManually(machine, guest.name))) return undefined;
   const stuck = fleet.machines.some(({ hypervisor }) => hypervisor.processes.get(guest.name)?.unkillable === true);
   const where = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node));
-  if (stuck || (where.length === 1 && where.every((machine) => good.includes(machine)))) return undefined;
+  const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
+  if (stuck || (where.length === 1 && where.every(mayKeep))) return undefined;
   const could = able.map(({ name }) => name).join(", ");
   const location = where.length === 0 ? "nowhere" : `on ${where.map(({ name }) => name).join(" and ")}`;
   return `${guest.name} executes ${location}; ${could} could run it`;
+}
+
+/** A host that has lost only its connections keeps its guests. */
+function keepsLeaseOverUdp({ oracle, queue }: Fleet, machine: Machine): boolean {
+  const extendedMs = oracle.leases.extendedAtMs(machine.name);
+  return machine.isResponsive && queue.nowMs - extendedMs < oracle.outages.profile.fenceMs;
 }
 
 function canTalk({ network }: Fleet, a: Machine, b: Machine): boolean {

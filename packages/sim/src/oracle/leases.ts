@@ -19,6 +19,7 @@ interface Attempt {
 export class LeaseOracle {
   #attempts = new Map<HostId, Attempt[]>();
   #validUntil = new Map<HostId, number>();
+  #extendedAt = new Map<HostId, number>();
   /** For each host: the end of its long lease, and its requests for one by attempt. */
   #held = new Map<
     HostId,
@@ -38,6 +39,11 @@ export class LeaseOracle {
   /** The true time until which the host's last majority-acknowledged renewal is valid, or 0 if there was none. */
   renewedUntilMs(host: HostId): number {
     return this.#validUntil.get(host) ?? 0;
+  }
+
+  /** When the host sent its last request for an extension that a majority granted; negative infinity if never. */
+  extendedAtMs(host: HostId): number {
+    return this.#extendedAt.get(host) ?? Number.NEGATIVE_INFINITY;
   }
 
   validUntilMs(host: HostId): number {
@@ -86,6 +92,7 @@ export class LeaseOracle {
     if (attempt === undefined) return;
     attempt.acks.add(message.voter);
     if (this.#claims.majorityConfig(attempt.acks) === undefined) return;
+    if (attempt.attempt < 0) this.#extendedAt.set(to, Math.max(this.extendedAtMs(to), attempt.sentAtMs));
     const untilMs = attempt.sentAtMs + this.#fenceMsOf(message.cfg);
     if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.renewedUntilMs(to), untilMs));
   }

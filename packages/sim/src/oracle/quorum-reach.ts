@@ -119,9 +119,11 @@ export class QuorumReach {
   #isExtended(machine: Machine, config: Configuration, grantedMs: number): boolean {
     const { network, queue, spec, machines } = this.#fleet;
     if (spec.blocksDatagrams === true) return false;
-    const { voters, extenders, stoppedMs, lostMs } = this.of(machine);
+    const { voters, extenders, stoppedMs, lostMs, upMs } = this.of(machine);
     // While renewals succeed no extension is requested, so the grant of a voter that misses them expires.
-    const keptMs = lostMs < queue.nowMs ? config.profile.renewMs : bridgedMs;
+    // Otherwise only a blocked main thread limits the extensions, and missing connections do not.
+    const isOver = (reachedMs: number): boolean =>
+      lostMs < queue.nowMs ? queue.nowMs - reachedMs > config.profile.renewMs : queue.nowMs - upMs > bridgedMs;
     for (const [peer, sinceMs] of voters) {
       const own = this.of(peer).voter;
       const isVoter = config.voters.some(({ voter }) => voter === own);
@@ -132,7 +134,7 @@ export class QuorumReach {
       if (reachedMs === undefined) continue;
       const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
       const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
-      if (!areUp || !isClear || !this.#admits(peer, machine) || queue.nowMs - reachedMs > keptMs)
+      if (!areUp || !isClear || !this.#admits(peer, machine) || isOver(reachedMs))
         extenders.delete(peer);
     }
     return extenders.size > config.voters.length / 2;

@@ -107,6 +107,11 @@ export class Tokens {
     return word === "shared" || word === "local" ? word : this.fail(`"${word}" is not shared or local`);
   }
 
+  protocol(): "tcp" | "udp" {
+    const word = this.word("tcp or udp");
+    return word === "tcp" || word === "udp" ? word : this.fail(`"${word}" is not tcp or udp`);
+  }
+
   forMs(): number {
     this.expect("for");
     return this.timeMs();
@@ -161,6 +166,15 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "agent-crash": (w) => ({ kind: "agent-crash", host: w.node(), forMs: w.forMs() }),
   "agent-stall": (w) => ({ kind: "agent-stall", host: w.node(), forMs: w.forMs() }),
   "streams-lost": (w) => ({ kind: "streams-lost", host: w.node(), forMs: w.forMs() }),
+  blocked: (w) => {
+    const host = w.node();
+    return { kind: "blocked", host, protocol: w.protocol(), direction: "both", forMs: w.forMs() };
+  },
+  "mistaken-confirm-dead": (w) => {
+    const host = w.node();
+    w.expect("on");
+    return { kind: "mistaken-confirm-dead", host, on: w.node() };
+  },
   "agent-stop": (w) => ({ kind: "agent-stop", host: w.node(), forMs: w.forMs() }),
   "deadman-stop": (w) => ({ kind: "deadman-stop", host: w.node(), forMs: w.forMs() }),
   "both-stopped": (w) => ({ kind: "both-stopped", host: w.node(), forMs: w.forMs() }),

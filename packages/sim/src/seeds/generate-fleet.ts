@@ -1,4 +1,5 @@
 import { grantMs, profiles } from "@berth/claims";
+import { withBlockedProtocols } from "../faults/blocked-protocols.ts";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultBody, type FaultKind, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
@@ -53,6 +54,8 @@ export interface GeneratorOptions {
   readonly replicas?: boolean;
   /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
+  /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
+  readonly blocked?: boolean;
   /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
   readonly stores?: boolean;
   /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. Used by mutants. */
@@ -61,7 +64,7 @@ export interface GeneratorOptions {
   readonly rare?: boolean;
   /** Permanently loses one host of every fleet that has three or more. */
   readonly lasting?: boolean;
-  /** Lets each seed also enable any of `people`, `maintenance`, `data`, `lasting`, `rare` and `former`. */
+  /** Lets each seed also enable any of `people`, `maintenance`, `data`, `lasting`, `rare`, `former` and `blocked`. */
   readonly mixed?: boolean;
   /** Faults to add to every fleet besides the generated ones. Used by mutants. */
   readonly extra?: readonly Fault[];
@@ -106,7 +109,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const recorded = options.data === true ? withData(maintained, window) : maintained;
   const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
-  const fleet = options.former === true ? withFormerGuests(replicated, window) : replicated;
+  const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
+  const fleet = options.blocked === true ? withBlockedProtocols(former, window) : former;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 
@@ -120,6 +124,7 @@ function randomOptions(seed: number): GeneratorOptions {
     lasting: random.chance(0.25),
     rare: random.chance(0.25),
     former: random.chance(0.25),
+    blocked: Prng.stream(seed, "mix blocked").chance(0.3),
   };
 }
 

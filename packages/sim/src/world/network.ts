@@ -43,6 +43,7 @@ export class Network<M> {
   quality: LinkQuality = healthyLink;
   #cuts: Uint8Array;
   #streamCuts: Uint8Array;
+  #blocks: Readonly<Record<"tcp" | "udp", Uint8Array>>;
   #delayOut: Float64Array;
   #delayIn: Float64Array;
   #queue: EventQueue;
@@ -56,6 +57,7 @@ export class Network<M> {
     this.#size = size;
     this.#cuts = new Uint8Array(size * size);
     this.#streamCuts = new Uint8Array(size);
+    this.#blocks = { tcp: new Uint8Array(size * size), udp: new Uint8Array(size * size) };
     this.#delayOut = new Float64Array(size);
     this.#delayIn = new Float64Array(size);
     this.#arrive = (envelope) => {
@@ -115,6 +117,12 @@ export class Network<M> {
     this.#streamCuts[host] = Math.max(0, (this.#streamCuts[host] ?? 0) + by);
   }
 
+  /** Cuts or heals one protocol on one link. */
+  block(protocol: "tcp" | "udp", from: number, to: number, by: 1 | -1): void {
+    const at = from * this.#size + to;
+    this.#blocks[protocol][at] = Math.max(0, (this.#blocks[protocol][at] ?? 0) + by);
+  }
+
   outage(by: 1 | -1): void {
     for (let from = 0; from < this.#size; from++) {
       for (let to = 0; to < this.#size; to++) if (from !== to) this.cut(from, to, by);
@@ -130,6 +138,8 @@ export class Network<M> {
   healAll(): void {
     this.#cuts.fill(0);
     this.#streamCuts.fill(0);
+    this.#blocks.tcp.fill(0);
+    this.#blocks.udp.fill(0);
     this.#delayOut.fill(0);
     this.#delayIn.fill(0);
   }
@@ -146,6 +156,7 @@ export class Network<M> {
 
   #isCut(from: number, to: number, isDatagram = false): boolean {
     if (!isDatagram && from !== to && (this.#streamCuts[from] !== 0 || this.#streamCuts[to] !== 0)) return true;
-    return (this.#cuts[from * this.#size + to] ?? 0) > 0;
+    const at = from * this.#size + to;
+    return (this.#cuts[at] ?? 0) > 0 || ((isDatagram ? this.#blocks.udp : this.#blocks.tcp)[at] ?? 0) > 0;
   }
 }
