@@ -88,6 +88,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     startupBarrier,
     here,
     holds,
+    keepsLease: (other, at) => extendedLeases.isExtended(other, Number.POSITIVE_INFINITY, at),
   });
   guests.load(durable, earlierFeed);
   const disk = durable.find((r) => r.kind === "voter-disk")?.value.voter;
@@ -98,6 +99,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const members = () => [...startupBarrier.listed, ...gossip.store.hosts.keys()];
   const shared = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(shared, now);
+  const extendedLeases: ExtendedLeases = new ExtendedLeases(shared);
   const grace = new RestartGrace({ ...shared, longLease }, earlierFeed);
   return {
     collection: new Collection({ ...guests.context, voter, random }, now),
@@ -107,7 +109,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     rebootPending: identity.bootId !== bootId,
     membership,
     holder,
-    extendedLeases: new ExtendedLeases(shared),
+    extendedLeases,
     holds,
     stopCommands: new StopCommands(guests.context),
     longLease,

@@ -61,3 +61,9 @@ test("a guest keeps running although an operator takes its host without TCP for 
   const mistake: Fault = { atMs: atMs + 20_000, kind: "mistaken-confirm-dead", host: 0, on: 1 };
   expect(interruptions([blocked("tcp", 25_000), mistake])).toEqual([]);
 });
+
+test.each([0, 1])("a guest in gossip mode gets no second copy while host %i has lost only TCP", (host) => {
+  const mode: Fault = { atMs: 10_000, kind: "mode", guest: 0, mode: "gossip" };
+  const block: Fault = { atMs, kind: "blocked", protocol: "tcp", host, direction: "both", forMs: 60_000 };
+  expect(interruptions([mode, block])).toEqual([]);
+});

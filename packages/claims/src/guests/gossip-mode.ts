@@ -107,6 +107,10 @@ function evaluateAbsence(
     setPhase(g, "idle", "its last owner may still have a paused copy");
     return;
   }
+  if (lacksOnlyConnection(context, g, promise, now)) {
+    setPhase(g, "idle", "its last owner may still run it: only the connection between the hosts has failed");
+    return;
+  }
   const next = g.known?.owner === null ? g.known.next : undefined;
   const advertsCompleteMs = context.startupBarrier.allSeenMs(context.rules.listensAtStartMs(freshMs(context))) + pollMs;
   const dueMs = Math.max(g.knownSinceMs, advertsCompleteMs) + (next === undefined ? 0 : 5_000);
@@ -120,6 +124,17 @@ function evaluateAbsence(
   delayProposal(g, now.bootMs + bidMs);
   setPhase(g, "claiming", "no reachable host runs it; claimed by gossip");
   context.wakeGuest(g, g.nextTryMs);
+}
+
+/**
+ * Whether the owner is silent only because it or this host keeps a lease without connections. Nothing would pause
+ * either copy. A guest that may run on an isolated host does not wait for this host's connections.
+ */
+function lacksOnlyConnection(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const owner = g.known?.owner;
+  if (typeof owner !== "string" || owner === context.self) return false;
+  if (promise.onIsolated.kind !== "run" && context.holder.dependsOnExtensions(now)) return true;
+  return !isFresh(context, owner, now) && context.keepsLease(owner, now);
 }
 
 /**
