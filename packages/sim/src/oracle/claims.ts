@@ -192,21 +192,40 @@ export class ClaimOracle {
 
   #choose(guest: GuestId, entry: Accepted): void {
     const before = this.#latest.get(guest);
-    if (before !== undefined && isOlder(entry, before)) return;
     const { value, era } = entry;
-    if (before?.era === era && !this.#isErasedBetween(guest, before.ballot, entry.ballot)) {
-      if (value.epoch < before.value.epoch) {
-        this.#report("EPOCH_FELL", `the epoch of ${guest} fell from ${before.value.epoch} to ${value.epoch}`);
-      } else if (value.epoch === before.value.epoch && !sameValue(value, before.value)) {
-        this.#report(
-          "CLAIM_FORKED",
-          `epoch ${value.epoch} of ${guest} was chosen twice: ${text(before.value)}, then ${text(value)}`,
-        );
-      }
+    // A delayed ACCEPT can complete the majority of an older ballot, which the newer one must have built on.
+    if (before !== undefined && isOlder(entry, before)) {
+      this.#checkOrder(guest, entry, before);
+      return;
     }
+    if (before !== undefined) this.#checkOrder(guest, before, entry);
     const now = { ballot: entry.ballot, value, era };
     this.#latest.set(guest, now);
     this.#listener.chosen(guest, now, before);
+  }
+
+  #checkOrder(guest: GuestId, older: ChosenClaim, newer: ChosenClaim): void {
+    if (older.era !== newer.era || this.#isErasedBetween(guest, older.ballot, newer.ballot)) return;
+    const [before, { value }] = [older.value, newer];
+    if (value.epoch < before.epoch) {
+      this.#report("EPOCH_FELL", `the epoch of ${guest} fell from ${before.epoch} to ${value.epoch}`);
+    } else if (value.epoch === before.epoch && !sameValue(value, before)) {
+      this.#report(
+        "CLAIM_FORKED",
+        `epoch ${value.epoch} of ${guest} was chosen twice: ${text(before)}, then ${text(value)}`,
+      );
+    }
+  }
+
+  /** Whether `now` takes the guest from an owner that a majority has not fenced, and that has not released it. */
+  isRival(guest: GuestId, before: ChosenClaim, now: ChosenClaim): boolean {
+    const { owner, inc } = before.value;
+    if (owner === null || now.value.owner === null || now.value.owner === owner || before.era !== now.era) return false;
+    if (inc <= this.fencedOnDisks(owner) || this.#isErasedBetween(guest, before.ballot, now.ballot)) return false;
+    // A claimant may adopt a release from a single voter.
+    const isRelease = ({ ballot, value }: Accepted): boolean =>
+      value.owner === null && ballot.host === owner && compareBallots(before.ballot, ballot) < 0;
+    return ![...(this.#accepted.get(guest)?.values() ?? [])].some(isRelease);
   }
 
   /** Epochs restart after a tombstone, which a claimant may adopt from a single voter. */

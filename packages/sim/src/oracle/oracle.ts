@@ -72,7 +72,8 @@ export class Oracle {
   #chosenAtMs = new Map<string, number>();
   /** The exemptions that last until the host claims the copy. A sleep of the host does not end them. */
   #unclaimed = new WeakMap<GuestProcess, Exemption>();
-  #deadlineChecks = new Set<number>();
+  /** By node: when the earliest pending check of its deadline is due. */
+  #deadlineChecks = new Map<number, number>();
   #onDeadline = (machine: Machine): void => {
     this.#deadlineChecks.delete(machine.node);
     this.#checkDeadline(machine);
@@ -129,6 +130,7 @@ export class Oracle {
     this.collection.sent(message);
     this.outages.sent(from, message);
     this.leases.sent(from.name, message, this.#queue.nowMs);
+    if (message.kind === "hold") this.#checkDeadline(from);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = knownHost(from, to);
     if (known !== undefined && message.inc <= known.fenced) {
@@ -181,17 +183,24 @@ export class Oracle {
     this.onExecution?.(process.guest, machine.node, true);
   }
 
-  /** Rechecks a guest's deadlines once every host has had time to receive its change of mode. */
+  /** Rechecks a guest's copies once every host has had time to receive its change of mode. */
   recheck(guest: string): void {
-    for (const { node } of this.executions.copiesOf(guest)) {
-      const machine = this.#machines[node];
-      if (machine !== undefined) this.#checkDeadline(machine);
+    for (const copy of this.executions.copiesOf(guest)) {
+      const machine = this.#machines[copy.node];
+      if (machine === undefined) continue;
+      // A copy that began under its claim during the change would otherwise stay exempt until the claim is refreshed.
+      if (copy.exemption === "gossip" && this.#facts.get(guest)?.gossip === false && this.#rightful(machine, guest)) {
+        this.#unclaimed.delete(copy.process);
+        this.#endExemption(copy);
+      }
+      this.#checkDeadline(machine);
     }
   }
 
   #exemptionOf(machine: Machine, process: GuestProcess, isPreexisting: boolean): Exemption | undefined {
     if (isPreexisting) return "before-the-fleet";
-    if (machine.waking || process.resumedAtWake) return "wake-up";
+    // A host that wakes within its lease needs no excuse.
+    if ((machine.waking || process.resumedAtWake) && !this.#rightful(machine, process.guest)) return "wake-up";
     if (process.isManual && !this.#rightful(machine, process.guest)) return "hand";
     return this.#isGossipOn(machine, process.guest) ? "gossip" : undefined;
   }
@@ -244,6 +253,9 @@ export class Oracle {
     // A repeated claim keeps the time at which it was first chosen.
     if (before?.value.epoch !== now.value.epoch) this.#chosenAtMs.set(guest, this.#queue.nowMs);
     this.data.get(guest)?.chosen(now, before);
+    // The owner may start or resume the guest at any time, so it does not matter whether a copy executes just now.
+    if (before !== undefined && this.#facts.has(guest) && this.claims.isRival(guest, before, now))
+      this.#rivalChosen(guest, now, before);
     const from = before?.value.owner;
     const to = now.value.owner;
     if (from !== undefined && from !== to) this.outages.changedOwner(guest, from);
@@ -261,6 +273,11 @@ export class Oracle {
       }
       this.#checkCopy(copy);
     }
+  }
+
+  #rivalChosen(guest: string, now: ChosenClaim, { value: { owner, inc } }: ChosenClaim): void {
+    const text = `${now.value.owner} claims ${guest}, although ${owner} inc ${inc} is not fenced and has not released it`;
+    this.report("RIVAL_CLAIM", text);
   }
 
   #fenced(host: string, inc: number): void {
@@ -282,7 +299,7 @@ export class Oracle {
     }
   }
 
-  /** Also schedules a check for the end of the lease and its grace period. At most one is pending per machine. */
+  /** Also schedules a check for the end of the lease and its grace period. A shortened lease brings it forward. */
   #checkDeadline(machine: Machine): void {
     const { nowMs } = this.#queue;
     const end = this.leases.validUntilMs(machine.name) + this.#times.afterFenceMs;
@@ -296,8 +313,8 @@ export class Oracle {
       );
       return;
     }
-    if (this.#deadlineChecks.has(machine.node)) return;
-    this.#deadlineChecks.add(machine.node);
+    if ((this.#deadlineChecks.get(machine.node) ?? Number.POSITIVE_INFINITY) <= end) return;
+    this.#deadlineChecks.set(machine.node, end);
     this.#queue.at(end + 0.01, this.#onDeadline, machine);
   }
 

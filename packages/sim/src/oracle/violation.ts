@@ -4,6 +4,8 @@ export type ViolationCode =
   | "TWO_COPIES"
   /** A copy executed on a host that is not the chosen owner of the guest. */
   | "RUN_WITHOUT_CLAIM"
+  /** A claim was chosen while the previous owner was not fenced and had not released the guest. */
+  | "RIVAL_CLAIM"
   /** A write from one run of a guest reached its disk after a later run had written. */
   | "LATE_WRITE"
   /** A migrated copy executed although its source had run again after the memory was copied. */

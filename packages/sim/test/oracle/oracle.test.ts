@@ -74,6 +74,14 @@ describe("ClaimOracle", () => {
     expect(codes).toEqual(["CLAIM_FORKED"]);
   });
 
+  test("reports a rival claim whose majority is completed only after a newer ballot was chosen", () => {
+    const { oracle, codes } = claims();
+    oracle.written("b", accepted(2, "h1", { epoch: 5 }));
+    for (const voter of ["b", "c"]) oracle.written(voter, accepted(3, "h2", { epoch: 5 }));
+    oracle.written("a", accepted(2, "h1", { epoch: 5 }));
+    expect(codes).toEqual(["CLAIM_FORKED"]);
+  });
+
   test("treats an incarnation as fenced once a majority of disks has fenced it", () => {
     const { oracle, fenced } = claims();
     oracle.written("a", known({ fenced: 2 }));
