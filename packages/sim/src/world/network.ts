@@ -70,18 +70,19 @@ export class Network<M> {
     };
   }
 
-  send(from: number, to: number, message: M, isDatagram = false): void {
+  /** @param random a separate stream keeps a new kind of message from changing the fate of all others */
+  send(from: number, to: number, message: M, isDatagram = false, random = this.#random): void {
     this.counts.sent += 1;
     const { quality: weather } = this;
-    if (this.#isCut(from, to, isDatagram) || (weather.loss > 0 && this.#random.chance(weather.loss))) {
+    if (this.#isCut(from, to, isDatagram) || (weather.loss > 0 && random.chance(weather.loss))) {
       this.counts.lost += 1;
       return;
     }
     const envelope: Envelope<M> = { from, to, message, isDatagram };
-    this.#queue.after(this.#delayMs(from, to), this.#arrive, envelope);
-    if (weather.duplicate > 0 && this.#random.chance(weather.duplicate)) {
+    this.#queue.after(this.#delayMs(from, to, random), this.#arrive, envelope);
+    if (weather.duplicate > 0 && random.chance(weather.duplicate)) {
       this.counts.doubled += 1;
-      this.#queue.after(this.#delayMs(from, to) * this.#random.between(1, 3), this.#arrive, envelope);
+      this.#queue.after(this.#delayMs(from, to, random) * random.between(1, 3), this.#arrive, envelope);
     }
   }
 
@@ -144,14 +145,14 @@ export class Network<M> {
     this.#delayIn.fill(0);
   }
 
-  #delayMs(from: number, to: number): number {
+  #delayMs(from: number, to: number, random: Prng): number {
     if (from === to) return 0.05;
     const { quality: weather } = this;
     const held = (this.#delayOut[from] ?? 0) + (this.#delayIn[to] ?? 0);
-    if (weather.late > 0 && this.#random.chance(weather.late)) {
-      return held + this.#random.between(weather.delayHighMs, weather.lateMs);
+    if (weather.late > 0 && random.chance(weather.late)) {
+      return held + random.between(weather.delayHighMs, weather.lateMs);
     }
-    return held + this.#random.between(weather.delayLowMs, weather.delayHighMs);
+    return held + random.between(weather.delayLowMs, weather.delayHighMs);
   }
 
   #isCut(from: number, to: number, isDatagram = false): boolean {

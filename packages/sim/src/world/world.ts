@@ -72,6 +72,7 @@ export class World implements Fleet {
   readonly #mirrors = new Map<string, Mirror>();
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
+  readonly #announcing: Prng;
   #isBootstrapping = false;
 
   constructor(spec: FleetSpec, options: WorldOptions = {}) {
@@ -83,6 +84,7 @@ export class World implements Fleet {
     this.#steadyHypervisors = options.steadyHypervisors === true || spec.timing === "steady";
     this.profile = options.profile ?? profiles[spec.profile];
     this.random = Prng.stream(spec.seed, "world");
+    this.#announcing = Prng.stream(spec.seed, "announcements");
     this.desiredGuests = spec.guests.map(({ eligible, comesLater, mode }) => ({
       mode,
       modeChangedAtMs: Number.NEGATIVE_INFINITY,
@@ -249,7 +251,7 @@ export class World implements Fleet {
   #sendOne(from: Machine, to: Machine, message: Message | Notice): void {
     this.sentByKind.set(message.kind, (this.sentByKind.get(message.kind) ?? 0) + 1);
     if (!isNotice(message) && this.#dropped?.(message) === true) return;
-    this.network.send(from.node, to.node, message);
+    this.network.send(from.node, to.node, message, false, message.kind === "extending" ? this.#announcing : undefined);
   }
 
   #ports(builds: Builds, flaws: LoopFlaws): HostPorts {
