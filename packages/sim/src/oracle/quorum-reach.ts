@@ -134,8 +134,7 @@ export class QuorumReach {
       if (reachedMs === undefined) continue;
       const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
       const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
-      if (!areUp || !isClear || !this.#admits(peer, machine) || isOver(reachedMs))
-        extenders.delete(peer);
+      if (!areUp || !isClear || !this.#admits(peer, machine) || isOver(reachedMs)) extenders.delete(peer);
     }
     return extenders.size > config.voters.length / 2;
   }
