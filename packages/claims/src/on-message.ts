@@ -1,6 +1,6 @@
 import type { AgentRun } from "./agent-run.ts";
-import { stopOf } from "./hold/stop-field.ts";
 import { withdrawConfirmation } from "./guests/disk-fence.ts";
+import { stopOf } from "./hold/stop-field.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { GossipEntry, GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";

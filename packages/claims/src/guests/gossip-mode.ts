@@ -108,7 +108,7 @@ function evaluateAbsence(
     return;
   }
   if (lacksOnlyConnection(context, g, promise, now)) {
-    setPhase(g, "idle", "its last owner may still run it: only the connection between the hosts has failed");
+    setPhase(g, "idle", "another host may still run it: only the connection between the hosts has failed");
     return;
   }
   const next = g.known?.owner === null ? g.known.next : undefined;
@@ -127,14 +127,14 @@ function evaluateAbsence(
 }
 
 /**
- * Whether the owner is silent only because it or this host keeps a lease without connections. Nothing would pause
+ * Whether the host of a running copy is silent only because it or this host keeps a lease without connections. Nothing would pause
  * either copy. A guest that may run on an isolated host does not wait for this host's connections.
  */
 function lacksOnlyConnection(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const owner = g.known?.owner;
-  if (typeof owner !== "string" || owner === context.self) return false;
-  if (promise.onIsolated.kind !== "run" && context.holder.dependsOnExtensions(now)) return true;
-  return !isFresh(context, owner, now) && context.keepsLease(owner, now);
+  const isCutOff = promise.onIsolated.kind !== "run" && context.holder.dependsOnExtensions(now);
+  for (const [host, { state }] of context.gossip.store.guest(g.guest))
+    if (host !== context.self && state === "running" && (isCutOff || context.keepsLease(host, now))) return true;
+  return false;
 }
 
 /**
