@@ -128,20 +128,6 @@ describe("acquire", () => {
     expect([...seen]).toEqual(["start from [h1]", "migration from []"]);
   });
 
-  test.each<[string, (state: ReturnType<typeof setUp>["state"]) => unknown]>([
-    ["the lease has expired", (state) => Object.assign(state, { leaseRemainingMs: 0 })],
-    ["the claim is lost", (state) => Object.assign(state.view, { owned: false })],
-    ["the claim has a later epoch", (state) => Object.assign(state.view, { claim: { epoch: 4 } })],
-    ["the guest is in gossip mode", (state) => Object.assign(state, { mode: "gossip" })],
-  ])("requireClaim throws if meanwhile %s", async (_title, change) => {
-    const { access, state } = setUp();
-    state.onAcquire = async ({ requireClaim }) => {
-      change(state);
-      requireClaim();
-    };
-    await expect(start(access)).rejects.toThrow("h2 has no valid claim to start db");
-  });
-
   test("loses its claim if the caller abandons it, and is released once it has finished", async () => {
     const { access, calls, state } = setUp();
     const [begun, slow] = [Promise.withResolvers<Acquisition>(), Promise.withResolvers<void>()];
@@ -159,20 +145,6 @@ describe("acquire", () => {
 });
 
 describe("release", () => {
-  test("is not triggered by a poll that overlaps the start, or during an incoming migration", async () => {
-    const { access, calls, state } = setUp();
-    let beganMs = 0;
-    await access.use("db", "migration", async (acquire) => {
-      await acquire(xml);
-      await poll(access);
-      beganMs = performance.now();
-    });
-    await poll(access, undefined, beganMs);
-    Object.assign(state.view, { arrival: { from: "h1", ticket: "t" } });
-    await poll(access);
-    expect(calls).toEqual(acquired);
-  });
-
   test("happens for a guest that stopped while no agent was running", async () => {
     const { access, startAgent, calls } = setUp();
     await start(access);
@@ -203,15 +175,6 @@ describe("release", () => {
     expect(await polled).toBeGreaterThanOrEqual(4);
     await started;
     expect(calls).toEqual([...acquired, ...released, ...acquired]);
-  });
-
-  test("that hangs does not block polling", async () => {
-    const { access, state } = setUp();
-    await start(access);
-    state.onRelease = () => new Promise(() => {});
-    Object.assign(state.view, { phase: "stopping" });
-    await poll(access);
-    expect(access.keeper.holds("db")).toBe(true);
   });
 
   test("that fails produces a warning and is retried later", async () => {

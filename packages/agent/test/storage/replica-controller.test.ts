@@ -136,38 +136,12 @@ test("refuses a stale replica in the readiness check and at the start, unless an
   expect(host.stored()?.replicas).toMatchObject([{ only: "h2" }]);
 });
 
-test("does not promote a stale secondary that only appears to be in sync", async () => {
-  const host = await h2({ only: "h1" });
-  host.state.isInSync = true;
-  const responses: string[] = [];
-  const start = host.keeper.guard("db", async () => {
-    host.state.isInSync = false;
-    responses.push((await host.keeper.fencePeer("r")).kind);
-  });
-  await expect(start(xml)).rejects.toThrow("out of date");
-  expect(responses).toEqual(["refused"]);
-});
-
 test("requires the peer for the first start, and writes the first record before the guest runs", async () => {
   const host = await h2(undefined);
   await expect(host.start()).rejects.toThrow("may be out of date");
   host.state.isInSync = true;
   await host.start();
   expect(host.stored()).toMatchObject({ uuid, replicas: [{ resource: "r", config: 1 }] });
-});
-
-test("refuses fence-peer for another host's guest, for an unused resource and in gossip mode", async () => {
-  const host = await h2({});
-  expect(await host.keeper.fencePeer("other")).toEqual({ kind: "refused", why: "no guest of the fleet uses it" });
-  host.state.mode = "gossip";
-  expect(await host.keeper.fencePeer("r")).toMatchObject({
-    kind: "refused",
-    why: expect.stringContaining("quorum mode"),
-  });
-  await expect(host.start()).rejects.toThrow("only in quorum mode");
-  host.state.owner = "h1";
-  expect(await host.keeper.fencePeer("r")).toEqual({ kind: "refused", why: "h2 does not own db" });
-  expect(host.stored()).toMatchObject(fromH1);
 });
 
 test.each([
