@@ -1,5 +1,5 @@
 import { fenceRefusal, type HostId } from "@berth/claims";
-import { closestWord } from "@berth/policy";
+import { closestWord } from "@berth/policy/closest-word";
 import { AgentError } from "@berth/runtime/agent-error";
 import { hostHold, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";

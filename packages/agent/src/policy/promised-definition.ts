@@ -28,6 +28,10 @@ export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): Pro
   return found;
 }
 
+export function promisedMemoryKib(promise: GuestPromise): number | undefined {
+  return promisedDefinition(promise).memoryKib;
+}
+
 function read(promise: GuestPromise, provided?: XmlParse): PromisedDefinition {
   const { spec, memoryKib } = promise.resources;
   const parse = spec === undefined || spec.problem !== undefined ? undefined : (provided ?? parseXml(spec.xml));

@@ -31,10 +31,6 @@ const namedDisks = new WeakMap<GuestPromise, CachedDiskNames>();
 /** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
 const missingRetryMs = 30_000;
 
-export function promisedMemoryKib(promise: GuestPromise): number | undefined {
-  return promisedDefinition(promise).memoryKib;
-}
-
 export function startResources(promise: GuestPromise, context: StartResourcesContext): StartResources {
   if (isManagedType(promise.type)) {
     return { reachable: true, definable: true, uuid: context.managedUuid(promise.name), memoryKib: 0, disks: [] };

@@ -6,7 +6,7 @@ import { driftTag } from "@berth/p2p/agent-notice";
 import type { PolicyInForce } from "../../core/policy-in-force.ts";
 import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
-import { promisedMemoryKib } from "../../policy/start-resources.ts";
+import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";

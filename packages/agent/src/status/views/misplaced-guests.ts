@@ -5,7 +5,7 @@
 import type { GuestId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
-import { promisedMemoryKib } from "../../policy/start-resources.ts";
+import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { StatusItem } from "../items/status-items.ts";
 import { knownGuests } from "./fleet-guests.ts";
