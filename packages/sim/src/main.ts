@@ -26,6 +26,7 @@ const usage = `usage: npm run sim -- [options]
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
   --mixed                        let each seed choose which of the options above apply
+  --commands                     add stops, starts and cordons, and sometimes hundreds of stops or holds
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
@@ -73,6 +74,7 @@ function readArguments() {
         people: { type: "boolean" },
         former: { type: "boolean" },
         blocked: { type: "boolean" },
+        commands: { type: "boolean" },
         stores: { type: "boolean" },
         maintenance: { type: "boolean" },
         replicas: { type: "boolean" },
@@ -103,6 +105,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.data === undefined ? {} : { data: values.data }),
+    ...(values.commands === undefined ? {} : { commands: values.commands }),
     ...(values.stores === undefined ? {} : { stores: values.stores }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
     ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
@@ -126,6 +129,7 @@ function replayFlags(): string {
     "former",
     "blocked",
     "replicas",
+    "commands",
     "stores",
     "mixed",
   ] as const)

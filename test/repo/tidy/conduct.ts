@@ -17,7 +17,7 @@ export function checkErrors(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** The bounded reader itself, files that ship with Berth, and the simulator, which cannot import the runtime. */
+/** The bounded reader itself, files that ship with Berth, and the simulator, which reads only its scenarios. */
 const mayReadFreely = /^packages\/(?:runtime\/src\/state\/read-file|agent\/src\/api\/page\/page-assets|sim\/)/;
 
 export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {

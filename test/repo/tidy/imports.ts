@@ -29,7 +29,7 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   sandbox: ["claims", "runtime", "drivers", "agent"],
   cli: ["model", "policy", "claims", "planner", "runtime", "storage", "drivers", "p2p", "agent", "sandbox"],
-  sim: ["model", "domain-xml", "claims", "records"],
+  sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "agent"],
 };
 
 /** The directories of `packages/agent/src` in dependency order. Each imports only from those before it. */

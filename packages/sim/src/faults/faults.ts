@@ -19,6 +19,11 @@ interface GuestOnHost extends OnHost {
   readonly guest: number;
 }
 
+interface Command {
+  /** Bypasses the agent's validation, to test the protocol's own handling of the command. @default false */
+  readonly isUnchecked?: boolean;
+}
+
 export interface FaultShapes {
   /** The hosts in `side` reach only each other. */
   readonly partition: Lasting & { readonly side: readonly number[] };
@@ -88,7 +93,7 @@ export interface FaultShapes {
   /** Changes the set of hosts that match the guest's class. */
   readonly class: { readonly guest: number; readonly hosts: readonly number[] };
   readonly "add-host": OnHost;
-  readonly "replace-voter": { readonly out: number; readonly by: number };
+  readonly "replace-voter": Command & { readonly out: number; readonly by: number };
   readonly "change-profile": { readonly profile: keyof typeof profiles };
   readonly drain: OnHost;
   readonly undrain: OnHost;
@@ -97,9 +102,13 @@ export interface FaultShapes {
   readonly move: { readonly guest: number; readonly to: number };
   readonly stay: { readonly guest: number };
   /** An operator on this host orders a hold. A duration of 0 ends the hold. */
-  readonly hold: OnHostLasting & { readonly subject: HoldSubject };
+  readonly hold: Command & OnHostLasting & { readonly subject: HoldSubject };
   /** An operator stops a guest, indefinitely unless `endsMs` is given. An `endsMs` of 0 starts the guest. */
   readonly stop: { readonly host: number; readonly guest: number; readonly endsMs?: number };
+  readonly cordon: OnHost;
+  readonly uncordon: OnHost;
+  /** An operator's script stops, starts or briefly holds every idle guest. */
+  readonly bulk: OnHost & { readonly command: "stop" | "start" | "hold" };
   /** The host shuts down cleanly, as under a hold, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
   /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. */
@@ -152,16 +161,26 @@ export type Fault = { readonly atMs: number } & FaultBody;
 /** Duration of a permanent fault, which is still in effect when liveness is checked. */
 export const forEverMs = 1e9;
 
+/** A `bulk` fault gives `size` commands at a time, so that fewer holds than the limit are in force at once. */
+export const bulk = { size: 20, everyMs: 500, holdMs: 900, guestsMax: 260 };
+export const bulkMs = (bulk.guestsMax / bulk.size) * bulk.everyMs + bulk.holdMs;
+
 export function endOf(plan: readonly Fault[], hosts: number): number {
   let end = 0;
   for (const fault of plan) {
-    const forMs = "forMs" in fault ? (fault.forMs ?? 0) : 0;
+    const forMs = durationOf(fault);
     const lasts = forMs < forEverMs ? forMs : 0;
     const stagger = fault.kind === "fleet-power-cut" ? fault.staggerMs * hosts : 0;
     end = Math.max(end, fault.atMs + lasts + stagger);
   }
   // A restarted voter counts a hold from the point that it last persisted, which for a short hold is its beginning.
   return end + Math.max(0, ...plan.map(longLeaseMs));
+}
+
+function durationOf(fault: Fault): number {
+  if (fault.kind === "stop") return fault.endsMs ?? 0;
+  if (fault.kind === "bulk") return bulkMs;
+  return "forMs" in fault ? (fault.forMs ?? 0) : 0;
 }
 
 /** Maximum time that an agent waits for its long lease before a planned restart. */

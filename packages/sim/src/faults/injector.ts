@@ -7,7 +7,7 @@ import type { DesiredGuest, Fleet } from "../world/fleet.ts";
 import { healthyLink } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
 import { canDisproveDeath } from "./blocked-protocols.ts";
-import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
+import { bulk, type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
 interface InjectorContext {
@@ -189,8 +189,8 @@ const changes = {
     const machine = fleet.machineAt(host);
     if (!machine.member) machine.join();
   },
-  "replace-voter": ({ out, by }, { fleet, operator }) =>
-    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by)),
+  "replace-voter": ({ out, by, isUnchecked }, { fleet, operator }) =>
+    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by), isUnchecked),
   "change-profile": ({ profile }, { operator }) => operator.changeProfile(profile),
   drain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "drain"),
   undrain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "undrain"),
@@ -206,18 +206,30 @@ const changes = {
 const shutdownMs = 6_000;
 
 const maintenance = {
-  move: ({ guest, to }, { fleet, operator }) =>
-    operator.sendToOwner({ kind: "move", guest: guestName(fleet, guest), to: fleet.machineAt(to).name, boots: false }),
-  stay: ({ guest }, { fleet, operator }) => operator.sendToOwner({ kind: "stay", guest: guestName(fleet, guest) }),
-  hold: ({ host, subject, forMs }, { fleet, operator }) =>
-    operator.send(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
-  stop: ({ host, guest, endsMs }, { fleet, operator }) => {
-    const order = { guest: guestName(fleet, guest), by: "an operator", stamp: Math.round(fleet.queue.nowMs) };
-    operator.send(fleet.machineAt(host), { kind: "stop", ...order, ...(endsMs !== undefined && { forMs: endsMs }) });
+  move: ({ guest, to }, { fleet, operator }) => operator.move(guestName(fleet, guest), fleet.machineAt(to)),
+  stay: ({ guest }, { fleet, operator }) => operator.cancelMove(guestName(fleet, guest)),
+  hold: ({ host, subject, forMs, isUnchecked }, { fleet, operator }) => {
+    const machine = fleet.machineAt(host);
+    if (isUnchecked === true)
+      operator.send(machine, { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) });
+    else operator.hold(machine, subject, forMs);
+  },
+  stop: ({ host, guest, endsMs }, { fleet, operator }) =>
+    operator.stops.order(fleet.machineAt(host), guestName(fleet, guest), endsMs),
+  cordon: ({ host }, { fleet, operator }) => operator.request(fleet.machineAt(host), { kind: "cordon" }),
+  uncordon: ({ host }, { fleet, operator }) => operator.request(fleet.machineAt(host), { kind: "uncordon" }),
+  bulk: ({ host, command }, { fleet, operator }) => {
+    const machine = fleet.machineAt(host);
+    const give = (guest: string): void => {
+      if (command === "hold") operator.hold(machine, `guest/${guest}`, bulk.holdMs);
+      else operator.stops.order(machine, guest, command === "start" ? 0 : undefined);
+    };
+    for (const [index, { name }] of fleet.spec.guests.filter(({ isIdle }) => isIdle).entries())
+      fleet.queue.after(Math.floor(index / bulk.size) * bulk.everyMs, give, name);
   },
   reboot: ({ host, forMs }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
-    operator.send(machine, { kind: "switching-off" });
+    operator.request(machine, { kind: "switching-off" });
     fleet.queue.after(
       shutdownMs,
       () => during(fleet, forMs - shutdownMs, "", (by) => machine.addOffReason(by)),

@@ -67,6 +67,9 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
   stop: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.endsMs === 0 ? "starts" : "stops"} ${n.guest(f.guest)}${f.endsMs ? ` for ${seconds(f.endsMs)}` : ""}`,
+  cordon: (f, n) => `an operator cordons ${n.host(f.host)}`,
+  uncordon: (f, n) => `an operator ends the cordon of ${n.host(f.host)}`,
+  bulk: (f, n) => `a script on ${n.host(f.host)} ${f.command}s every idle guest`,
   "planned-restart": (f, n) =>
     `the agent of ${n.host(f.host)} stops for a planned restart and starts again after ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} shuts down cleanly; it is up again after ${seconds(f.forMs)}`,

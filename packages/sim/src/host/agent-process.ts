@@ -10,6 +10,7 @@ import {
   type LogEvent,
   type LoopPorts,
   ObservationOrder,
+  type PromisedGuest,
   recordKey,
   withExtension,
 } from "@berth/claims";
@@ -45,6 +46,8 @@ export class AgentProcess {
   readonly leaseThread: LeaseThread;
   /** Whether the agent's run number is durable, so that it may send messages. */
   hasStarted = false;
+  /** The policy that this agent run has loaded, if any. */
+  policy: readonly PromisedGuest[] | undefined;
   readonly #ports: HostPorts;
   readonly #core: Host;
   readonly #loop: HostLoop;
@@ -174,7 +177,10 @@ export class AgentProcess {
       if (event.kind !== "wake" && this.#backlog.length < backlogMax) this.#backlog.push(event);
       return;
     }
-    if (event.kind === "policy") this.machine.policyReceivedMs = this.#ports.queue.nowMs;
+    if (event.kind === "policy") {
+      this.policy = event.guests;
+      this.machine.policyReceivedMs = this.#ports.queue.nowMs;
+    }
     this.#ports.delivered(this.machine.node, event);
     this.#loop.handle(event);
     if (event.kind === "peer-connected") this.records?.onPeerConnected(event.host);

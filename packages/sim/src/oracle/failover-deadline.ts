@@ -52,7 +52,11 @@ export function failoverDeadlineMs(fleet: Fleet): number {
 function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
   const desired = fleet.desiredGuests[index];
   if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;
-  const eligible = good.filter(({ node }) => desired.eligible.includes(node) && !fleet.draining.has(node));
+  const { stops, cordons } = fleet.oracle;
+  if (stops.mayBeStopped(guest.name)) return undefined;
+  const eligible = good
+    .filter(({ node }) => desired.eligible.includes(node) && !fleet.draining.has(node))
+    .filter((machine) => !cordons.keepsFrom(machine, guest.name));
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, good));
   if (able.length === 0) return undefined;
   const alias = aliasOf(fleet.spec.guests, index);

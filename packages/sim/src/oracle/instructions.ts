@@ -9,7 +9,6 @@ export class Instructions {
   #switchingOff = false;
   #policies: { readonly guests: readonly PromisedGuest[]; untilMs: number }[] = [];
   readonly #released = new Set<string>();
-  readonly #stopped = new Set<string>();
 
   delivered(event: HostEvent, nowMs: number): void {
     if (event.kind === "start") this.#switchingOff = false;
@@ -18,20 +17,12 @@ export class Instructions {
       if (last !== undefined) last.untilMs = nowMs;
       this.#policies.push({ guests: event.guests, untilMs: inForce });
     }
-    if (event.kind === "message" && "stops" in event.message)
-      for (const { guest, remainingMs } of event.message.stops ?? []) this.#noteStop(guest, remainingMs);
     if (event.kind !== "operator") return;
     const { command } = event;
     if (command.kind === "switching-off") this.#switchingOff = true;
     if (command.kind === "release" || (command.kind === "move" && command.boots)) this.#released.add(command.guest);
-    if (command.kind === "stop") this.#noteStop(command.guest, command.forMs);
     if (command.kind === "undrain") this.#drainUntilMs = Math.min(this.#drainUntilMs, nowMs);
     if (command.kind === "drain") this.#drainUntilMs = inForce;
-  }
-
-  #noteStop(guest: string, remainingMs: number | undefined): void {
-    if (remainingMs === 0) this.#stopped.delete(guest);
-    else this.#stopped.add(guest);
   }
 
   /** Records that the guest has left this host, which completes its release. */
@@ -40,7 +31,7 @@ export class Instructions {
   }
 
   isReleased(guest: string): boolean {
-    return this.#switchingOff || this.#released.has(guest) || this.#stopped.has(guest);
+    return this.#switchingOff || this.#released.has(guest);
   }
 
   isDrained(sinceMs: number): boolean {

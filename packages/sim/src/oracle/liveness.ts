@@ -10,9 +10,10 @@ const voterChangeRequestsMax = 4;
  * Returns the liveness problems that remain after the last fault is over and the recovery time has passed.
  *
  * A guest that policy wants running, and that some healthy host may run, must execute exactly once and have no other
- * copy, paused or not. A guest that policy wants down must have no copy. Without a majority of the voters' disks only
- * safety is expected. A suspended process that is stuck in the kernel blocks its guest, because the owner can neither
- * resume it nor confirm it gone, and no other host may run it. In that case the owner must have raised an alarm.
+ * copy, paused or not. A guest that policy wants down, or that is stopped, must have no copy. Without a majority of the
+ * voters' disks only safety is expected. A suspended process that is stuck in the kernel blocks its guest, because the
+ * owner can neither resume it nor confirm it gone, and no other host may run it. In that case the owner must have
+ * raised an alarm.
  */
 export function livenessViolation(fleet: Fleet): string[] {
   if (resetIsMissing(fleet)) return ["the quorum reset that the operator requested has not happened"];
@@ -48,8 +49,13 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   if (desired.wanted === "down") {
     return holders.length === 0 || stuck ? undefined : `${guest.name} should be down but exists on ${names}`;
   }
+  const { stops, cordons } = fleet.oracle;
+  if (stops.isStopped(guest.name))
+    return holders.length === 0 || stuck ? undefined : `${guest.name} is stopped but exists on ${names}`;
+  if (holders.length === 0 && stops.mayBeStopped(guest.name)) return undefined;
   const eligible = fleet.machines.filter(
-    (machine) => desired.eligible.includes(machine.node) && isHealthy(fleet, machine),
+    (machine) =>
+      desired.eligible.includes(machine.node) && isHealthy(fleet, machine) && !cordons.keepsFrom(machine, guest.name),
   );
   const data = fleet.oracle.data.get(guest.name);
   const peers = fleet.members().filter(({ isResponsive: answering }) => answering);

@@ -5,13 +5,16 @@ import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
+import { CordonOracle } from "./cordons.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, ExecutionOracle, type Exemption } from "./executions.ts";
+import { HoldOracle } from "./holds.ts";
 import { LeaseOracle } from "./leases.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
 import type { ReplicaOracle } from "./replicas.ts";
+import { StopOracle } from "./stops.ts";
 import { incarnationOf, knownHost, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
@@ -56,6 +59,9 @@ export class Oracle {
   readonly writes: WriteOracle;
   readonly collection: CollectionOracle;
   readonly outages: OutageOracle;
+  readonly stops: StopOracle;
+  readonly cordons: CordonOracle;
+  readonly holds: HoldOracle;
   readonly data = new Map<string, DataOracle>();
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -83,12 +89,15 @@ export class Oracle {
 
   constructor(fleet: ObservedFleet, times: OracleTimes, facts: ReadonlyMap<string, GuestFacts>) {
     const { queue, machines } = fleet;
-    this.outages = new OutageOracle(fleet);
+    this.stops = new StopOracle(fleet);
+    this.cordons = new CordonOracle(fleet);
+    this.outages = new OutageOracle(fleet, this.stops, this.cordons);
     this.#queue = queue;
     this.#times = times;
     this.#machines = machines;
     this.#facts = facts;
     const report = (code: ViolationCode, text: string): void => this.report(code, text);
+    this.holds = new HoldOracle(report);
     this.writes = new WriteOracle(report);
     this.executions = new ExecutionOracle(queue, (node) => machines[node]?.name ?? "?", report);
     this.claims = new ClaimOracle(
@@ -149,6 +158,7 @@ export class Oracle {
   /** @param activates whether the record is in the batch that activated the voter, and so came from the old set */
   written(machine: Machine, record: DurableRecord | undefined, activates: boolean): void {
     if (record === undefined) return;
+    this.holds.written(machine, record);
     const voter = voterOf(machine);
     if (voter === undefined) {
       if (record.kind === "config") this.claims.addConfig(record.value);
@@ -174,6 +184,7 @@ export class Oracle {
     if (exemption === "gossip" || exemption === "before-the-fleet") this.#unclaimed.set(process, exemption);
     else if (exemption !== "wake-up") this.#unclaimed.delete(process);
     this.#mayWrite(copy);
+    if (this.#owns(machine, process.guest)) this.cordons.ran(process.guest, machine);
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
@@ -256,6 +267,8 @@ export class Oracle {
     // The owner may start or resume the guest at any time, so it does not matter whether a copy executes just now.
     if (before !== undefined && this.#facts.has(guest) && this.claims.isRival(guest, before, now))
       this.#rivalChosen(guest, now, before);
+    this.stops.chosen(guest, now, before);
+    this.cordons.chosen(guest, now);
     const from = before?.value.owner;
     const to = now.value.owner;
     if (from !== undefined && from !== to) this.outages.changedOwner(guest, from);

@@ -40,6 +40,7 @@ const allowed: Causes = {
   "requested by an operator": (disruption) =>
     disruption.kind === "end" &&
     (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
+  "stopped by an operator": (disruption) => disruption.kind === "end" && mayBeStopped(disruption),
   "preempted for capacity": (disruption) =>
     disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),
   "handed to another host": (disruption) =>
@@ -128,7 +129,12 @@ export function causeOf(disruption: Disruption): string | undefined {
 }
 
 export function isShutdownRequired(disruption: Disruption): boolean {
+  if (mayBeStopped(disruption)) return true;
   return promises(disruption).some((promise) => promise.wanted === "down" || goesDown(disruption, promise));
+}
+
+function mayBeStopped({ oracle, process, copy }: Disruption): boolean {
+  return oracle.stops.mayBeStopped(process.guest, copy.beganMs);
 }
 
 function promises({ host, process, decidedMs }: Disruption): PromisedGuest[] {
@@ -171,6 +177,7 @@ function canRunElsewhere({ oracle, machine, process }: Disruption, atMs: number)
   const sinceMs = atMs - knownMs(oracle);
   return oracle.fleet.machines.some((other) => {
     if (other === machine || oracle.reach.of(other).upMs < sinceMs) return false;
+    if (oracle.cordons.wasAlwaysCordonedSince(other, sinceMs)) return false;
     const { instructions } = oracle.host(other);
     return instructions.promises(process.guest, sinceMs).some(({ eligible }) => eligible);
   });

@@ -1,9 +1,11 @@
 import type { Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
+import type { CordonOracle } from "./cordons.ts";
 import type { Instructions } from "./instructions.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import type { QuorumReach } from "./quorum-reach.ts";
+import type { StopOracle } from "./stops.ts";
 
 export interface HostHistory {
   readonly instructions: Instructions;
@@ -17,6 +19,8 @@ export interface HostHistory {
   /** The latest incarnation that was fenced by an operator, a clone, or a host that may run one of its guests. */
   contestedInc: number;
   readonly claimed: Set<string>;
+  /** When Berth last requested the start of each guest. */
+  readonly startedMs: Map<string, number>;
   /** Guests that no other host was ready for when this host's drain was requested. */
   readonly stranded: Set<string>;
   /** A planned agent stop that had the time and quorum to take a long lease. It lasts until the next agent starts. */
@@ -25,6 +29,8 @@ export interface HostHistory {
 
 export interface CopyHistory {
   readonly machine: Machine;
+  /** When the start of the run was requested. A migration continues a run. */
+  readonly beganMs: number;
   readonly seenMs: number;
   resumedMs: number;
   haltedMs: number;
@@ -45,6 +51,8 @@ export interface CopyHistory {
 export interface OutageEvidence {
   readonly fleet: ObservedFleet;
   readonly reach: QuorumReach;
+  readonly stops: StopOracle;
+  readonly cordons: CordonOracle;
   readonly profile: Profile;
   host(machine: Machine): HostHistory;
   seen(process: GuestProcess | undefined): CopyHistory | undefined;

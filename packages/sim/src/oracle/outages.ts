@@ -10,12 +10,14 @@ import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { entryOf, memoized } from "../time/map-entry.ts";
+import type { CordonOracle } from "./cordons.ts";
 import { Instructions } from "./instructions.ts";
 import { LostStoreOracle } from "./lost-stores.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { causeOf, type Disruption, isShutdownRequired } from "./outage-causes.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { QuorumReach } from "./quorum-reach.ts";
+import type { StopOracle } from "./stops.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /** Maximum time from a decision to its hypervisor request, on a host with a healthy disk. */
@@ -32,6 +34,8 @@ export class OutageOracle implements OutageEvidence {
   readonly causes: Record<string, number> = {};
   readonly fleet: ObservedFleet;
   readonly reach: QuorumReach;
+  readonly stops: StopOracle;
+  readonly cordons: CordonOracle;
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
   readonly #stores: LostStoreOracle;
@@ -41,8 +45,10 @@ export class OutageOracle implements OutageEvidence {
     this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
   };
 
-  constructor(fleet: ObservedFleet) {
+  constructor(fleet: ObservedFleet, stops: StopOracle, cordons: CordonOracle) {
     this.fleet = fleet;
+    this.stops = stops;
+    this.cordons = cordons;
     this.reach = new QuorumReach(fleet);
     this.#stores = new LostStoreOracle(fleet);
     fleet.queue.after(0, this.#onSample, undefined);
@@ -59,6 +65,7 @@ export class OutageOracle implements OutageEvidence {
       instructions: new Instructions(),
       claimed: new Set<string>(),
       stranded: new Set<string>(),
+      startedMs: new Map<string, number>(),
       minorityFencedInc: 0,
       contestedInc: 0,
       promptMs: 0,
@@ -72,7 +79,9 @@ export class OutageOracle implements OutageEvidence {
     if (copy === undefined) {
       const { nowMs } = this.fleet.queue;
       const times = { seenMs: nowMs, resumedMs: never, haltedMs: nowMs, justifiedMs: nowMs, rivalMs: never };
-      copy = { machine, ...times, isOvertaken: false, isEnding: false };
+      const startedMs = process.startedManually ? undefined : this.host(machine).startedMs.get(process.guest);
+      const beganMs = this.seen(process.restoredFrom)?.beganMs ?? startedMs ?? nowMs;
+      copy = { machine, beganMs, ...times, isOvertaken: false, isEnding: false };
       this.#copies.set(process, copy);
     }
     return copy;
@@ -92,9 +101,11 @@ export class OutageOracle implements OutageEvidence {
   delivered(machine: Machine, event: HostEvent): void {
     const { instructions, stranded } = this.host(machine);
     instructions.delivered(event, this.fleet.queue.nowMs);
+    this.cordons.delivered(machine, event);
     if (event.kind === "start") this.host(machine).restart = undefined;
     if (event.kind !== "operator") return;
     if (event.command.kind === "restarting") this.#beginRestart(machine, event.command.forMs);
+    if (event.command.kind === "reset-quorum") this.stops.quorumReset();
     if (event.command.kind !== "drain") return;
     for (const { name } of this.fleet.spec.guests)
       if (!this.fleet.machines.some((other) => other !== machine && this.#isReady(other, machine, name)))
@@ -131,6 +142,7 @@ export class OutageOracle implements OutageEvidence {
     const { instructions, impairedMs, stalledMs } = this.host(machine);
     const unhealthyMs = Math.max(impairedMs, stalledMs, this.reach.of(machine).lostMs, this.reach.of(peer).lostMs);
     if (unhealthyMs >= sinceMs || instructions.isDrained(sinceMs) || !this.reach.isLinked(machine, peer)) return false;
+    if (this.cordons.wasEverCordonedSince(machine, sinceMs)) return false;
     const promises = instructions.promises(guest, sinceMs);
     return promises.length > 0 && promises.every(({ eligible }) => eligible) && !this.fleet.oracle.data.has(guest);
   }
@@ -191,6 +203,11 @@ export class OutageOracle implements OutageEvidence {
 
   requested(machine: Machine, order: HypervisorRequest, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
+    if (order === "start") {
+      const { startedMs, promptMs } = this.host(machine);
+      startedMs.set(guest, this.fleet.queue.nowMs);
+      this.stops.starting(machine, guest, promptMs - decisionMs);
+    }
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);

@@ -38,6 +38,10 @@ export type ViolationCode =
   | "ENDED_WITHOUT_CAUSE"
   /** Berth paused a guest, or left it paused, although its host can reach a quorum. */
   | "PAUSED_WITHOUT_CAUSE"
+  /** Berth started a guest although an operator's stop was confirmed, and neither lifted nor over. */
+  | "STOP_IGNORED"
+  /** A hold came back into force on a host that had seen it end. */
+  | "HOLD_RETURNED"
   /** Claims are written in an endless loop. */
   | "LIVELOCK"
   /** The fleet has not recovered although the faults are over and the recovery time has passed. */

@@ -4,6 +4,7 @@ import { recoveryMs } from "../seeds/generate-fleet.ts";
 import {
   type FleetSpec,
   type GuestSpec,
+  idleGuests,
   nodeCount,
   nodeName,
   type ProfileName,
@@ -108,6 +109,9 @@ class Draft {
         break;
       case "guest":
         this.#guests.push(readGuest(tokens, this.#hypervisors()));
+        break;
+      case "idle-guests":
+        this.#guests.push(...idleGuests(tokens.number()));
         break;
       case "at":
         this.#readAt(tokens);

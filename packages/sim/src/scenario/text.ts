@@ -240,7 +240,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "replace-voter": (w) => {
     const out = w.node();
     w.expect("by");
-    return { kind: "replace-voter", out, by: w.node() };
+    return { kind: "replace-voter", out, by: w.node(), isUnchecked: w.take("unchecked") };
   },
   "change-profile": (w) => ({ kind: "change-profile", profile: readProfile(w) }),
   drain: (w) => ({ kind: "drain", host: w.node() }),
@@ -260,7 +260,8 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     const subject = w.word("fleet, host/NAME or guest/NAME");
     if (!/^(fleet$|host\/|guest\/)/.test(subject)) return w.fail(`"${subject}" is not fleet, host/NAME or guest/NAME`);
     w.expect("on");
-    return { kind: "hold", subject: subject as HoldSubject, host: w.node(), forMs: w.take("ends") ? 0 : w.forMs() };
+    const order = { subject: subject as HoldSubject, host: w.node(), forMs: w.take("ends") ? 0 : w.forMs() };
+    return { kind: "hold", ...order, isUnchecked: w.take("unchecked") };
   },
   stop: (w) =>
     onHost(w, (guest, host) => ({
@@ -275,6 +276,15 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     forMs: w.forMs(),
     graceMs: w.take("grace") ? w.timeMs() : 60_000,
   }),
+  cordon: (w) => ({ kind: "cordon", host: w.node() }),
+  uncordon: (w) => ({ kind: "uncordon", host: w.node() }),
+  bulk: (w) => {
+    const command = w.word("stop, start or hold");
+    if (command !== "stop" && command !== "start" && command !== "hold")
+      return w.fail(`"${command}" is not stop, start or hold`);
+    w.expect("on");
+    return { kind: "bulk", command, host: w.node() };
+  },
   reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
   "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),
   "confirm-dead": (w) => ({ kind: "confirm-dead", host: w.node() }),

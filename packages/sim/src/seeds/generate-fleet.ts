@@ -1,5 +1,6 @@
 import { grantMs, profiles } from "@berth/claims";
 import { withBlockedProtocols } from "../faults/blocked-protocols.ts";
+import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultBody, type FaultKind, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
@@ -56,6 +57,8 @@ export interface GeneratorOptions {
   readonly former?: boolean;
   /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
   readonly blocked?: boolean;
+  /** Adds stops, starts and cordons, and in a few fleets hundreds of stops or holds while a host is away. */
+  readonly commands?: boolean;
   /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
   readonly stores?: boolean;
   /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. Used by mutants. */
@@ -110,7 +113,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
-  const fleet = options.blocked === true ? withBlockedProtocols(former, window) : former;
+  const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;
+  const fleet = options.commands === true ? withCommands(blocked, window) : blocked;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

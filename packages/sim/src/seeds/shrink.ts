@@ -36,6 +36,6 @@ function withoutLastGuest(spec: FleetSpec, at: number): FleetSpec {
 }
 
 function mentions(spec: FleetSpec, guest: number): boolean {
-  if (guest !== spec.guests.length - 1) return true;
+  if (guest !== spec.guests.length - 1 || spec.guests[guest]?.isIdle === true) return true;
   return spec.faults.some((fault) => "guest" in fault && fault.guest === guest);
 }

@@ -67,6 +67,8 @@ export interface GuestSpec {
   readonly twinOf?: number;
   /** Whether the guest is absent from the initial policy. @default false */
   readonly comesLater?: boolean;
+  /** Whether the guest is only a subject of `bulk` commands. No host matches its class. @default false */
+  readonly isIdle?: boolean;
   /** The promise's attributes for migration, placement and start order. A preferred class is given as a host name. */
   readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;
 }
@@ -76,6 +78,19 @@ export type OnIsolated =
   | { readonly kind: "down" }
   | { readonly kind: "pause-then-down"; readonly afterMs: number }
   | { readonly kind: "run" };
+
+export function idleGuests(count: number): GuestSpec[] {
+  return Array.from({ length: count }, (_, index) => ({
+    name: `idle-test-machine-${index + 1}`,
+    mode: "quorum",
+    onIsolated: { kind: "pause" },
+    eligible: [],
+    keep: "longest_running",
+    memoryMib: 1024,
+    runsAlreadyOn: [],
+    isIdle: true,
+  }));
+}
 
 export function nodeCount(spec: FleetSpec): number {
   return spec.hosts + spec.witnesses + spec.spares;

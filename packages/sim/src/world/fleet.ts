@@ -35,6 +35,8 @@ export interface Fleet {
   machineAt(node: number): Machine;
   machineNamed(name: string): Machine | undefined;
   members(): Machine[];
+  /** Returns the peers that heartbeats would currently show as reachable. */
+  reachedBy(machine: Machine): Machine[];
   /** Returns the policy as evaluated on this machine. A clone has the classes of its original. */
   policyFor(machine: Machine): PromisedGuest[];
   /** Delivers the current policy to every machine, each after its own delay. */

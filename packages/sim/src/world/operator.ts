@@ -1,10 +1,13 @@
-import { type OperatorCommand, profiles, type Voter } from "@berth/claims";
+import type { Command } from "@berth/agent/operations/command-table";
+import type { HoldSubject, OperatorCommand, Voter } from "@berth/claims";
 import { endOf } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
 import { voterOf } from "../oracle/stored-identity.ts";
 import type { Fleet } from "./fleet.ts";
 import { nodeCount, type ProfileName } from "./fleet-spec.ts";
+import { dryRun, operatorName, sendStep, submit } from "./requests.ts";
+import { StopCommands } from "./stop-commands.ts";
 
 const retryMs = 10_000;
 const drainAnswerMs = 200;
@@ -14,6 +17,7 @@ const drainAnswerMs = 200;
  * voters is requested again, from another agent, until the disks show that it has happened.
  */
 export class Operator {
+  readonly stops: StopCommands;
   readonly #fleet: Fleet;
   /** By incoming voter's host: the number of consecutive requests that had no effect although all faults were over. */
   readonly #failedRequests = new Map<string, number>();
@@ -23,38 +27,54 @@ export class Operator {
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
+    this.stops = new StopCommands(fleet);
   }
 
   drain(machine: Machine, kind: "drain" | "undrain"): void {
-    if (!machine.isResponsive) return;
+    if (!this.request(machine, { kind })) return;
     if (kind === "drain") this.#fleet.draining.add(machine.node);
     else this.#fleet.queue.after(drainAnswerMs, (node: number) => this.#fleet.draining.delete(node), machine.node);
-    this.send(machine, { kind });
   }
 
   release(guest: string, to: Machine): void {
-    const owner = this.#fleet.oracle.claims.owner(guest)?.value.owner;
-    const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
-    if (machine === undefined || !machine.isResponsive) return;
-    this.send(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
+    const owner = this.#ownerOf(guest);
+    if (owner !== undefined) this.request(owner, { kind: "release", guest, ...(to !== owner && { to: to.name }) });
   }
 
-  sendToOwner(command: Extract<OperatorCommand, { guest: string }>): void {
-    const machine = this.#fleet.machineNamed(this.#fleet.oracle.claims.owner(command.guest)?.value.owner ?? "");
-    if (machine?.isResponsive === true) this.send(machine, command);
+  move(guest: string, to: Machine): void {
+    const owner = this.#ownerOf(guest);
+    const moves = [{ guest, to: to.name, boots: false }];
+    if (owner !== undefined) this.request(owner, { kind: "move", moves, operator: operatorName });
+  }
+
+  cancelMove(guest: string): void {
+    const owner = this.#ownerOf(guest);
+    if (owner !== undefined) this.request(owner, { kind: "cancel-move", guest, operator: operatorName });
+  }
+
+  /** Leaves out the hosts that cannot take part, as the refusal would advise. A duration of 0 ends the hold. */
+  hold(machine: Machine, subject: HoldSubject, forMs: number): void {
+    const fleet = this.#fleet;
+    const command = { kind: "hold", subject, seconds: forMs / 1_000, operator: operatorName } as const;
+    const plan = dryRun(fleet, machine, { ...command, seconds: 0 });
+    const reached = [machine, ...fleet.reachedBy(machine)];
+    const witnesses = fleet.members().filter((member) => !member.isHypervisor && !reached.includes(member));
+    const without = [...((typeof plan !== "string" && plan.left_out) || []), ...witnesses.map(({ name }) => name)];
+    this.request(machine, { ...command, without });
   }
 
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
     const target = this.#anyAgent((candidate) => candidate !== machine);
-    if (target !== undefined) this.send(target, { kind: "confirm-dead", host: machine.name, operator: "ops" });
+    if (target !== undefined)
+      this.request(target, { kind: "confirm-dead", host: machine.name, operator: operatorName });
   }
 
   /** Creates a voter on `by` if it has none, as after a disk wipe, and has it replace the voter on `out`. */
-  replaceVoter(out: Machine, by: Machine): void {
+  replaceVoter(out: Machine, by: Machine, isUnchecked = false): void {
     this.#createVoter(by);
     if (!by.member) by.join();
-    this.#requestVoterChange(out, by);
+    this.#requestVoterChange(out, by, isUnchecked);
   }
 
   /** Retries while faults last, until the change has happened or another profile is requested. */
@@ -62,11 +82,11 @@ export class Operator {
     const fleet = this.#fleet;
     const config = fleet.oracle.claims.latestConfig();
     if (change !== this.#profileChanges || config === undefined || config.profile.name === name) return;
-    const voters = config.voters.flatMap(({ host }) => fleet.machineNamed(host) ?? []);
-    const reachesVoters = ({ node }: Machine) =>
-      voters.every((voter) => voter.isResponsive && (voter.node === node || fleet.network.reaches(voter.node, node)));
-    const target = this.#anyAgent(reachesVoters);
-    if (target !== undefined) this.send(target, { kind: "change-profile", profile: profiles[name] });
+    // Simulated hosts do not report their watchdog devices. Seeds draw only profiles that allow for them.
+    const command = { kind: "change-profile", profile: name, ignore_watchdog: true } as const;
+    const target = this.#anyAgent((machine) => this.#accepts(machine, command));
+    const asked = target ?? fleet.members().find(({ isResponsive }) => isResponsive);
+    if (asked !== undefined) this.request(asked, command);
     if (fleet.queue.nowMs < endOf(fleet.spec.faults, nodeCount(fleet.spec)))
       fleet.queue.after(retryMs, () => this.changeProfile(name, change), undefined);
   }
@@ -79,14 +99,8 @@ export class Operator {
     if (fleet.oracle.claims.wasReset && this.#isActive(voterOf(host) ?? "")) return;
     for (const machine of voters) this.#createVoter(machine);
     fleet.queue.after(retryMs, () => this.resetQuorum(host, voters, dead), undefined);
-    if (!host.isResponsive) return;
-    this.send(host, {
-      kind: "reset-quorum",
-      voters: voters.map((machine) => ({ voter: voterOf(machine) ?? "", host: machine.name })),
-      deadHosts: dead.map(({ name }) => name),
-      operator: "ops",
-      reason: "the majority of the voters is lost",
-    });
+    const set = voters.map((machine) => ({ voter: voterOf(machine) ?? "", host: machine.name }));
+    this.request(host, { ...resetWithout(dead), voters: set });
   }
 
   /** Consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending. */
@@ -94,14 +108,19 @@ export class Operator {
     return Math.max(0, ...this.#failedRequests.values());
   }
 
-  /** The real command refuses a host whose voter has lost its disk, and names the hosts that still have the claims. */
+  /** Only a request that names no voters is checked for whether its host still has the claims. */
   #resetHost(target: Machine, dead: readonly Machine[]): Machine {
-    const { oracle } = this.#fleet;
-    const remembers = (machine: Machine): boolean =>
-      oracle.claims.latestConfig()?.voters.some(({ voter }) => voter === voterOf(machine)) === true;
-    if (oracle.claims.wasReset || remembers(target)) return target;
-    const left = this.#fleet.members().filter((machine) => machine.isResponsive && !dead.includes(machine));
-    return left.find(remembers) ?? target;
+    const fleet = this.#fleet;
+    if (fleet.oracle.claims.wasReset || !target.isResponsive) return target;
+    return [target, ...fleet.members()].find((machine) => this.#accepts(machine, resetWithout(dead))) ?? target;
+  }
+
+  #accepts(machine: Machine, command: Command): boolean {
+    return typeof dryRun(this.#fleet, machine, command) !== "string";
+  }
+
+  #ownerOf(guest: string): Machine | undefined {
+    return this.#fleet.machineNamed(this.#fleet.oracle.claims.owner(guest)?.value.owner ?? "");
   }
 
   #createVoter(machine: Machine): void {
@@ -112,7 +131,7 @@ export class Operator {
     if (machine.member) machine.restartAgent();
   }
 
-  #requestVoterChange(out: Machine, by: Machine): void {
+  #requestVoterChange(out: Machine, by: Machine, isUnchecked: boolean): void {
     const fleet = this.#fleet;
     const incoming = voterOf(by);
     const before = this.#failedRequests.get(by.name) ?? 0;
@@ -123,11 +142,13 @@ export class Operator {
     const voters: Voter[] = [...others, { voter: incoming, host: by.name }];
     if (voters.length % 2 === 1 && new Set(voters.map(({ host }) => host)).size === voters.length) {
       const target = this.#anyAgent(() => true);
-      if (target !== undefined) this.send(target, { kind: "change-voters", voters });
+      const command = { kind: "change-voters" as const, voters };
+      if (target !== undefined && isUnchecked) this.send(target, command);
+      else if (target !== undefined) this.request(target, command);
       const areFaultsOver = fleet.queue.nowMs > endOf(fleet.spec.faults, nodeCount(fleet.spec));
       if (areFaultsOver && by.isResponsive && hasQuorum(fleet)) this.#failedRequests.set(by.name, before + 1);
     }
-    fleet.queue.after(retryMs, () => this.#requestVoterChange(out, by), undefined);
+    fleet.queue.after(retryMs, () => this.#requestVoterChange(out, by, isUnchecked), undefined);
   }
 
   #isActive(voter: string): boolean {
@@ -146,50 +167,18 @@ export class Operator {
     return able[this.#requests++ % Math.max(1, able.length)];
   }
 
+  /** Returns whether the agent has accepted the command. */
+  request(machine: Machine, command: Command): boolean {
+    return submit(this.#fleet, machine, command) !== undefined;
+  }
+
+  /** Bypasses the validation: for steps that an agent takes by itself, and to test the protocol's own refusals. */
   send(machine: Machine, command: OperatorCommand): void {
-    this.#fleet.log(machine.name, `operator command: ${commandText(command)}`);
-    machine.agent?.handle({ kind: "operator", command });
+    sendStep(this.#fleet, machine, command);
   }
 }
 
-function commandText(command: OperatorCommand): string {
-  switch (command.kind) {
-    case "confirm-dead":
-      return `confirm ${command.host} dead`;
-    case "reset-quorum":
-      return `reset the quorum with voters ${command.voters.map(({ voter }) => voter).join(", ")}`;
-    case "change-voters":
-      return `change the voters to ${command.voters.map(({ voter }) => voter).join(", ")}`;
-    case "change-profile":
-      return `change the profile to ${command.profile.name}`;
-    case "release":
-      return `release ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
-    case "move":
-      return `move ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
-    case "stay":
-      return `keep ${command.guest}`;
-    case "retry":
-      return `retry ${command.guest}`;
-    case "hold":
-      return command.forMs === 0
-        ? `end the hold of ${command.subject}`
-        : `hold ${command.subject} for ${command.forMs / 1000} s`;
-    case "stop":
-      return `${command.forMs === 0 ? "start" : "stop"} ${command.guest}`;
-    case "restarting":
-      return "prepare for an agent restart";
-    case "switching-off":
-      return "prepare for a host shutdown";
-    case "claim":
-      return `take ${command.guest}`;
-    case "drain-terms":
-      return "set the drain's options";
-    case "drain":
-      return "drain";
-    case "cordon":
-    case "uncordon":
-      return command.kind;
-    case "undrain":
-      return "end the drain";
-  }
+function resetWithout(dead: readonly Machine[]): Extract<Command, { kind: "reset-quorum" }> {
+  const deadHosts = dead.map(({ name }) => name);
+  return { kind: "reset-quorum", deadHosts, operator: operatorName, reason: "the majority of the voters is lost" };
 }

@@ -6,7 +6,6 @@ import {
   type Profile,
   type PromisedGuest,
   profiles,
-  type ReachablePeer,
 } from "@berth/claims";
 import { GuestData } from "../data/guest-data.ts";
 import { isNotice, type Notice, replicasText } from "../data/state-record.ts";
@@ -191,17 +190,15 @@ export class World implements Fleet {
     b.agent.handle({ kind: "peer-connected", host: a.identity });
   }
 
-  /** Returns the peers that heartbeats would currently show as reachable. */
-  #reachablePeers(machine: Machine): ReachablePeer[] {
+  reachedBy(machine: Machine): Machine[] {
     const { network } = this;
-    const reachable = this.members().filter(
+    return this.members().filter(
       ({ node, identity, isResponsive: answering }) =>
         answering &&
         identity !== machine.identity &&
         network.reaches(node, machine.node) &&
         network.reaches(machine.node, node),
     );
-    return reachable.map(({ identity }) => ({ host: identity, ageMs: 0 }));
   }
 
   #spreadMembers(): void {
@@ -280,7 +277,8 @@ export class World implements Fleet {
       log: (where, text) => this.log(where, text),
       verbose: this.verbose,
       members: () => memberList(spec, this.machines),
-      reachablePeers: (node) => this.#reachablePeers(this.machineAt(node)),
+      reachablePeers: (node) =>
+        this.reachedBy(this.machineAt(node)).map(({ identity }) => ({ host: identity, ageMs: 0 })),
       joined: (node) => {
         if (node >= spec.hosts + spec.witnesses)
           this.queue.after(memberSpreadMs, () => this.#spreadMembers(), undefined);
