@@ -103,18 +103,24 @@ export function unreachableHosts({ status }: FindingInput): FindingResult | unde
       what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
     }),
     ...(first !== undefined && { command: reachCommand(first) }),
-    ...withoutConnection(status, gone),
+    ...withoutConnection(status, gone, reasons),
   };
 }
 
 /** Replaces the advice for dead hosts if leases show that only TCP fails, at this host or at all unreachable ones. */
-function withoutConnection(status: FindingInput["status"], gone: readonly HostItem[]): Partial<FindingResult> {
+function withoutConnection(
+  status: FindingInput["status"],
+  gone: readonly HostItem[],
+  reasons: readonly string[],
+): Partial<FindingResult> {
   const here = status.hosts.filter((host) => host.self && host.lease_extended);
   const hosts = here.length > 0 ? here : gone;
   if (hosts.length === 0 || !hosts.every((host) => host.lease_extended)) return {};
   const names = hosts.map(({ name }) => name);
+  const headline = `${listed(names)} ${verb(names, "keeps its lease, but has", "keep their leases, but have")} no peer connection`;
   return {
-    headline: `${listed(names)} ${verb(names, "keeps its lease, but has", "keep their leases, but have")} no peer connection`,
+    headline,
+    lines: [headline, ...reasons, ...uncertainPorts(status, names)],
     what_to_do: restoreConnection,
     on: names[0] ?? status.host,
     command: "berth doctor",
