@@ -8,8 +8,12 @@ export interface ReplicaSources extends Pick<BasePorts, "self" | "guest"> {
 }
 
 /** Returns a snapshot of the guest's replica state, valid until the task next waits. */
-export function replicasOf(sources: ReplicaSources, guest: GuestId): Replicas {
+export function replicasOf(
+  sources: ReplicaSources,
+  guest: GuestId,
+  rules?: ConstructorParameters<typeof Replicas>[1],
+): Replicas {
   const { config, leaseRemainingMs } = sources.standing();
   const [view, held] = [sources.guest(guest), sources.records.get(guest)];
-  return new Replicas({ self: sources.self, config, hasLease: leaseRemainingMs > 0, view, held });
+  return new Replicas({ self: sources.self, config, hasLease: leaseRemainingMs > 0, view, held }, rules);
 }

@@ -5,6 +5,7 @@ import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
+import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { FleetPass } from "../converge/fleet-pass.ts";
 import { ManagedPass } from "../converge/managed-pass.ts";
@@ -82,6 +83,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
   const services = { ...base, consoles: new Consoles(base), operations: new Operations(base, source) };
   subscribe(services);
+  subscribeRecords(services);
   subscribeGuestMonitors(services);
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
@@ -211,20 +213,16 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   });
   events.on("persisted", (records) => {
     for (const record of records) if (record.kind === "config") network.setFenceMs(record.value.profile.fenceMs);
-    for (const record of records) if (record.kind === "owned") recorder.request(record.guest);
   });
   events.on("domain-event", (event) => {
     guests.onDomainEvent(event);
-    recorder.request(event.domain);
     // A host that has just become a cloud guest's manager converges it immediately.
     if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
   });
   events.on("frozen-guests-changed", (frozen) => guests.onFrozenGuests(frozen));
   events.on("frozen-guests-changed", (frozen) => services.fencing.onFrozenGuests(frozen));
-  events.on("domain-changed", (guest) => recorder.request(guest));
   events.on("domains-polled", () => recorder.onPolled());
   events.on("record-changed", (guest) => {
-    recorder.request(guest);
     const { mode, acquiresDisks = false } = policy.guests.get(guest) ?? {};
     const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
     if (policy.needsDefinition(guest) || hasNewDisk) policyService.submitSoon();
@@ -234,18 +232,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   // A restarted libvirtd may have lost state, such as which networks were active.
   events.on("hypervisors-reachable", () => reconciler.request());
   events.on("promised-guests-changed", () => guests.updateCapacity());
-  events.on("policy-changed", () => {
-    reconciler.onPolicyChanged();
-    services.recordExchange.request();
-  });
-  events.on("promised-guests-changed", () => readiness.onGuestsChanged());
-  events.on("policy-changed", () => services.replicas.onPolicyChanged());
-  events.on("record-changed", (guest) => services.replicas.onRecordChanged(guest));
-  events.on("policy-changed", () => readiness.request());
-  events.on("hypervisors-changed", () => readiness.request(undefined, 0));
-  events.on("record-changed", (guest) => readiness.request([guest]));
-  events.on("domain-changed", (guest) => readiness.request([guest]));
-  events.on("protocol-note", (note) => readiness.onProtocolNote(note));
+  events.on("policy-changed", () => reconciler.onPolicyChanged());
   events.on("store-obstacles", (obstacles) => readiness.onStoreObstacles(obstacles));
   for (const event of [
     "promised-guests-changed",
@@ -255,7 +242,6 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     "hypervisors-changed",
   ] as const)
     events.on(event, () => services.stores.request());
-  network.onPeerDown(({ host }) => readiness.onPeerDown(host));
   events.on("internal-command", (command) => services.operations.execute(command));
   eventLog.listen((event) => {
     services.peerStatus.eventFeed.add(event);
@@ -264,6 +250,20 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   network.onNotice((_from, { kind }) => {
     if (kind === "journal") services.guestHealth.onActivity();
   });
+}
+
+function subscribeRecords(services: ReturnType<typeof withStatus>): void {
+  const { events, network, recorder, recordExchange, replicas, readiness } = services;
+  const machines = new RecordEvents({ recorder, exchange: recordExchange, replicas, readiness });
+  events.on("persisted", (records) => machines.onPersisted(records));
+  events.on("protocol-note", (note) => machines.onProtocolNote(note));
+  events.on("domain-event", ({ domain }) => machines.onLifecycleEvent(domain));
+  events.on("domain-changed", (guest) => machines.onDefinitionChanged(guest));
+  events.on("record-changed", (guest) => machines.onRecordChanged(guest));
+  events.on("promised-guests-changed", () => machines.onPromisedGuestsChanged());
+  events.on("policy-changed", () => machines.onPolicyChanged());
+  events.on("hypervisors-changed", () => machines.onHypervisorsChanged());
+  network.onPeerDown(({ host }) => machines.onPeerDown(host));
 }
 
 function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: ReturnType<typeof withStatus>): void {

@@ -263,9 +263,7 @@ const dataFaults = {
     changeData(fleet, guest, (data, node, process) => data.moveDisk(node, process, to === "shared")),
   "firmware-write": ({ guest }, { fleet }) => {
     if (fleet.spec.guests[guest]?.data?.firmware !== true) return;
-    changeData(fleet, guest, (data, node) => {
-      data.on(node).firmware.generation = fleet.queue.scheduled;
-    });
+    changeData(fleet, guest, (data, node) => data.writeFirmware(node, fleet.queue.scheduled));
   },
   "stale-copy": ({ guest, host, forMs }, { fleet }) => {
     const writer = writerOf(fleet, guest);
@@ -296,7 +294,7 @@ const replicaFaults = {
       fleet.oracle.replicas.get(guestName(fleet, guest))?.mirror.failDisk(host, by, keepsMetadata),
     ),
   "accept-data": ({ guest, host }, { fleet }) =>
-    fleet.machineAt(host).agent?.records?.replicas.accept(guestName(fleet, guest)),
+    fleet.machineAt(host).agent?.records?.machines.startCheck.accept(guestName(fleet, guest), "ops", false),
 } satisfies Partial<Injectors>;
 
 const injectors: Injectors = {
@@ -402,7 +400,6 @@ function changeData(
   const { oracle, machine, process } = writer;
   change(oracle.data, machine.node, process);
   oracle.changed(machine, process);
-  machine.agent?.observe();
 }
 
 function guestName(fleet: Fleet, guest: number): string {

@@ -1,10 +1,12 @@
 import { type Action, type ActionOutcome, type Deadline, eitherPassed, type HostEvent } from "@berth/claims";
-import type { RecordService } from "../data/record-service.ts";
+import { reasonOf } from "@berth/model/reason-of";
+import { run } from "@berth/records/task";
+import type { RecordDriver } from "../data/record-driver.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 
 interface Agent {
   readonly machine: ProcessHost;
-  readonly records: RecordService | undefined;
+  readonly records: RecordDriver | undefined;
   whenAwake(work: () => void): void;
 }
 
@@ -74,20 +76,16 @@ export class ActionExecutor {
   #start(action: Extract<Action, { kind: "start-paused" }>, onResult: (result: ActionOutcome | "held") => void): void {
     const { records, machine } = this.#agent;
     const operation = action.restores === true ? "restore" : "start";
-    if (records === undefined) {
+    if (records === undefined || !this.#ports.data.has(action.guest)) {
       machine.hypervisor.call(operation, action.guest, false, onResult);
       return;
     }
-    const started = (result: ActionOutcome | "held"): void => {
-      records.replicas.onStartEnded(action.guest, result === "done");
-      if (result === "done") this.#agent.whenAwake(() => records.onStarted(action.guest, () => onResult(result)));
-      else onResult(result);
-    };
-    records.prepareStart(action, (reason) => {
-      if (reason === undefined) {
-        machine.hypervisor.call(operation, action.guest, false, started);
+    run(records.startGuest(action.guest, action.requires, operation), (outcome) => {
+      if (outcome.ok) {
+        onResult(outcome.value);
         return;
       }
+      const reason = reasonOf(outcome.error);
       this.#ports.log(machine.name, `does not start ${action.guest}: ${reason}`);
       this.#ports.queue.after(
         1,

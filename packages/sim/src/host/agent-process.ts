@@ -14,8 +14,8 @@ import {
   recordKey,
   withExtension,
 } from "@berth/claims";
-import { RecordService } from "../data/record-service.ts";
-import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
+import { RecordDriver } from "../data/record-driver.ts";
+import { isRecordKey, storedRecord } from "../data/record-files.ts";
 import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActionExecutor } from "./action-executor.ts";
@@ -42,7 +42,7 @@ export class AgentProcess {
   /** Guests whose process this agent run has reported as unresponsive. */
   readonly stuck = new Set<string>();
   /** Set only in fleets whose guests have data. */
-  readonly records: RecordService | undefined;
+  readonly records: RecordDriver | undefined;
   readonly leaseThread: LeaseThread;
   /** Whether the agent's run number is durable, so that it may send messages. */
   hasStarted = false;
@@ -61,6 +61,7 @@ export class AgentProcess {
   readonly #executor: ActionExecutor;
   readonly #gossip: GossipBatcher;
   #sinceObserved = 0;
+  #observedAtMs = 0;
   #sincePeerReport = 0;
   #hypervisorUp: boolean | undefined;
   #heartbeatSeen = -1;
@@ -74,7 +75,7 @@ export class AgentProcess {
       if (this.#observations.end(() => this.handle(event))) this.observe();
     };
     if (this.records === undefined) end();
-    else this.whenAwake(() => this.records?.onPolled(event.guests, end));
+    else this.whenAwake(() => this.records?.onPolled(event.guests, this.#observedAtMs, end));
   };
 
   constructor(machine: ProcessHost, ports: HostPorts) {
@@ -93,7 +94,7 @@ export class AgentProcess {
     this.#executor = new ActionExecutor(this, ports, (end) => this.#onActionEnded(end));
     this.leaseThread = new LeaseThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
-    this.records = ports.data.size === 0 ? undefined : new RecordService(this, ports);
+    this.records = ports.data.size === 0 ? undefined : new RecordDriver(this, ports);
   }
 
   get core(): Host {
@@ -118,8 +119,9 @@ export class AgentProcess {
 
   start(): void {
     const { machine } = this;
-    const stored = [...machine.disk.records.values()] as (DurableRecord | StoredRecord)[];
-    const durable = stored.filter((record) => record.kind !== "state-record");
+    const durable = [...machine.disk.records].flatMap(([key, value]) =>
+      isRecordKey(key) ? [] : (value as DurableRecord),
+    );
     const feed = withExtension(machine.feed, machine.extendedLease);
     const nonce = machine.generateNonce();
     const base = { kind: "start" as const, durable, bootId: machine.bootId, config: machine.configFile, nonce };
@@ -182,13 +184,8 @@ export class AgentProcess {
       this.machine.policyReceivedMs = this.#ports.queue.nowMs;
     }
     this.#ports.delivered(this.machine.node, event);
-    this.#loop.handle(event);
-    if (event.kind === "peer-connected") this.records?.onPeerConnected(event.host);
-  }
-
-  onNotice(from: string, notice: Notice): void {
-    if (notice.kind === "stores") this.handle({ ...notice, host: from });
-    else this.whenAwake(() => this.records?.onNotice(from, notice));
+    if (event.kind !== "policy" || this.records === undefined) this.#loop.handle(event);
+    else this.records.onPolicy(event.guests, () => this.#loop.handle(event));
   }
 
   observe(): void {
@@ -198,6 +195,7 @@ export class AgentProcess {
     this.#reportCapacity();
     if (!this.machine.hypervisor.libvirtdUp) return;
     this.#observations.begin();
+    this.#observedAtMs = this.records?.nowMs ?? 0;
     // The result reflects a time between request and response, so events in between make it stale.
     const { random, adversarial, steady, queue } = this.#ports;
     const delay = steady ? 2 : adversarial && random.chance(0.1) ? random.between(20, 200) : random.between(1, 5);
@@ -219,8 +217,9 @@ export class AgentProcess {
         machine.disk.write(writes, flaws.sendsBeforePersist === true ? () => {} : () => this.whenAwake(done));
         if (flaws.sendsBeforePersist === true) done();
       },
-      stored: () => {
+      stored: (records) => {
         this.hasStarted = true;
+        this.records?.machines.events.onPersisted(records);
       },
       feed: (feed) => {
         if (flaws.actsBeforeFeed === true) queue.after(feedLateMs, () => this.#writeFeed(feed), undefined);
@@ -257,7 +256,9 @@ export class AgentProcess {
     else work();
   }
 
-  #log({ code, guest, level, text }: LogEvent): void {
+  #log(note: LogEvent): void {
+    const { code, guest, level, text } = note;
+    this.records?.machines.events.onProtocolNote(note);
     if (code === "GUEST_STUCK" && guest !== undefined) this.stuck.add(guest);
     if (this.#ports.verbose) this.#ports.log(this.machine.name, `${level === "alarm" ? "ALARM " : ""}${text}`);
   }
@@ -322,7 +323,7 @@ export class AgentProcess {
   #reportRemains(): void {
     if (this.#ports.settings.retentionMs === undefined) return;
     const { hypervisor, disk } = this.machine;
-    const recorded = [...this.#ports.data.keys()].filter((guest) => disk.records.has(storedKey(guest)));
+    const recorded = [...this.#ports.data.keys()].filter((guest) => storedRecord(disk, guest) !== undefined);
     this.handle({ kind: "remains", guests: [...hypervisor.processes.keys(), ...hypervisor.saved.keys(), ...recorded] });
   }
 
@@ -338,5 +339,6 @@ export class AgentProcess {
       memoryForGuestsKib: memoryKib,
       hypervisorUp: up,
     });
+    this.records?.onHypervisorChanged(up);
   }
 }

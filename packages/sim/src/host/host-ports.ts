@@ -12,9 +12,11 @@ import type {
   Now,
   PromisedGuest,
   ReachablePeer,
+  StartObstacle,
 } from "@berth/claims";
+import type { StateRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
-import type { Notice, StateRecord } from "../data/state-record.ts";
+import type { Notice, StoresNotice } from "../data/notice.ts";
 import type { Mirror } from "../replicas/mirror.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -74,12 +76,17 @@ export interface HostPorts {
   /** Sends to one machine by name, or to all others with `*`. */
   send(from: number, to: string, message: Message): void;
   sendDatagram(from: number, to: string, message: Extension): void;
+  /** Sends over the connection to a peer, if there is one. */
   notify(from: number, to: string, notice: Notice): void;
+  reportStores(from: number, notice: StoresNotice): void;
+  connectedPeers(node: number): readonly string[];
   /** The guests whose data is modeled. */
   readonly data: ReadonlyMap<string, GuestData>;
   readonly mirrors: ReadonlyMap<string, Mirror>;
-  /** Reports that an owner has created a state record, before the record is durable. */
-  recorded(record: StateRecord): void;
+  /** Reports that an agent has created or received a state record, before the record is durable. */
+  offered(node: number, record: StateRecord): void;
+  /** Reports that an agent has published what keeps it from starting guests. */
+  reported(node: number, obstacles: readonly StartObstacle[]): void;
   log(where: string, text: string): void;
   /** Whether {@link log} has any effect. If not, callers skip formatting the text. */
   readonly verbose: boolean;

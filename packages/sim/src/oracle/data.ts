@@ -15,8 +15,10 @@ import {
   type StateVersion,
   stateVersionOf,
 } from "@berth/claims";
+import type { StateRecord } from "@berth/records/state-record";
 import type { GuestData, Image } from "../data/guest-data.ts";
-import { type StateRecord, type StoredRecord, storedKey } from "../data/state-record.ts";
+import { firmwareIn, hasFingerprintOf } from "../data/host-files.ts";
+import { storedRecord } from "../data/record-files.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -60,15 +62,18 @@ export class DataOracle {
     return this.#changedMs.length > 0;
   }
 
-  recorded(record: StateRecord): void {
+  /** @returns whether the machine has just created the record */
+  offered(machine: Machine, record: StateRecord): boolean {
+    if (record.host !== machine.identity || !("applied" in record) || record.applied !== true) return false;
     this.#records.push(record);
     this.#records.sort(compareStateVersions);
+    return true;
   }
 
   began(machine: Machine, process: GuestProcess, isPreexisting: boolean): void {
     const last = this.#last;
     const image = this.data.imageOf(machine.node, process);
-    const firmware = this.data.on(machine.node).firmware.generation;
+    const firmware = this.data.firmwareOn(machine.node);
     const isStale = last !== undefined && (image.generation !== this.#generation || firmware !== last.firmware);
     if (isStale && this.isInWindow) {
       this.#figures.staleInWindow += 1;
@@ -88,7 +93,7 @@ export class DataOracle {
     const image = this.data.imageOf(node, process);
     this.#generation += 1;
     image.generation = this.#generation;
-    this.#last = { image, firmware: this.data.on(node).firmware.generation };
+    this.#last = { image, firmware: this.data.firmwareOn(node) };
   }
 
   /** Called when the executing copy switches to another disk or changes its firmware state. */
@@ -117,10 +122,11 @@ export class DataOracle {
     if (this.data.on(node).lacks > 0) return false;
     if (newest === undefined) return !this.isInWindow;
     if (this.isInWindow && !this.#describesLast(newest)) return false;
-    const image = this.#last?.image ?? newest.image;
+    const image = this.#last?.image ?? this.data.at(node, newest.disks[0]?.source.place ?? "");
+    if (image === undefined || !hasFingerprintOf(newest, image)) return false;
     const hasRecord = peers.some(({ disk }) => {
-      const held = (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record;
-      if (held?.firmware === undefined || !isRecordCurrent(held, newest)) return false;
+      const held = storedRecord(disk, this.data.name);
+      if (held === undefined || firmwareIn(held) === undefined || !isRecordCurrent(held, newest)) return false;
       // A register that survived `reset-quorum` may name a record that did not.
       return this.#required === undefined || compareStateVersions(held, this.#required) >= 0;
     });
@@ -131,7 +137,7 @@ export class DataOracle {
   #forgetLostRecords(): void {
     const held = this.#deps.machines
       .filter(({ powered }) => powered)
-      .map(({ disk }) => (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record);
+      .map(({ disk }) => storedRecord(disk, this.data.name));
     const kept = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
     this.#records.splice(0, this.#records.length, ...kept);
   }
@@ -149,7 +155,8 @@ export class DataOracle {
     this.#changedMs = [];
   }
 
-  #describesLast({ image, firmware }: StateRecord): boolean {
-    return image === this.#last?.image && firmware === this.#last.firmware;
+  #describesLast(record: StateRecord): boolean {
+    const last = this.#last;
+    return last !== undefined && hasFingerprintOf(record, last.image) && firmwareIn(record) === last.firmware;
   }
 }

@@ -1,6 +1,5 @@
 /** Checks from a host's messages that it neither claims a guest it cannot start nor fences another host for it. */
-import type { Message } from "@berth/claims";
-import type { Notice } from "../data/state-record.ts";
+import type { Message, StartObstacle } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { ViolationCode } from "./violation.ts";
@@ -26,11 +25,12 @@ export class ObstacleOracle {
     this.#deps = deps;
   }
 
-  notified({ agent, hypervisor }: Machine, notice: Notice): void {
-    if (notice.kind !== "readiness" || agent === undefined) return;
+  reported({ agent, hypervisor }: Machine, obstacles: readonly StartObstacle[]): void {
+    if (agent === undefined) return;
+    const { nowMs } = this.#deps.queue;
     const before = this.#sinceMs.get(agent);
-    const absent = notice.obstacles.filter(({ guest }) => !hypervisor.processes.has(guest));
-    this.#sinceMs.set(agent, new Map(absent.map(({ guest }) => [guest, before?.get(guest) ?? notice.atMs])));
+    const absent = obstacles.filter(({ guest }) => !hypervisor.processes.has(guest));
+    this.#sinceMs.set(agent, new Map(absent.map(({ guest }) => [guest, before?.get(guest) ?? nowMs])));
   }
 
   sent(from: Machine, message: Message): void {

@@ -4,7 +4,7 @@
  * acknowledged write.
  */
 import { hasSoleReplica, isRecordCurrent, type StateVersion, stateVersionOf } from "@berth/claims";
-import type { StateRecord } from "../data/state-record.ts";
+import type { StateRecord } from "@berth/records/state-record";
 import type { Machine } from "../host/machine.ts";
 import { isGood, type Mirror } from "../replicas/mirror.ts";
 import type { ClaimOracle } from "./claims.ts";

@@ -12,7 +12,7 @@ const store = "storage";
 const tickMs = 1_000;
 
 /** Starts one agent's storage probes. A probe waits for the storage until the next one is due. */
-export function startProbing(agent: Agent, { queue, settings, notify }: HostPorts): void {
+export function startProbing(agent: Agent, { queue, settings, reportStores }: HostPorts): void {
   const { machine } = agent;
   const periodMs = probePeriodMs(settings.storeFailoverMs);
   const history = new StoreHistory();
@@ -27,7 +27,7 @@ export function startProbing(agent: Agent, { queue, settings, notify }: HostPort
     if (hasResult) history.add(responds ? { is: "responds" } : { is: "hangs", why: "no response" }, bootMs);
     probe = { beganMs: isDue ? bootMs : probe.beganMs, isPending: !responds && (isDue || probe.isPending) };
     const report = history.report(store, bootMs);
-    if (report !== undefined && hasResult) notify(machine.node, "*", { kind: "stores", stores: [report] });
+    if (report !== undefined && hasResult) reportStores(machine.node, { kind: "stores", stores: [report] });
     if (report !== undefined && (hasResult || report.is === "hangs")) {
       const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
         guest,

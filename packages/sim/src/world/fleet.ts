@@ -1,5 +1,5 @@
 import type { Message, PromisedGuest } from "@berth/claims";
-import type { Notice } from "../data/state-record.ts";
+import type { StoresNotice } from "../data/notice.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -19,7 +19,7 @@ export interface DesiredGuest {
 export interface Fleet {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
-  readonly network: Network<Message | Notice>;
+  readonly network: Network<Message | StoresNotice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   readonly desiredGuests: readonly DesiredGuest[];

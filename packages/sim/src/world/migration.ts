@@ -131,6 +131,7 @@ export class Migration {
           return "its replicas are not in sync";
         this.#copy = to.hypervisor.receive(source);
         if (this.#copy === undefined) return "the destination cannot create a process";
+        this.#data()?.receive(from.node, source, this.#copy);
         source.isMoving = true;
         this.#wasRunning = !source.paused;
         break;
@@ -149,6 +150,7 @@ export class Migration {
         break;
       case "answer":
         from.hypervisor.end(source, "move");
+        this.#data()?.replaceFirmware(from.node, undefined);
         this.#end({ outcome: "done" });
     }
     to.agent?.observe();

@@ -86,6 +86,12 @@ export class Network<M> {
     }
   }
 
+  /** Returns how long a packet of a connection takes, or undefined if it is lost. */
+  transitMs(from: number, to: number): number | undefined {
+    const isLost = this.#isCut(from, to) || (this.quality.loss > 0 && this.#random.chance(this.quality.loss));
+    return isLost ? undefined : this.#delayMs(from, to, this.#random);
+  }
+
   reaches(from: number, to: number): boolean {
     return !this.#isCut(from, to);
   }

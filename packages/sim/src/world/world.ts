@@ -8,7 +8,8 @@ import {
   profiles,
 } from "@berth/claims";
 import { GuestData } from "../data/guest-data.ts";
-import { isNotice, type Notice, replicasText } from "../data/state-record.ts";
+import type { Notice, StoresNotice } from "../data/notice.ts";
+import { recordText } from "../data/record-text.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
 import { type Builds, type LoopFlaws, productionBuilds } from "../host/builds.ts";
@@ -33,6 +34,7 @@ import { machineDependencies } from "./machine-dependencies.ts";
 import { Migration } from "./migration.ts";
 import { type Envelope, healthyLink, Network } from "./network.ts";
 import { Operator } from "./operator.ts";
+import { PeerLinks } from "./peer-links.ts";
 import { memberList, promisedGuests } from "./policy.ts";
 import type { WorldOptions } from "./world-options.ts";
 
@@ -50,7 +52,7 @@ export class World implements Fleet {
   readonly spec: FleetSpec;
   readonly queue = new EventQueue();
   readonly hash = new TraceHash();
-  readonly network: Network<Message | Notice | Extension>;
+  readonly network: Network<Message | StoresNotice | Extension>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   readonly operator: Operator;
@@ -69,6 +71,8 @@ export class World implements Fleet {
   readonly #guardedIsUnknown: boolean;
   readonly #data = new Map<string, GuestData>();
   readonly #mirrors = new Map<string, Mirror>();
+  /** Set only in fleets whose guests have data. */
+  readonly #links: PeerLinks<Notice> | undefined;
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
   readonly #announcing: Prng;
@@ -97,7 +101,10 @@ export class World implements Fleet {
     );
     if (spec.timing === "steady") this.network.quality = { ...healthyLink, delayLowMs: 0.5, delayHighMs: 0.5 };
     this.wipedVoterKeepsName = options.wipedVoterKeepsName === true;
-    for (const { name, data } of spec.guests) if (data !== undefined) this.#data.set(name, new GuestData(name, data));
+    const onDefined = (node: number, guest: string): void =>
+      this.machineAt(node).agent?.records?.onDomainEvent(guest, "onDefinitionChanged");
+    for (const { name, data } of spec.guests)
+      if (data !== undefined) this.#data.set(name, new GuestData(name, data, onDefined));
     const ports = this.#ports(options.builds ?? productionBuilds, options.loop ?? {});
     const config = firstConfig(spec, this.profile);
     this.machines = Array.from({ length: size }, (_, node) => this.#makeMachine(node, ports, config));
@@ -105,11 +112,17 @@ export class World implements Fleet {
     this.oracle = new Oracle(this, oracleTimes(spec, this.profile), this.#facts());
     this.oracle.watchData(this.#data.values());
     for (const mirror of createMirrors(this, this.oracle)) this.#mirrors.set(mirror.guest, mirror);
+    const { queue, network, machines } = this;
+    const deliver = (from: Machine, to: Machine, notice: Notice): void => {
+      this.#hashArrival(from, to, notice.kind);
+      to.agent?.records?.onNotice(from.identity, notice);
+    };
+    this.#links = this.#data.size === 0 ? undefined : new PeerLinks({ queue, network, machines, deliver });
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
     createVoters(config, (host) => this.#byName.get(host)?.disk);
     this.#isBootstrapping = true;
-    startPreexistingGuests(spec, (node) => this.machineAt(node));
+    startPreexistingGuests(spec, this.#data, (node) => this.machineAt(node));
     this.#isBootstrapping = false;
     for (const machine of this.machines) machine.policy = this.policyFor(machine);
     for (let node = 0; node < spec.hosts + spec.witnesses; node++) {
@@ -188,6 +201,7 @@ export class World implements Fleet {
     if (a?.agent === undefined || b?.agent === undefined) return;
     a.agent.handle({ kind: "peer-connected", host: b.identity });
     b.agent.handle({ kind: "peer-connected", host: a.identity });
+    this.#links?.check(a, b);
   }
 
   reachedBy(machine: Machine): Machine[] {
@@ -206,15 +220,13 @@ export class World implements Fleet {
     for (const { agent } of this.machines) agent?.handle({ kind: "members", hosts });
   }
 
-  #arrive(envelope: Envelope<Message | Notice | Extension>): void {
+  #arrive(envelope: Envelope<Message | StoresNotice | Extension>): void {
     const from = this.machineAt(envelope.from);
     const to = this.machineAt(envelope.to);
     if (to.agent === undefined) return;
-    this.hash.addTime(this.queue.nowMs);
-    this.hash.add(envelope.from * 64 + envelope.to);
-    this.hash.addName(envelope.message.kind);
-    if (isNotice(envelope.message)) {
-      to.agent.onNotice(from.identity, envelope.message);
+    this.#hashArrival(from, to, envelope.message.kind);
+    if (envelope.message.kind === "stores") {
+      to.agent.handle({ ...envelope.message, host: from.identity });
       return;
     }
     if (isExtension(envelope.message)) {
@@ -226,9 +238,14 @@ export class World implements Fleet {
     to.agent.handle({ kind: "message", from: from.identity, message: envelope.message });
   }
 
-  #send(from: Machine, to: string, message: Message | Notice): void {
-    if (isNotice(message)) this.oracle.obstacles?.notified(from, message);
-    else this.oracle.sent(from, to, message);
+  #hashArrival(from: Machine, to: Machine, kind: string): void {
+    this.hash.addTime(this.queue.nowMs);
+    this.hash.add(from.node * 64 + to.node);
+    this.hash.addName(kind);
+  }
+
+  #send(from: Machine, to: string, message: Message | StoresNotice): void {
+    if (message.kind !== "stores") this.oracle.sent(from, to, message);
     if (to !== "*") {
       const target = this.#byName.get(to);
       if (target !== undefined) this.#sendOne(from, target, message);
@@ -245,9 +262,9 @@ export class World implements Fleet {
       if (identity === to && member) this.network.send(from.node, node, message, true);
   }
 
-  #sendOne(from: Machine, to: Machine, message: Message | Notice): void {
+  #sendOne(from: Machine, to: Machine, message: Message | StoresNotice): void {
     this.sentByKind.set(message.kind, (this.sentByKind.get(message.kind) ?? 0) + 1);
-    if (!isNotice(message) && this.#dropped?.(message) === true) return;
+    if (message.kind !== "stores" && this.#dropped?.(message) === true) return;
     this.network.send(from.node, to.node, message, false, message.kind === "extending" ? this.#announcing : undefined);
   }
 
@@ -263,17 +280,21 @@ export class World implements Fleet {
       steady: spec.timing === "steady",
       send: (from, to, message) => this.#send(this.machineAt(from), to, message),
       sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
-      notify: (from, to, notice) => this.#send(this.machineAt(from), to, notice),
+      notify: (from, to, notice) => {
+        const target = this.#byName.get(to);
+        if (target !== undefined) this.#links?.send(this.machineAt(from), target, notice);
+      },
+      reportStores: (from, notice) => this.#send(this.machineAt(from), "*", notice),
+      connectedPeers: (node) => this.#links?.peersOf(this.machineAt(node)).map(({ identity }) => identity) ?? [],
       data: this.#data,
       mirrors: this.#mirrors,
-      recorded: (record) => {
-        this.log(
-          record.host,
-          `records ${record.guest} on ${record.image.path} as ${record.epoch}.${record.serial}${replicasText(record)}`,
-        );
-        this.oracle.data.get(record.guest)?.recorded(record);
+      offered: (node, record) => {
+        const machine = this.machineAt(node);
+        if (this.oracle.data.get(record.guest)?.offered(machine, record) !== true) return;
+        if (this.verbose) this.log(machine.name, recordText(record));
         this.oracle.replicas.get(record.guest)?.recorded(record);
       },
+      reported: (node, obstacles) => this.oracle.obstacles?.reported(this.machineAt(node), obstacles),
       log: (where, text) => this.log(where, text),
       verbose: this.verbose,
       members: () => memberList(spec, this.machines),
@@ -346,11 +367,13 @@ export class World implements Fleet {
     this.hash.addName(process.guest);
     if (this.verbose) this.#logExecution(machine, process.guest, executing);
     this.oracle.executionChanged(machine, process, executing, this.#isBootstrapping);
+    machine.agent?.records?.onDomainEvent(process.guest, "onLifecycleEvent");
     machine.agent?.observe();
   }
 
   #ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
     if (this.verbose) this.log(machine.name, `${process.guest} is off (${by})`);
+    machine.agent?.records?.onDomainEvent(process.guest, "onLifecycleEvent");
     machine.agent?.observe();
   }
 
@@ -398,10 +421,17 @@ function createVoters(config: Configuration, diskOf: (host: string) => Disk | un
 }
 
 /** Each further copy of a guest is a minute younger than the previous one. */
-function startPreexistingGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
+function startPreexistingGuests(
+  spec: FleetSpec,
+  data: ReadonlyMap<string, GuestData>,
+  machineAt: (node: number) => Machine,
+): void {
   for (const { name, runsAlreadyOn } of spec.guests) {
     for (const [index, node] of runsAlreadyOn.entries()) {
       const machine = machineAt(node);
+      const files = data.get(name);
+      files?.define(node, name, files.promised);
+      files?.open(node, name);
       machine.hypervisor.addRunning(name, -60_000 * (runsAlreadyOn.length - index));
       machine.autostart.add(name);
     }

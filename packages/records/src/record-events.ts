@@ -1,0 +1,69 @@
+/** Tells the machines of this package what has happened on their host, in the same way in the agent and the simulator. */
+import type { DurableRecord, GuestId, HostId, LogEvent } from "@berth/claims";
+import type { Readiness } from "./readiness/readiness.ts";
+import type { RecordExchange } from "./record-exchange.ts";
+import type { Recorder } from "./recorder/recorder.ts";
+import type { ReplicaKeeper } from "./replicas/replica-keeper.ts";
+import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
+
+export interface RecordMachines {
+  readonly recorder: Pick<Recorder, "request">;
+  readonly exchange: Pick<RecordExchange, "request">;
+  readonly replicas: Pick<ReplicaKeeper<ReplicatedDisk>, "onPolicyChanged" | "onRecordChanged">;
+  readonly readiness: Pick<Readiness, "request" | "onGuestsChanged" | "onPeerDown" | "onProtocolNote">;
+}
+
+export class RecordEvents {
+  readonly #machines: RecordMachines;
+
+  constructor(machines: RecordMachines) {
+    this.#machines = machines;
+  }
+
+  /** The protocol's records are durable. A guest is recorded as soon as this host owns it. */
+  onPersisted(records: readonly DurableRecord[]): void {
+    for (const record of records) if (record.kind === "owned") this.#machines.recorder.request(record.guest);
+  }
+
+  onProtocolNote(note: LogEvent): void {
+    this.#machines.readiness.onProtocolNote(note);
+  }
+
+  /** The domain was started, paused, resumed or stopped. */
+  onLifecycleEvent(guest: GuestId): void {
+    this.#machines.recorder.request(guest);
+  }
+
+  onDefinitionChanged(guest: GuestId): void {
+    this.#machines.recorder.request(guest);
+    this.#machines.readiness.request([guest]);
+  }
+
+  onRecordChanged(guest: GuestId): void {
+    const { recorder, replicas, readiness } = this.#machines;
+    recorder.request(guest);
+    replicas.onRecordChanged(guest);
+    readiness.request([guest]);
+  }
+
+  /** Call before the protocol learns of the guests. */
+  onPromisedGuestsChanged(): void {
+    this.#machines.readiness.onGuestsChanged();
+  }
+
+  onPolicyChanged(): void {
+    const { exchange, replicas, readiness } = this.#machines;
+    exchange.request();
+    replicas.onPolicyChanged();
+    readiness.request();
+  }
+
+  /** A hypervisor was polled for the first time, was lost or is back. */
+  onHypervisorsChanged(): void {
+    this.#machines.readiness.request(undefined, 0);
+  }
+
+  onPeerDown(host: HostId): void {
+    this.#machines.readiness.onPeerDown(host);
+  }
+}

@@ -1,0 +1,11 @@
+import type { StartObstacle, StoreReport } from "@berth/claims";
+import type { RecordNotice } from "@berth/records/record-exchange";
+
+/** Messages between simulated agents outside the ownership protocol that rely on a connection. */
+export type Notice = RecordNotice | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] };
+
+/** Repeated with every probe, so it travels like a message of the protocol. */
+export interface StoresNotice {
+  readonly kind: "stores";
+  readonly stores: readonly StoreReport[];
+}
