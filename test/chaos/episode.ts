@@ -18,6 +18,7 @@ import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan
 import type { FaultContext } from "./fault.ts";
 import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
 import { type Outage, outagesOf } from "./outages.ts";
+import type { WatchdogResets } from "./watchdog-resets.ts";
 
 export interface EpisodeReport {
   readonly number: number;
@@ -42,7 +43,12 @@ export interface EpisodeReport {
 }
 
 /** Runs one episode. The fleet must be steady. */
-export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataChanges): Promise<EpisodeReport> {
+export async function runEpisode(
+  fleet: Fleet,
+  init: EpisodeInit,
+  resets: WatchdogResets,
+  data?: DataChanges,
+): Promise<EpisodeReport> {
   const { number, boundMs } = init;
   const { plan, choice } = planEpisode(fleet, init, await busiestFirst(fleet));
   const before = await fleet.incarnations();
@@ -74,12 +80,19 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const supervisor = superviseLibvirtds(fleet, faults, note);
   if (init.moves) await collectError(problems, () => whileGuestsMove(fleet, faults, init, note));
   await faults;
+  const awaitReboots = () =>
+    collectError(problems, async () => {
+      for (const { host, atMs } of await resets.take())
+        notes.push(`${(atMs - sinceMs).toFixed(0)} ms the watchdog device resets ${host}`);
+    });
+  await awaitReboots();
   if (data !== undefined) await collectError(problems, () => data.end());
   const healedMs = nowMs();
   problems.push(...(await restartExitedDaemons(fleet)));
   const settled = await collectError(problems, () =>
     fleet.settled(fleet.guests, { withinMs: boundMs, steadyMs: 1_000 }),
   );
+  await awaitReboots();
   // A fenced host cleans up before it rejoins, and the next episode needs all hosts back.
   problems.push(...(await restartExitedDaemons(fleet)));
   const isSteady = await collectError(problems, () => fleet.calm(fleet.guests, boundMs));

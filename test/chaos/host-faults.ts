@@ -1,6 +1,7 @@
 import { nowMs } from "../support/fleet/recorder.ts";
 import { boot, controlOf } from "./control-guests.ts";
 import { type Durations, type Fault, type FaultContext, noCleanup, type Undo, undoable } from "./fault.ts";
+import { recoveryMs } from "./profiles.ts";
 
 export function hostFaults(durations: Durations): readonly Fault[] {
   return [
@@ -90,7 +91,7 @@ function agentFaults({ any }: Durations): readonly Fault[] {
         for (const host of f.hosts) {
           await restartAgent(host);
           await f.until(`${host.name} is back`, () => host.isReady(names), {
-            withinMs: 60_000,
+            withinMs: recoveryMs(f.profile),
             sinceMs: nowMs(),
             everyMs: 100,
           });
@@ -109,7 +110,8 @@ function deadManFaults({ any }: Durations): readonly Fault[] {
       touches: "dead-man",
       lasts: any,
       begin: async ({ host }) => host.daemon("dead-man").signal("SIGSTOP"),
-      end: async ({ host }) => host.daemon("dead-man").signal("SIGCONT"),
+      // The watchdog device may have reset the host meanwhile.
+      end: async ({ host }) => host.runningDaemon("dead-man")?.signal("SIGCONT"),
     },
     {
       name: "dead-man killed, started again",

@@ -8,11 +8,13 @@
  * and memory pressure with cgroup v1.
  *
  * Example: `npm run chaos -- --minutes 30 --seed 7`. Other options:
+ * - `--profile` is fast (the default), lan, lan-watchdog, standard or wan. Faults and deadlines scale with it. The last
+ *   three give each host a simulated watchdog device, which reboots the host when it expires.
  * - `--moves` live-migrates guests during the faults.
  * - `--data` first makes snapshots, disk moves, stale copies and hosts that lack an image.
  * - `--episodes 100 --fleets 2` splits the episodes between two fleets.
  * - `--verbose` prints each pause and termination with its cause.
- * - `--bound-seconds 120` sets the time allowed for a guest to recover.
+ * - `--bound-seconds 120` sets the time allowed for a guest to recover, which otherwise follows from the profile.
  * - `--seed 7 --from 12 --episodes 1` repeats one episode.
  */
 
@@ -28,9 +30,11 @@ import { nowMs } from "../support/fleet/recorder.ts";
 import { controlOf, startControl } from "./control-guests.ts";
 import { DataChanges, makeMedium, withData } from "./data-changes.ts";
 import { type EpisodeReport, runEpisode } from "./episode.ts";
+import { profileNames, recoveryMs } from "./profiles.ts";
 import { missingForResourceFaults, preparePolicyMount } from "./resource-faults.ts";
 import { buildSlowDisk } from "./slow-disk.ts";
 import { tally } from "./tally.ts";
+import { WatchdogResets } from "./watchdog-resets.ts";
 
 const { values } = parseArgs({
   options: {
@@ -47,14 +51,15 @@ const { values } = parseArgs({
     clock: { type: "boolean", default: false },
     moves: { type: "boolean", default: false },
     data: { type: "boolean", default: false },
-    "bound-seconds": { type: "string", default: "60" },
+    "bound-seconds": { type: "string" },
   },
 });
 const [seed = 1, hosts = 3, from = 0] = [values.seed, values.hosts, values.from].map(Number);
 const minutes = Number(values.minutes ?? (values.episodes === undefined ? 30 : Number.POSITIVE_INFINITY));
-const profile = values.profile === "lan" ? "lan" : "fast";
+const profile = profileNames.find((name) => name === values.profile) ?? refuseProfile();
 const last = values.episodes === undefined ? Number.POSITIVE_INFINITY : from + Number(values.episodes);
-const boundMs = Number(values["bound-seconds"]) * 1000;
+const boundMs =
+  values["bound-seconds"] === undefined ? recoveryMs(profiles[profile]) : Number(values["bound-seconds"]) * 1000;
 // The last guest requires the class `web`, which every host has until a fault removes it.
 const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
   name: `g${index + 1}`,
@@ -79,6 +84,11 @@ for (const path of missingForResourceFaults()) console.log(`${path} is missing: 
 await Promise.all(Array.from({ length: Number(values.fleets) }, runFleets));
 if (!isInterrupted) await finish();
 
+function refuseProfile(): never {
+  console.error(`There is no profile "${values.profile}". Choose one of: ${profileNames.join(", ")}.`);
+  process.exit(64);
+}
+
 /** Handles SIGINT. The terminal also signals the hosts' processes, so later failures are ignored. */
 function interrupt(): void {
   if (isInterrupted) return;
@@ -98,23 +108,34 @@ async function runFleets(): Promise<void> {
     const later = Array.from({ length: hosts }, (_, index) => controlOf(`h${index + 1}`));
     await using fleet = await Fleet.start({ hosts, profile, guests, later, prepare, berth: false });
     running.add(fleet);
+    const resets = new WatchdogResets(fleet);
     const library = buildSlowDisk(fleet.folder);
     // Use the priorities of the units in deploy/systemd.
     for (const host of fleet.hosts)
       host.wrapperOf = (daemon) => ["nice", "-n", daemon === "agent" ? "-10" : "-20", "env", `LD_PRELOAD=${library}`];
     await Promise.all(fleet.hosts.map(startControl));
     await fleet.startBerth();
-    await fleet.calm(fleet.guests, 120_000);
+    await fleet.calm(fleet.guests, 2 * recoveryMs(fleet.profile));
     const data = values.data ? new DataChanges(fleet) : undefined;
-    while (hasMore() && (await runAndReport(fleet, next++, data)));
+    while (hasMore() && (await runAndReport(fleet, next++, resets, data)));
     running.delete(fleet);
   }
 }
 
 /** @returns whether the fleet is steady again */
-async function runAndReport(fleet: Fleet, number: number, data: DataChanges | undefined): Promise<boolean> {
+async function runAndReport(
+  fleet: Fleet,
+  number: number,
+  resets: WatchdogResets,
+  data: DataChanges | undefined,
+): Promise<boolean> {
   const beganMs = nowMs();
-  const report = await runEpisode(fleet, { seed, number, boundMs, clock: values.clock, moves: values.moves }, data);
+  const report = await runEpisode(
+    fleet,
+    { seed, number, boundMs, clock: values.clock, moves: values.moves },
+    resets,
+    data,
+  );
   if (isInterrupted) return false;
   reports.push(report);
   windowsMs.push(...(data?.windowsMs.splice(0) ?? []));

@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
+import { grantMs } from "@berth/claims";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "../support/fleet/run-record.ts";
 import { type Durations, type Fault, type FaultContext, noCleanup } from "./fault.ts";
 
-/** Timeout from a partition until a guest executes elsewhere, on a machine that is busy with other faults. */
-const failoverTimeoutMs = 15_000;
+/** Time beyond D_A until a partitioned guest executes elsewhere, on a machine that is busy with other faults. */
+const failoverSlackMs = 12_000;
 
 /** @param clock whether faults may set the machine's wall clock */
 export function operatorFaults({ long, any }: Durations, clock: boolean): readonly Fault[] {
@@ -89,7 +90,10 @@ async function resumeOnWrongHost({ fleet, host, note, recordHookBypass: pastHook
   };
   // A timeout is tolerated, because concurrent faults can delay or prevent the failover.
   await fleet
-    .until("a copy is left behind", isLeftBehind, { withinMs: failoverTimeoutMs, sinceMs: nowMs() })
+    .until("a copy is left behind", isLeftBehind, {
+      withinMs: grantMs(fleet.profile) + failoverSlackMs,
+      sinceMs: nowMs(),
+    })
     .catch(() => {});
   const [guest] = copies;
   if (guest === undefined) return note(`${host.name} has no stale copy to resume manually`);

@@ -1,4 +1,4 @@
-import { profiles } from "@berth/claims";
+import { type Profile, profiles } from "@berth/claims";
 import { expect, test } from "vitest";
 import type { LifecycleRecord, ProcessLife } from "../support/fleet/run-record.ts";
 import { type HostCondition, outagesOf } from "./outages.ts";
@@ -14,6 +14,9 @@ interface Scenario {
   readonly condition?: (atMs: number) => Partial<HostCondition>;
   /** A period without samples of the conditions. */
   readonly gap?: readonly [fromMs: number, toMs: number];
+  readonly profile?: Profile;
+  /** When the control guest's process ended. */
+  readonly controlEndMs?: number;
 }
 
 function causes({
@@ -23,6 +26,8 @@ function causes({
   events = [],
   condition = () => ({}),
   gap = [0, 0],
+  profile = profiles.lan,
+  controlEndMs,
 }: Scenario) {
   const spansOf = (guest: string, each: Scenario["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
@@ -30,7 +35,10 @@ function causes({
     nowMs,
     lagMaxMs: 0,
     spans: [...spansOf("g1", runs), ...spansOf("ctl-h1", control)],
-    processes: (processes ?? [{ host: "h1", openMs: 0 }]).map((lifetime) => ({ ...lifetime, guest: "g1" })),
+    processes: [
+      ...(processes ?? [{ host: "h1", openMs: 0 }]).map((lifetime) => ({ ...lifetime, guest: "g1" })),
+      ...(controlEndMs === undefined ? [] : [{ guest: "ctl-h1", host: "h1", openMs: 0, closeMs: controlEndMs }]),
+    ],
     events: events.map((event) => ({ ...event, guest: "g1", host: "h1" })),
   };
   const conditions = Array.from({ length: nowMs / 50 }, (_, index) => index * 50)
@@ -38,7 +46,7 @@ function causes({
     .map((atMs) => {
       return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
     });
-  const outages = outagesOf({ record, conditions, sinceMs: 0, profile: profiles.lan, fenced: [] });
+  const outages = outagesOf({ record, conditions, sinceMs: 0, profile, fenced: [] });
   return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
 }
 
@@ -127,3 +135,16 @@ test.each(["libvirtd", "load"] as const)(
     expect(killedAt(19_500, [])).toBe("end: none");
   },
 );
+
+test("accepts a reset only if the host has a watchdog device and its dead-man was out of action", () => {
+  const reset: Scenario = {
+    runs: [[0, 20_000]],
+    processes: [{ host: "h1", openMs: 0, closeMs: 20_000 }],
+    controlEndMs: 20_000,
+  };
+  const condition = (atMs: number): Partial<HostCondition> => ({ faults: atMs > 15_000 ? ["dead-man"] : [] });
+  const profile = profiles["lan-watchdog"];
+  expect(causes({ ...reset, profile, condition })).toEqual(["end: watchdog reset"]);
+  expect(causes({ ...reset, profile })).toEqual(["end: none"]);
+  expect(causes({ ...reset, condition })).toEqual(["end: none"]);
+});

@@ -40,8 +40,6 @@ const reconnectMs = 1_000;
 const toleranceMs = 500;
 /** Maximum delay between a cause and its effect, such as a policy reload, a shutdown timeout or a destroy. */
 const reactionMs = 5_000;
-/** Maximum time from the return of the quorum until a guest resumes, allowing for one failed attempt. */
-const resumeMs = 8_000;
 /** How long a frozen guest is spared although it holds disk locks that a new owner needs. */
 const frozenWithLocksMs = 5_000;
 
@@ -81,6 +79,8 @@ function causeOfPause(input: OutageInput, span: Span, untilMs: number): string |
   if (ranElsewhere(record, span, span.fromMs, toMs) && toMs - span.fromMs < reactionMs) return "another host has it";
   if (!mayHaveLostLease(input, host, toMs, Math.max(toMs, controlMs))) return undefined;
   const isHindered = (c: HostCondition) => !c.hasQuorum || c.faults.length > 0;
+  // The time from the return of the quorum until a guest resumes, allowing for one failed attempt.
+  const resumeMs = Math.max(8_000, 6_000 + 2 * input.profile.renewMs);
   const isLate = untilMs - toMs > resumeMs && !wasEverTrue(input, host, untilMs - resumeMs, untilMs, isHindered);
   return isLate && !input.fenced.includes(host) ? undefined : "no quorum";
 }
@@ -88,9 +88,11 @@ function causeOfPause(input: OutageInput, span: Span, untilMs: number): string |
 function causeOfEnd(input: OutageInput, lifetime: ProcessLife, closeMs: number): string | undefined {
   const { record, profile } = input;
   const { guest, host, openMs } = lifetime;
-  if (wasEverTrue(input, host, closeMs - reactionMs, closeMs, ({ faults }) => faults.includes("power"))) {
-    const control = record.processes.find((p) => p.guest === controlOf(host) && isNear(p.closeMs ?? 0, closeMs));
-    if (control !== undefined) return "power cut";
+  if (record.processes.some((p) => p.guest === controlOf(host) && isNear(p.closeMs ?? 0, closeMs))) {
+    const had = (part: Fault["touches"], withinMs: number) =>
+      wasEverTrue(input, host, closeMs - withinMs, closeMs, ({ faults }) => faults.includes(part));
+    if (had("power", reactionMs)) return "power cut";
+    if (profile.watchdogMs > 0 && had("dead-man", profile.watchdogMs + reactionMs)) return "watchdog reset";
   }
   if (guest === controlOf(host)) return undefined;
   const last = record.spans.findLast((span) => isSpanOf(span, lifetime));

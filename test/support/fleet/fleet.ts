@@ -12,7 +12,7 @@ import { type Profile, profiles } from "@berth/claims";
 import { until } from "../until.ts";
 import { type DiskRecord, makeDisk, readDisk } from "./disk-record.ts";
 import { between, type Cut, Fabric } from "./fabric.ts";
-import { addressOf, FleetHost } from "./fleet-host.ts";
+import { addressOf, FleetHost, watchdogPath } from "./fleet-host.ts";
 import {
   diskPath,
   fleetConfig,
@@ -24,11 +24,13 @@ import {
 import { nowMs, Recorder } from "./recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "./run-record.ts";
 
+export type ProfileName = keyof typeof profiles;
+
 export interface FleetInit {
   /** @default 3 */
   readonly hosts?: number;
-  /** @default "fast" */
-  readonly profile?: "fast" | "lan";
+  /** If the profile allows time for a watchdog device, each host gets a simulated one. @default "fast" */
+  readonly profile?: ProfileName;
   readonly guests: readonly GuestPromise[];
   /** Guests that a later policy will promise. The recorder needs their names in advance. @default none */
   readonly later?: readonly string[];
@@ -79,6 +81,7 @@ export class Fleet {
       Fabric.start(init.address),
       Recorder.start({ folder: join(folder, "ticks"), hosts: names, guests }),
     ]);
+    const profile = profiles[init.profile ?? "fast"];
     const hosts = names.map((name, index) => {
       mkdirSync(join(folder, name));
       const { containers = false, qemuSettings = [] } = init;
@@ -92,9 +95,9 @@ export class Fleet {
         containers,
         qemuSettings,
         checkout: init.checkout,
+        watchdogMs: profile.watchdogMs,
       });
     });
-    const profile = profiles[init.profile ?? "fast"];
     const fleet = new Fleet({ folder, fabric, recorder, profile, hosts }, init);
     try {
       await fleet.#bootstrap(init);
@@ -112,9 +115,10 @@ export class Fleet {
     await makeFleet(plans, { fleet: "e2e", profile: this.profile });
     mkdirSync(this.storage);
     this.#makeDisks();
+    const watchdog = this.profile.watchdogMs > 0 ? [`watchdog: ${watchdogPath}`] : [];
     for (const host of this.hosts) {
       host.writePolicy(fleetPolicy(this.#guests, [], this.storage));
-      host.writeConfig(fleetConfig(init.config ?? []));
+      host.writeConfig(fleetConfig([...watchdog, ...(init.config ?? [])]));
       host.setHook(init.hook ?? true);
     }
     init.prepare?.(this.hosts);
