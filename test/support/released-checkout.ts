@@ -9,12 +9,16 @@ const checkout = fileURLToPath(new URL("../..", import.meta.url));
 export const releases = {
   first: "26da7e084d488f104e926d78c9a569aaefce6604",
   latest: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
+  /** The last release that keeps stops outside the registers. */
+  stopTable: "e1c77372b6880bbfb396d4598777ede59b241098",
 } as const;
 
 const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.slice(0, 10)}-${process.getuid?.()}`);
 
 /** The first release's directory, once `npm run test:setup -- upgrade` has installed it. */
 export const releasedCheckout = directoryOf(releases.first);
+
+export const stopTableCheckout = directoryOf(releases.stopTable);
 
 export function releasedCommitProblem(): string | undefined {
   const { first } = releases;

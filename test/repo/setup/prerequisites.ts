@@ -17,6 +17,8 @@ import {
   releasedCheckout,
   releasedCommitProblem,
   releasedPackage,
+  releases,
+  stopTableCheckout,
 } from "../../support/released-checkout.ts";
 import { systemdHostProblem } from "../../support/systemd-host.ts";
 
@@ -102,6 +104,10 @@ const table = {
   "first-release": {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
+  },
+  "stop-table-release": {
+    obstacle: releasedCommitProblem,
+    download: { path: () => stopTableCheckout, fetch: () => void installReleasedCheckout(releases.stopTable) },
   },
   "released-package": {
     obstacle: releasedCommitProblem,

@@ -154,9 +154,9 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     serial: true,
   },
   upgrade: {
-    description: "a host-by-host upgrade from the first release",
-    files: ["test/fleet/failures/mixed-releases.integration.test.ts"],
-    needs: ["first-release"],
+    description: "a host-by-host upgrade from the first release, and one with stops in force",
+    files: ["test/fleet/failures/mixed-*.integration.test.ts"],
+    needs: ["first-release", "stop-table-release"],
   },
   vm: {
     description: "a whole Debian machine in QEMU, with a watchdog device",
