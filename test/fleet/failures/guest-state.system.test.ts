@@ -171,3 +171,15 @@ it("a returning host's older UEFI variables do not replace the newer ones", asyn
   expect(await variable(h1)).toBe("later");
   expect(existsSync(h1.libvirtd.outsidePath(`${variables}.replaced`))).toBe(true);
 });
+
+it("a guest whose disk is moved while it is stopped starts from the path that policy then names", async () => {
+  await berth(h2, "stop local --yes");
+  await vi.waitFor(async () => expect((await viewOf(h2, "local"))?.owned).toBe(false), within);
+  await sh(h2, `mv ${images}/local.img ${images}/moved.img`);
+  fleet.setPolicy(
+    promised.map((guest) => ({ ...guest, host: "web", ...(guest.name === "local" && { edit: local("moved") }) })),
+  );
+  await berth(h2, "start local --no-wait");
+  await untilRuns(h2, "local");
+  expect(await h2.libvirtd.virsh("domblklist", "local")).toContain("moved.img");
+});

@@ -152,6 +152,17 @@ describe("a host whose state record is older than the register's", () => {
     expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(500);
   });
 
+  test("claims at once if the record arrives while the register is being read", () => {
+    const { fleet, owner, holds, notes } = outdated();
+    fleet.powerOff(owner);
+    fleet.drop = (from, _to, { kind }) => {
+      if (kind === "prepare") fleet.at(1, () => holds(from, version));
+      return false;
+    };
+    fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+    expect(notes()).toEqual([]);
+  });
+
   test("claims a released guest without delay, since that fences nobody", () => {
     const { fleet, a, command, notes } = outdated();
     command({ kind: "release", guest: "g", to: a });
