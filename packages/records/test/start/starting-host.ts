@@ -84,7 +84,7 @@ export function startingHost(first?: StoredRecord) {
       places: (except) =>
         [...world.records.values()].flatMap(({ guest, xml }) => (guest === except ? [] : placesOf(xml))),
     },
-    recordExchange: { request: (guests) => seen.requests.push(...guests) },
+    recordExchange: { request: (guests) => seen.requests.push(guests.join()) },
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
     promisedUuid: () => world.uuid,
