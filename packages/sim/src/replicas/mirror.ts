@@ -121,15 +121,13 @@ export class Mirror {
     this.#disconnect(replica, "standalone");
   }
 
-  /** Promotes a replica for a start. If the peer is still primary, the replica is disconnected from it by force. */
+  /** Promotes a replica for a start. Fails if the peer is connected and primary. */
   promote(replica: Replica, done: (isPrimary: boolean) => void): void {
-    if (replica.isSuspended) this.demote(replica);
     if (!isGood(replica) || replica.isPromoting || replica.isPrimary) {
       done(isGood(replica) && replica.isPrimary);
       return;
     }
     if (replica.link === "connected" && !this.isLinked) this.#disconnect(replica, "waiting");
-    if (replica.link === "connected" && this.#peerOf(replica).isPrimary) this.#disconnect(replica, "standalone");
     const finish = (isAllowed: boolean): void => {
       replica.isPromoting = false;
       replica.isPrimary = isAllowed && !(replica.link === "connected" && this.#peerOf(replica).isPrimary);

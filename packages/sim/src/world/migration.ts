@@ -1,4 +1,7 @@
 import type { Action } from "@berth/claims";
+import { reasonOf } from "@berth/model/reason-of";
+import { type Outcome, run } from "@berth/records/task";
+import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -47,6 +50,9 @@ export class Migration {
   #isCanceled = false;
   #sleptMs = Number.NEGATIVE_INFINITY;
   #wasRunning = false;
+  /** Of the guest's replicated disk, at the destination. */
+  #acquisition: Outcome<void> | undefined;
+  #isAcquiring = false;
 
   constructor(
     fleet: Fleet,
@@ -74,7 +80,22 @@ export class Migration {
     const { queue, spec } = this.#fleet;
     this.#dueMs = queue.nowMs + durationsMs[phase] * (spec.timing === "steady" ? 1 : this.#random.between(0, 2));
     if (phase !== "offer") this.#fleet.log(this.#from.name, `migration of ${this.#action.guest}: ${phase}`);
+    if (phase === "prepare") this.#acquireDisks();
     this.#schedulePoll();
+  }
+
+  #acquireDisks(): void {
+    const { guest } = this.#action;
+    const keeper = this.#to.agent?.records?.machines.diskKeeper;
+    if (keeper === undefined || !this.#fleet.oracle.replicas.has(guest)) return;
+    this.#isAcquiring = true;
+    run(
+      keeper.use(guest, "migration", (acquire) => acquire(drbdDevice(guest))),
+      (outcome) => {
+        this.#isAcquiring = false;
+        this.#acquisition = outcome;
+      },
+    );
   }
 
   #schedulePoll(): void {
@@ -88,7 +109,7 @@ export class Migration {
     if (this.#from.frozen) this.#sleptMs = this.#fleet.queue.nowMs;
     if (this.#from.frozen) this.#schedulePoll();
     else if (broken !== undefined || source === undefined) this.#fail(broken ?? "the guest is off");
-    else if (lateMs < 0 || !this.#isLinked()) this.#schedulePoll();
+    else if (lateMs < 0 || !this.#isLinked() || this.#isAcquiring) this.#schedulePoll();
     else {
       const failure = this.#finish(phases[this.#phase++] ?? "answer", source);
       const next = phases[this.#phase];
@@ -127,8 +148,7 @@ export class Migration {
       return "the destination no longer expects the guest";
     switch (phase) {
       case "prepare":
-        if (this.#fleet.oracle.replicas.get(source.guest)?.mirror.promoteSecond(to.node) === false)
-          return "its replicas are not in sync";
+        if (this.#acquisition?.ok === false) return reasonOf(this.#acquisition.error);
         this.#copy = to.hypervisor.receive(source);
         if (this.#copy === undefined) return "the destination cannot create a process";
         this.#data()?.receive(from.node, source, this.#copy);
@@ -162,6 +182,8 @@ export class Migration {
   }
 
   #offer(source: GuestProcess): string | undefined {
+    const mirror = this.#fleet.oracle.replicas.get(source.guest)?.mirror;
+    if (mirror !== undefined && mirror.on(this.#to.node) === undefined) return "the destination has no replica";
     if (this.#data()?.canReceive(this.#from.node, source, this.#to.node) === false)
       return "the guest cannot run on the destination";
     const { guest, pausedByHand = false } = this.#action;

@@ -39,6 +39,7 @@ export function promisedGuests(
       eligible: holds && reader.isHypervisor,
       ...(guest.guarded === true && !holds && { guarded: true }),
       ...(guest.fencesDisk === true && { diskFence: "command" }),
+      ...(guest.replicas !== undefined && { acquiresDisks: true }),
       memoryKib: guest.memoryMib * 1024,
       ...guest.promise,
       ...(guest.promise?.wishes?.prefer?.includes(self) === true && { preferred: [self] }),
