@@ -5,6 +5,7 @@ import { recorderTickMs } from "@berth/records/recorder/recorder";
 import { run, type Task } from "@berth/records/task";
 import type { HostPorts } from "../host/host-ports.ts";
 import type { CallResult } from "../host/hypervisor.ts";
+import { runsOldRelease } from "../replicas/mirror.ts";
 import type { Notice } from "./notice.ts";
 import { PortCalls } from "./port-calls.ts";
 import {
@@ -88,6 +89,7 @@ export class RecordDriver {
   }
 
   onNotice(from: string, notice: Notice): void {
+    if (runsOldRelease(this.#ports.mirrors, this.#agent.machine.node)) return;
     this.#agent.whenAwake(() => {
       if (notice.kind === "readiness") this.machines.readiness.onReport(from, notice.obstacles);
       else this.machines.exchange.onNotice(from, notice);
@@ -103,6 +105,8 @@ export class RecordDriver {
       this.#calls.wait((respond) => {
         const failure = hypervisor.processes.has(guest) ? undefined : this.#ports.data.get(guest)?.open(node, guest);
         if (failure !== undefined) throw new Error(failure);
+        const mirror = this.#ports.mirrors.get(guest);
+        if (mirror !== undefined && mirror.on(node) === undefined) throw new Error("its replicated disk is missing");
         hypervisor.call(operation, guest, false, (answer) => {
           result = answer;
           respond();

@@ -17,6 +17,8 @@ import type { StoredRecord } from "@berth/records/state-record";
 import { immediately } from "@berth/records/task";
 import type { HostPorts } from "../host/host-ports.ts";
 import { DrbdHost } from "../replicas/drbd-host.ts";
+import { flawedKeeperPorts } from "../replicas/flawed-ports.ts";
+import { runsOldRelease } from "../replicas/mirror.ts";
 import { domainPorts } from "./host-domains.ts";
 import { filePorts } from "./host-files.ts";
 import type { PortAgent, PortCalls } from "./port-calls.ts";
@@ -64,7 +66,12 @@ export function createRecordMachines(
     handle: (event) => agent.handle(event),
     log: ({ text }) => ports.log(machine.name, text),
   };
-  const sources = { ...base, records, standing: () => core.summary(machine.now()) };
+  const sources = {
+    ...base,
+    records,
+    standing: () => core.summary(machine.now()),
+    replicaRules: ports.builds.replicas,
+  };
   const recordChanged = (guest: string): void => events.onRecordChanged(guest);
   const host = {
     ...sources,
@@ -73,7 +80,7 @@ export function createRecordMachines(
     ...domainPorts(machine, ports, calls),
     recordChanged,
     isActive: (guest: string) => known.active?.has(guest) === true,
-    replicasOf: (guest: string) => replicasOf(sources, guest, ports.builds.replicas),
+    replicasOf: (guest: string) => replicasOf(sources, guest),
     storage: drbd.storage,
     backends: drbd.backends,
   };
@@ -99,6 +106,7 @@ export function createRecordMachines(
     recorder,
     startCheck,
     activeGuests: () => known.promised && known.active && [...known.active],
+    ...flawedKeeperPorts({ ...base, startCheck }, ports.flaws),
   });
   const rejoiner = new Rejoiner({
     ...host,
@@ -116,6 +124,7 @@ export function createRecordMachines(
     connectedPeers: () => new Set(ports.connectedPeers(node)),
     maxNoticeLength: Number.POSITIVE_INFINITY,
     publish: publishReadiness,
+    ...(runsOldRelease(ports.mirrors, node) && { publish() {}, handle() {} }),
   });
   const events = new RecordEvents({ recorder, exchange, replicas, readiness });
   return { exchange, recorder, startCheck, diskKeeper, replicas, rejoiner, sequence, readiness, events };

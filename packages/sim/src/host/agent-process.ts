@@ -16,6 +16,7 @@ import {
 } from "@berth/claims";
 import { RecordDriver } from "../data/record-driver.ts";
 import { isRecordKey, storedRecord } from "../data/record-files.ts";
+import { runsOldRelease } from "../replicas/mirror.ts";
 import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActionExecutor } from "./action-executor.ts";
@@ -82,7 +83,7 @@ export class AgentProcess {
     this.machine = machine;
     this.#ports = ports;
     const seed = ports.random.bits();
-    const isOld = [...ports.mirrors.values()].some(({ spec }) => spec.oldReleaseOn === machine.node);
+    const isOld = runsOldRelease(ports.mirrors, machine.node);
     this.#core = (isOld ? createOldHost : ports.builds.host)({
       host: machine.identity,
       fleet: ports.fleet,
@@ -219,7 +220,7 @@ export class AgentProcess {
       },
       stored: (records) => {
         this.hasStarted = true;
-        this.records?.machines.events.onPersisted(records);
+        if (flaws.recordsClaimLate !== true) this.records?.machines.events.onPersisted(records);
       },
       feed: (feed) => {
         if (flaws.actsBeforeFeed === true) queue.after(feedLateMs, () => this.#writeFeed(feed), undefined);

@@ -34,12 +34,14 @@ export interface LoopFlaws {
   readonly dropsGrantReports?: boolean;
   /** Does not notify the lease extender that the voter is sealed. */
   readonly keepsGrants?: boolean;
-  /** Reads a replica's state before its turn in the queue of record changes. */
-  readonly observesOutsideQueue?: boolean;
+  /** Answers the reading of a running guest's replica with an earlier one, from before its peer was lost. */
+  readonly readsOldReplicaState?: boolean;
   /** Treats the peer of a running guest's replica as in sync before its resync has finished. */
   readonly clearsEarly?: boolean;
   /** Starts on a secondary that appears to be in sync, without proving that by a promotion. */
   readonly trustsSecondary?: boolean;
+  /** Does not record a guest when it is claimed, but only when it has started. */
+  readonly recordsClaimLate?: boolean;
   /** Acts on a fence handler's request although this host does not own the guest. */
   readonly marksUnclaimed?: boolean;
 }
@@ -52,5 +54,5 @@ export const productionBuilds: Builds = {
 
 /** Creates a host that behaves like releases up to 0.2.0+500fbbe, which have no state version. */
 export function createOldHost(init: HostInit): Host {
-  return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined });
+  return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined, fencesWithRecord: () => true });
 }

@@ -21,7 +21,7 @@ const cut = (atMs: number, forMs = forEverMs): Fault => ({ atMs, kind: "link-cut
 const lost = (atMs: number, host = 0): Fault => ({ atMs, kind: "power-loss", host, forMs: forEverMs });
 const policy = (atMs: number, wanted: "running" | "down"): Fault => ({ atMs, kind: "policy", guest: 0, wanted });
 const allowed = (atMs: number, ...hosts: number[]): Fault => ({ atMs, kind: "class", guest: 0, hosts });
-const droppedToPeer = (atMs: number): Fault => ({ atMs, kind: "one-way", from: 0, to: 1, forMs: forEverMs });
+const dropped = (atMs: number, to: number): Fault => ({ atMs, kind: "one-way", from: 0, to, forMs: forEverMs });
 const moveToPeer: Fault = { atMs: 20_000, kind: "move", guest: 0, to: 1 };
 const peerIsSlow: Partial<MirrorSpec> = { noticeMs: [100, 60_000] };
 
@@ -64,7 +64,7 @@ export const replicaMutants: readonly Mutant[] = [
     "an observation from before the stale mark clears it",
     [mirrored([cut(21_000), lost(24_500)])],
     {},
-    { observesOutsideQueue: true },
+    { readsOldReplicaState: true },
   ),
   weakened(
     "marks-without-claim",
@@ -102,12 +102,14 @@ export const replicaMutants: readonly Mutant[] = [
         { atMs: 39_000, kind: "slow-disk", host: 1, slowMs: 2_000, forMs: 10_000 },
         { atMs: 46_000, kind: "mute", host: 1, forMs: 34_000 },
         ...[cut(52_000), allowed(52_000, 0, 1)],
-        { atMs: 50_000, kind: "hang", host: 0, operation: "start", forMs: 25_000 },
-        { atMs: 75_000, kind: "mute", host: 0, forMs: forEverMs },
-        lost(78_000),
+        { atMs: 50_000, kind: "hang", host: 0, operation: "start", forMs: 6_500 },
+        { atMs: 56_400, kind: "mute", host: 0, forMs: forEverMs },
+        lost(58_500),
       ]),
     ],
     { isOwnMark: () => true },
+    // Otherwise the claim's first record renews the mark before the handler runs.
+    { recordsClaimLate: true },
   ),
   weakened(
     "failed-disk-unmarked",
@@ -125,7 +127,7 @@ export const replicaMutants: readonly Mutant[] = [
     "a record's replica state is still trusted after reset-quorum",
     [
       mirrored([
-        ...[droppedToPeer(19_900), cut(20_000)],
+        ...[dropped(19_900, 1), cut(20_000)],
         ...[0, 2, 3].map((host): Fault => ({ atMs: 24_000, kind: "host-lost", host })),
         { atMs: 28_000, kind: "reset-quorum", host: 1, voters: [1], dead: [0, 2, 3] },
       ]),
@@ -135,11 +137,21 @@ export const replicaMutants: readonly Mutant[] = [
   weakened(
     "replicas-without-version",
     "a record's replica state is trusted although an earlier release has dropped its version",
-    // h3 claims the guest and cannot start it. h2 requests the records that it has missed only every 30 s.
+    // h1 and h3 confirm a stale mark whose record reaches no other host. h3 then claims the guest and cannot start it.
     [
-      mirrored([allowed(31_000, 0, 2), droppedToPeer(34_900), cut(35_000), lost(37_000), allowed(46_000, 1)], {
-        oldReleaseOn: 2,
-      }),
+      {
+        ...mirrored(
+          [
+            allowed(31_000, 0, 2),
+            ...[1, 3].map((to) => dropped(34_900, to)),
+            cut(35_000),
+            lost(37_000),
+            allowed(46_000, 1),
+          ],
+          { oldReleaseOn: 2 },
+        ),
+        voters: [0, 1, 2],
+      },
     ],
     { trustsWithoutVersion: () => true },
   ),

@@ -39,7 +39,7 @@ export class DrbdHost {
   readonly #ports: HostPorts;
   readonly #timers: Pick<Timers, "after">;
   readonly #commands = new TaskQueues<Mirror>();
-  /** The last reading of each disk that was in sync, for the flaw `observesOutsideQueue`. */
+  /** The last reading of each disk that was in sync, for the flaw `readsOldReplicaState`. */
   readonly #readings = new Map<DrbdDisk, ObservedPair<DrbdDisk>>();
 
   constructor(agent: DrbdAgent, ports: HostPorts) {
@@ -90,10 +90,10 @@ export class DrbdHost {
   }
 
   #observe(disk: DrbdDisk): ObservedPair<DrbdDisk> {
-    const { observesOutsideQueue, clearsEarly } = this.#ports.flaws;
+    const { readsOldReplicaState, clearsEarly } = this.#ports.flaws;
     const pair = { ...disk.mirror.observe(disk.replica), disk, isUnmanaged: false };
     if (clearsEarly === true && this.#hasLiveUser(disk)) return { ...pair, isPeerInSync: true };
-    if (observesOutsideQueue !== true || !this.#hasLiveUser(disk)) return pair;
+    if (readsOldReplicaState !== true || !this.#hasLiveUser(disk)) return pair;
     if (pair.isPeerInSync) this.#readings.set(disk, pair);
     return this.#readings.get(disk) ?? pair;
   }

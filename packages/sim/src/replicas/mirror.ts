@@ -12,7 +12,7 @@ export interface MirrorSpec {
   readonly sharesNetwork?: boolean;
   /** How long each side takes to detect a failed link. @default random each time */
   readonly noticeMs?: readonly [number, number];
-  /** A host that runs an old release, which reports no readiness and drops the state version from the register. */
+  /** A host on an old release, which knows no readiness or records, and drops the state version from the register. */
   readonly oldReleaseOn?: number;
 }
 
@@ -310,6 +310,10 @@ export class Mirror {
   #peerOf(replica: Replica): Replica {
     return this.replicas[replica === this.replicas[0] ? 1 : 0];
   }
+}
+
+export function runsOldRelease(mirrors: ReadonlyMap<string, Mirror>, node: number): boolean {
+  return [...mirrors.values()].some(({ spec }) => spec.oldReleaseOn === node);
 }
 
 export function isGood({ disk, failures }: Replica): boolean {

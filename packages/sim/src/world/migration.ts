@@ -1,12 +1,12 @@
 import type { Action } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import { type Outcome, run } from "@berth/records/task";
-import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { MigrationOutcome } from "../host/host-ports.ts";
 import type { Machine } from "../host/machine.ts";
+import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { Prng } from "../time/prng.ts";
 import type { Fleet } from "./fleet.ts";
 
