@@ -20,7 +20,7 @@ const usage = `usage: npm run mutation -- [options] [FILE|DIRECTORY|GLOB...]
   --jobs N     the number of mutants that are judged at a time; default: one per core`;
 
 const requiredPercent = 90;
-const seedOptions = ["--data", "--replicas", "--mixed", "--mixed --data"];
+const seedOptions = ["--data", "--replicas", "--commands", "--mixed", "--mixed --data"];
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
 const { values, positionals } = readArguments();
