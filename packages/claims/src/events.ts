@@ -157,6 +157,11 @@ export type HostEvent =
       readonly kind: "records-held";
       readonly guests: readonly { readonly guest: GuestId; readonly version: StateVersion | undefined }[];
     }
+  /**
+   * An owned guest has started or stopped, and its record is not written yet. The guest is neither resumed nor released
+   * until the event is repeated without `awaits`, which says why it waits.
+   */
+  | { readonly kind: "recording"; readonly guest: GuestId; readonly awaits?: string }
   /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";

@@ -187,6 +187,10 @@ export const productionRules = Object.freeze({
     own ?? found,
   /** A start requires the record that the claim names. */
   requiredVersion: (claimed: StateVersion | undefined): StateVersion | undefined => claimed,
+  /** A guest is resumed only after its start has been recorded. */
+  awaitsFirstRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
+  /** A guest is released only after the state in which it stopped has been recorded, however long that takes. */
+  awaitsLastRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
   /** A guest started on other data than its record describes stays paused until a majority has the new version. */
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */

@@ -189,6 +189,10 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
+  if (context.rules.awaitsFirstRecord(g.recordAwaited !== undefined)) {
+    setPhase(g, "starting", `paused: ${g.recordAwaited}`);
+    return;
+  }
   if (promise.mode === "quorum" && context.rules.awaitsRecord(claim?.blocksResume === true)) {
     setPhase(g, "starting", "paused until a quorum has recorded its disks");
     return;

@@ -4,7 +4,7 @@ import { compareStateVersions, type StateVersion, stateVersionOf, withStateVersi
 import type { Now } from "../time.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { confirmVersion, noteReplicas, ownedClaim, publishVersion } from "./state/claim.ts";
+import { awaitRecord, confirmVersion, noteReplicas, ownedClaim, publishVersion } from "./state/claim.ts";
 import type { GuestState } from "./state.ts";
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
@@ -37,6 +37,13 @@ export function onRecorded(
   });
   publishVersion(g, now);
   context.touch(g);
+}
+
+export function onRecording(context: ControllerContext, event: Extract<HostEvent, { kind: "recording" }>): void {
+  const g = context.all.get(event.guest);
+  if (g?.claim.is !== "owned") return;
+  awaitRecord(g, event.awaits);
+  if (event.awaits === undefined) context.touch(g);
 }
 
 /** Called once a majority has the claim with its current state version. */

@@ -47,7 +47,9 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
     paused ? force(context, g, "destroy", leaving.why, now) : shutdownOnce(context, g, leaving, now);
     return;
   }
-  if (!context.here.switchingOff) releaseClaim(context, g, leaving, now);
+  if (context.rules.awaitsLastRecord(g.recordAwaited !== undefined))
+    setPhase(g, "stopping", `${leaving.why}; ${g.recordAwaited}`);
+  else if (!context.here.switchingOff) releaseClaim(context, g, leaving, now);
 }
 
 function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {

@@ -152,3 +152,34 @@ test("a guest that is no longer promised keeps running under the dead-man, and i
   expect(fleet.machine(owner).store.has("owned/g")).toBe(false);
   expect(fleet.machine(owner).actions.filter((a) => a === "start-paused g")).toHaveLength(1);
 });
+
+test("a release waits for the guest's last record, however long that takes, and carries its version", () => {
+  const { fleet, owner } = settled();
+  fleet.deliver(owner, { kind: "recording", guest: "g", awaits: "its state is being recorded" });
+  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other(owner) } });
+  fleet.advance(120_000);
+  expect(fleet.running("g")).toEqual([]);
+  expect(fleet.machine(owner).agent?.guest("g")).toMatchObject({
+    owned: true,
+    reason: "its release was requested; its state is being recorded",
+  });
+  const version = { epoch: 1, serial: 7, host: owner };
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version });
+  fleet.deliver(owner, { kind: "recording", guest: "g" });
+  expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(1_500);
+  expect(fleet.machine(other(owner)).agent?.guest("g")?.record?.version).toEqual(version);
+});
+
+test("a guest is not resumed until its start is recorded", () => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
+  const owns = (host: string) => fleet.machine(host).agent?.guest("g")?.owned === true;
+  fleet.advanceUntil(() => hosts.some(owns), 10_000);
+  const owner = hosts.find(owns) ?? "";
+  fleet.deliver(owner, { kind: "recording", guest: "g", awaits: "its state cannot be read" });
+  fleet.advance(60_000);
+  expect(fleet.state(owner, "g")).toBe("paused");
+  expect(fleet.machine(owner).agent?.guest("g")?.reason).toBe("paused: its state cannot be read");
+  fleet.deliver(owner, { kind: "recording", guest: "g" });
+  fleet.advance(500);
+  expect(fleet.running("g")).toEqual([owner]);
+});

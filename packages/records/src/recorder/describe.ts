@@ -4,6 +4,7 @@ import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type X
 import type { DiskFingerprint, FoundDisk } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
+import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
@@ -19,7 +20,7 @@ export interface DescribePorts extends Pick<DiskPorts, "inspectDisks" | "readFir
 
 export interface Definitions {
   readonly inactive: string;
-  /** Undefined if the guest is off. */
+  /** The definition whose disks are inspected. Undefined if the guest is off and its disks are already recorded. */
   readonly active: string | undefined;
 }
 
@@ -89,6 +90,6 @@ function locationOf({ kind, path, isDirectory }: RecordedFirmware) {
 
 function rootOf(xml: string): XmlElement {
   const parse = parseXml(xml);
-  if (!parse.ok) throw new Error("its definition cannot be parsed");
+  if (!parse.ok) throw new Refusal("its definition cannot be parsed");
   return parse.root;
 }

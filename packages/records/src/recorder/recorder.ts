@@ -13,13 +13,17 @@ import type { RecordStore } from "../record-store.ts";
 import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
-import { all, attempt, run, type Task, TaskQueues, within } from "../task.ts";
+import { all, attempt, run, type Task, TaskQueues, unwrap } from "../task.ts";
 import { type Content, type Definitions, type DescribePorts, describe } from "./describe.ts";
 
 export interface RecorderPorts extends BasePorts, DescribePorts, ReplicaSources {
   readonly records: Pick<RecordStore, "get" | "offer">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
+  /** All guests for which `isHosted` holds. */
+  hostedGuests(): readonly GuestId[];
+  /** Whether policy allows the guest to start from other data than it last wrote. */
+  isDisposable(guest: GuestId): boolean;
   /** Whether policy names the guest without defining it. */
   needsDefinition(guest: GuestId): boolean;
   /** Whether the last poll found the guest active. */
@@ -44,12 +48,16 @@ interface Inputs extends Definitions {
   readonly isLive: boolean;
 }
 
+/**
+ * `start`: the guest was started paused. `stop`: it is off. `end of run`: it is off, after it ran here under this
+ * host's claim, so that the hypervisor has its newest state whatever the record says.
+ */
+type Occasion = "start" | "change" | "stop" | "end of run";
+
 /** Interval of the scan for changes that raise no event. */
 export const recorderTickMs = 30_000;
 /** Delay before recording, since changes come in bursts. */
 const debounceMs = 20;
-/** How long the report of a stopped guest waits for the guest's final record. */
-const finalRecordMs = 2_000;
 const concurrency = 8;
 
 export class Recorder {
@@ -61,6 +69,13 @@ export class Recorder {
   readonly #incomplete = new Set<GuestId>();
   readonly #due = new Set<GuestId>();
   readonly #problems = new Map<GuestId, string>();
+  /** The guests that need a last record when they stop, and whether each was seen running. */
+  readonly #active = new Map<GuestId, boolean>();
+  /** For each guest: the newest recording in progress that the protocol waits for. */
+  readonly #awaited = new Map<GuestId, { readonly occasion: Occasion }>();
+  /** Paused guests that the protocol holds back because their start could not be recorded. */
+  readonly #failedStarts = new Set<GuestId>();
+  #hasPolled = false;
   #workers = 0;
   #isStopped = false;
 
@@ -71,6 +86,7 @@ export class Recorder {
   /** Schedules a recording because the guest may have changed. Cheap if it has not. */
   request(guest: GuestId): void {
     if (this.#isStopped || !this.#isRecorded(guest)) return;
+    if (this.#isLive(guest)) this.#active.set(guest, true);
     this.#due.add(guest);
     if (this.#workers >= concurrency) return;
     this.#workers += 1;
@@ -98,27 +114,66 @@ export class Recorder {
     for (const guest of [...this.#watches.keys()]) this.#forget(guest);
   }
 
-  /** The guest was started paused. If its data changed, it resumes only once a majority has the record's version. */
+  /**
+   * The guest was started paused. It resumes only after it has been recorded and, if its data changed, a majority has
+   * the record's version. A failed recording is repeated at each poll.
+   */
   *recordStart(guest: GuestId): Task {
-    this.#inputs.delete(guest);
-    if (this.#isRecorded(guest)) yield* this.#tryRecord(guest, true);
+    if (!this.#isRecorded(guest)) return;
+    this.#active.set(guest, this.#active.get(guest) === true);
+    yield* this.#recordAwaited(guest, "start");
   }
 
   /**
-   * Writes the final record of stopped guests, since a shutdown changes TPM state. Must end before the protocol sees
-   * the poll, because the protocol releases a stopped guest immediately.
+   * Records the guests that have started or stopped. Must be called before the protocol sees the poll, because the
+   * protocol would resume or release them immediately. A shutdown changes TPM state, for example.
    */
-  *recordStopped(active: readonly PolledGuest[]): Task {
+  beforePoll(active: readonly PolledGuest[]): void {
+    // The guests that stopped while no agent ran are unknown.
+    if (!this.#hasPolled) for (const guest of this.#ports.hostedGuests()) this.#active.set(guest, false);
+    this.#hasPolled = true;
     const names = new Set(active.map(({ guest }) => guest));
-    const stopped = [...this.#watches.keys()].filter((guest) => !names.has(guest));
-    for (const guest of stopped) this.#forget(guest);
-    // The protocol also resumes a paused guest immediately, even if the agent exited before recording its start.
-    const started = active.filter(({ guest, isPaused }) => isPaused && this.#ports.guest(guest)?.needsRecord);
-    const tasks = [
-      ...stopped.map((guest) => this.#tryRecord(guest)),
-      ...started.map(({ guest }) => this.recordStart(guest)),
-    ];
-    if (tasks.length > 0) yield* within(this.#ports, finalRecordMs, all(tasks));
+    for (const [guest, hasRun] of this.#active) {
+      if (names.has(guest)) continue;
+      this.#forget(guest);
+      if (this.#isRecorded(guest)) run(this.#recordAwaited(guest, hasRun ? "end of run" : "stop"));
+      else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
+    }
+    for (const { guest, isPaused } of active) {
+      if (isPaused && this.#isRecorded(guest)) {
+        if (this.#needsStartRecord(guest)) run(this.recordStart(guest));
+      } else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
+    }
+  }
+
+  #needsStartRecord(guest: GuestId): boolean {
+    const awaited = this.#awaited.get(guest);
+    // A poll that began before the start has reported the guest as off.
+    if (awaited !== undefined) return awaited.occasion !== "start";
+    // The agent may have exited before it recorded the start.
+    return this.#failedStarts.has(guest) || this.#ports.guest(guest)?.needsRecord === true;
+  }
+
+  *#recordAwaited(guest: GuestId, occasion: Occasion): Task {
+    const ports = this.#ports;
+    const awaited = { occasion };
+    this.#awaited.set(guest, awaited);
+    const problem = this.#failedStarts.has(guest) ? this.#problems.get(guest) : undefined;
+    ports.handle({ kind: "recording", guest, awaits: problem ?? "its state is being recorded" });
+    const isRecorded = yield* this.#tryRecord(guest, occasion);
+    // Without a record of this start, a failover would not know which data the guest writes from now on.
+    const risksData = this.#active.get(guest) !== true && ports.hasMemory(guest) && !ports.isDisposable(guest);
+    const isHeldBack = occasion === "start" && !isRecorded && risksData;
+    if (isHeldBack) this.#failedStarts.add(guest);
+    else if (occasion === "start") this.#failedStarts.delete(guest);
+    if (this.#awaited.get(guest) !== awaited) return;
+    if (isHeldBack) this.#awaited.delete(guest);
+    else this.#endWait(guest);
+  }
+
+  #endWait(guest: GuestId): void {
+    this.#awaited.delete(guest);
+    this.#ports.handle({ kind: "recording", guest });
   }
 
   /**
@@ -185,14 +240,16 @@ export class Recorder {
   *#work(): Task {
     for (const guest of this.#due) {
       this.#due.delete(guest);
-      yield* this.#tryRecord(guest);
+      yield* this.#tryRecord(guest, "change");
     }
     this.#workers -= 1;
   }
 
-  *#tryRecord(guest: GuestId, isStart = false): Task {
-    const outcome = yield* attempt(this.#queues.inTurn(guest, this.#record(guest, isStart)));
+  /** @returns false if the recording failed */
+  *#tryRecord(guest: GuestId, occasion: Occasion): Task<boolean> {
+    const outcome = yield* attempt(this.#queues.inTurn(guest, this.#record(guest, occasion)));
     if (!outcome.ok) this.#report(guest, outcome.error);
+    return outcome.ok;
   }
 
   #report(guest: GuestId, error: unknown): void {
@@ -202,16 +259,17 @@ export class Recorder {
     this.#problems.set(guest, text);
   }
 
-  *#record(guest: GuestId, isStart: boolean): Task {
-    const inputs = yield* this.#read(guest, isStart);
+  *#record(guest: GuestId, occasion: Occasion): Task {
+    const inputs = yield* this.#read(guest, occasion);
     if (inputs === undefined) return;
-    if (this.#ports.records.get(guest)?.applied === true && isSameValue(inputs, this.#inputs.get(guest))) return;
+    const isKnown = this.#ports.records.get(guest)?.applied === true && isSameValue(inputs, this.#inputs.get(guest));
+    if (isKnown && occasion === "change") return;
     this.#inputs.set(guest, inputs);
     try {
       const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs);
       if (isIncomplete) this.#incomplete.add(guest);
-      this.#watch(guest, changing);
-      yield* this.#commit(guest, content, inputs.epoch, isStart);
+      if (inputs.isLive) this.#watch(guest, changing);
+      yield* this.#commit(guest, content, inputs.epoch, occasion === "start");
     } catch (error) {
       this.#inputs.delete(guest);
       throw error;
@@ -219,27 +277,37 @@ export class Recorder {
   }
 
   /** Returns undefined while the hypervisor's copy may be older than the record. */
-  *#read(guest: GuestId, isStart: boolean): Task<Inputs | undefined> {
+  *#read(guest: GuestId, occasion: Occasion): Task<Inputs | undefined> {
     const ports = this.#ports;
     const view = ports.guest(guest);
     if (view?.owned !== true) return undefined;
-    // A paused copy in phase `starting` may be a stale one that is about to be destroyed.
-    const isLive = isStart || (ports.isActive(guest) && !["starting", "isolated", "unknown"].includes(view.phase));
+    const isStart = occasion === "start";
+    const isLive = isStart || (occasion === "change" && this.#isLive(guest));
     const held = ports.records.get(guest);
     // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
     const epoch = view.claim?.owner === ports.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(ports.self);
     // Another host has recorded the guest under a later claim, which this host has not seen yet.
     if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;
-    if (!isLive && !(isOwn && held.applied && isRecordCurrent(held, view.record?.version))) return undefined;
-    const [inactive, active] = yield* all([
-      ports.definition(guest, "inactive"),
-      ...(isLive ? [ports.definition(guest, "active")] : []),
-    ]);
+    if (!isLive) {
+      const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
+      if (!isSettled && occasion !== "end of run") return undefined;
+      const read = yield* attempt(ports.definition(guest, "inactive"));
+      // The last firmware state is worth recording even if the hypervisor has stopped responding.
+      const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);
+      return inactive === undefined ? undefined : { epoch, isLive, inactive, active: isSettled ? undefined : inactive };
+    }
+    const [inactive, active] = yield* all([ports.definition(guest, "inactive"), ports.definition(guest, "active")]);
     // For a domain that has just stopped, libvirt returns the inactive definition, which has no `id`.
     const running = /^<domain\b[^>]*\sid=/.test(active ?? "") ? active : undefined;
     if (running === undefined && !isOwn && ports.hasMemory(guest)) return undefined;
     return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
+  }
+
+  /** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */
+  #isLive(guest: GuestId): boolean {
+    const phase = this.#ports.isActive(guest) ? this.#ports.guest(guest)?.phase : undefined;
+    return phase !== undefined && !["starting", "isolated", "unknown"].includes(phase);
   }
 
   *#commit(guest: GuestId, described: Content, epoch: number, isStart: boolean): Task {
@@ -302,6 +370,7 @@ export class Recorder {
   #forget(guest: GuestId): void {
     this.#watches.get(guest)?.();
     this.#watches.delete(guest);
+    this.#active.delete(guest);
     this.#problems.delete(guest);
     this.#inputs.delete(guest);
   }

@@ -13,12 +13,13 @@ import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import { guestRule } from "../../policy/promised-guests.ts";
 import { readFirmware } from "./firmware-state.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore } from "./state-record-store.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events"> {
+  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: StateRecordStore;
@@ -43,6 +44,11 @@ export class StateRecorder implements Service {
       handle: (event) => protocol.handle(event),
       log: (entry) => eventLog.write(entry),
       isHosted: (guest) => policy.promises.has(guest) && !policy.isManaged(guest),
+      hostedGuests: () => [...policy.promises.keys()].filter((guest) => !policy.isManaged(guest)),
+      isDisposable: (guest) => {
+        const promise = policy.promises.get(guest);
+        return promise !== undefined && guestRule(promise, dependencies.agent).rule.data === "disposable";
+      },
       needsDefinition: (guest) => policy.needsDefinition(guest),
       hasMemory: (guest) => hypervisors.hasMemory(guest),
       isActive: (guest) => isActive(domains.byName.get(guest)?.state ?? "shutoff"),
@@ -79,11 +85,11 @@ export class StateRecorder implements Service {
     return promiseOf(this.machine.recordStart(guest));
   }
 
-  recordStopped({ domains }: Observation): Promise<void> {
+  beforePoll({ domains }: Observation): void {
     const active = domains.flatMap(({ name, state }) =>
       isActive(state) ? { guest: name, isPaused: state === "paused" } : [],
     );
-    return promiseOf(this.machine.recordStopped(active));
+    this.machine.beforePoll(active);
   }
 
   amendReplicas(

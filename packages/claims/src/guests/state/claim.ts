@@ -34,6 +34,8 @@ interface Fields {
   isVersionPending: boolean;
   /** According to the last state record under this claim, no other host has a current replica. */
   hasSoleReplica: boolean;
+  /** Why the guest waits for its state record before it is resumed or released. */
+  recordAwaited: string | undefined;
   nextRefreshMs: number;
 }
 
@@ -43,6 +45,7 @@ export const initialClaim: ClaimState = {
   claim: free,
   isVersionPending: false,
   hasSoleReplica: false,
+  recordAwaited: undefined,
   nextRefreshMs: 0,
 };
 
@@ -56,6 +59,7 @@ export function replaceClaim(g: Fields, claim: Claim): void {
   if (claim.is === "owned") return;
   g.isVersionPending = false;
   g.hasSoleReplica = false;
+  g.recordAwaited = undefined;
 }
 
 /** The previous agent run may have ended before a majority had the claim's state version. */
@@ -66,6 +70,10 @@ export function restoreOwnedClaim(g: Fields, claim: OwnedClaim): void {
 
 export function noteReplicas(g: Fields, hasSoleReplica: boolean): void {
   g.hasSoleReplica = hasSoleReplica;
+}
+
+export function awaitRecord(g: Fields, why: string | undefined): void {
+  g.recordAwaited = why;
 }
 
 export function publishVersion(g: Fields, now: Now): void {
