@@ -1,10 +1,16 @@
 import { compareStateVersions, type GuestId } from "@berth/claims";
-import { isComplete, type StoredRecord } from "./state-record.ts";
+import { hasSameContent } from "./firmware-digest.ts";
+import type { RecordedFirmware, StoredRecord } from "./state-record.ts";
 import { immediately, type Task, TaskQueues } from "./task.ts";
+
+export interface StoreEntry extends StoredRecord {
+  /** Older firmware state, which is kept for as long as the record lacks its own. */
+  readonly earlierFirmware?: readonly RecordedFirmware[];
+}
 
 export interface StorePorts {
   /** Atomic and durable. */
-  write(record: StoredRecord): Task;
+  write(entry: StoreEntry): Task;
   /** Durable. */
   remove(guests: readonly GuestId[]): Task;
 }
@@ -16,17 +22,27 @@ export interface StorePorts {
  */
 export class RecordStore {
   readonly #ports: StorePorts;
-  readonly #records: Map<GuestId, StoredRecord>;
+  readonly #records = new Map<GuestId, StoredRecord>();
+  readonly #earlier = new Map<GuestId, readonly RecordedFirmware[]>();
   readonly #unwritten = new Set<GuestId>();
   readonly #changes = new TaskQueues<"disk">();
 
-  constructor(ports: StorePorts, stored: readonly StoredRecord[]) {
+  constructor(ports: StorePorts, stored: readonly StoreEntry[]) {
     this.#ports = ports;
-    this.#records = new Map(stored.map((record) => [record.guest, record]));
+    for (const { earlierFirmware = [], ...record } of stored)
+      this.#keep(
+        record,
+        record.firmware.flatMap((entry) => copiesFor(entry, earlierFirmware)),
+      );
   }
 
   get(guest: GuestId): StoredRecord | undefined {
     return this.#records.get(guest);
+  }
+
+  /** The newest firmware state with files that this host has for each entry of the guest's record that has none. */
+  earlierFirmware(guest: GuestId): readonly RecordedFirmware[] {
+    return this.#earlier.get(guest) ?? [];
   }
 
   get guests(): readonly GuestId[] {
@@ -40,16 +56,26 @@ export class RecordStore {
   }
 
   /**
-   * Stores a record if it is newer than the current one or adds its missing firmware state. The record takes effect
-   * before it is written. Errors of the write propagate.
+   * Stores a record if it is newer than the current one. Either of the two supplies the firmware state that the other
+   * names but lacks. The record takes effect before it is written. Errors of the write propagate.
    */
   *offer(record: StoredRecord): Task<boolean> {
     const { guest } = record;
     const held = this.#records.get(guest);
     const order = held === undefined ? 1 : compareStateVersions(record, held);
-    const completes = order === 0 && held !== undefined && !isComplete(held) && isComplete(record);
-    if (order <= 0 && !completes) return false;
-    this.#records.set(guest, record);
+    const [newest, other] = held === undefined || order > 0 ? [record, held] : [held, record];
+    const kept = held?.uuid === newest.uuid ? this.earlierFirmware(guest) : [];
+    const others = other?.uuid === newest.uuid ? other.firmware : [];
+    const known = order > 0 ? [...others, ...kept] : [...kept, ...others];
+    const firmware = newest.firmware.map((entry) => {
+      const [same] = order === 0 ? copiesFor(entry, others) : [];
+      const { files } = same ?? copiesFor(entry, known).find((each) => hasSameContent(entry, each)) ?? {};
+      return files === undefined ? entry : { ...entry, files };
+    });
+    const isCompleted = firmware.some((entry, index) => entry !== newest.firmware[index]);
+    const earlier = firmware.flatMap((entry) => copiesFor(entry, known).slice(0, 1));
+    if (order <= 0 && !isCompleted && earlier.length === kept.length) return false;
+    this.#keep(isCompleted ? { ...newest, firmware } : newest, earlier);
     this.#unwritten.add(guest);
     yield* this.#changes.inTurn("disk", this.#writeNewest(guest));
     return true;
@@ -73,14 +99,30 @@ export class RecordStore {
     );
   }
 
+  #keep(record: StoredRecord, earlier: readonly RecordedFirmware[]): void {
+    this.#records.set(record.guest, record);
+    this.#earlier.set(record.guest, earlier);
+  }
+
   *#writeNewest(guest: GuestId): Task {
     const record = this.#records.get(guest);
-    if (this.#unwritten.delete(guest) && record !== undefined) yield* this.#ports.write(record);
+    if (!this.#unwritten.delete(guest) || record === undefined) return;
+    const earlierFirmware = this.earlierFirmware(guest);
+    yield* this.#ports.write(earlierFirmware.length === 0 ? record : { ...record, earlierFirmware });
   }
 
   *#remove(records: readonly StoredRecord[]): Task {
     const guests = records.filter((record) => this.#records.get(record.guest) === record).map(({ guest }) => guest);
     yield* this.#ports.remove(guests);
-    for (const guest of guests) if (!this.#unwritten.has(guest)) this.#records.delete(guest);
+    for (const guest of guests.filter((each) => !this.#unwritten.has(each))) {
+      this.#records.delete(guest);
+      this.#earlier.delete(guest);
+    }
   }
+}
+
+/** Returns the known files of an entry that lacks its own. */
+function copiesFor(entry: RecordedFirmware, known: readonly RecordedFirmware[]): readonly RecordedFirmware[] {
+  if (entry.shared || entry.files !== undefined) return [];
+  return known.filter(({ path, files }) => path === entry.path && files !== undefined);
 }

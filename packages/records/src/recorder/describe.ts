@@ -2,6 +2,7 @@
 import type { GuestId } from "@berth/claims";
 import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import type { DiskFingerprint, FoundDisk } from "../disks.ts";
+import { withDigest } from "../firmware-digest.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
@@ -15,6 +16,8 @@ export interface DescribePorts extends Pick<DiskPorts, "inspectDisks" | "readFir
   hasMemory(guest: GuestId): boolean;
   /** The policy text that was last applied to a domain, and the definition that it produced. */
   appliedPolicy(uuid: string): { readonly stated: string; readonly applied: string } | undefined;
+  /** A cryptographic hash. */
+  digest(text: string): string;
   ownAddresses(): readonly string[];
 }
 
@@ -61,7 +64,12 @@ export function* describe(ports: DescribePorts, guest: GuestId, { inactive, acti
   const addresses = disks.some(({ source }) => source.type === "network") && {
     addresses: ports.ownAddresses().slice(0, 64),
   };
-  const content = { ...base, disks, firmware: [...read, ...gone], ...addresses };
+  const content = {
+    ...base,
+    disks,
+    firmware: [...read.map((each) => withDigest(each, ports.digest)), ...gone],
+    ...addresses,
+  };
   return { content, changing: live === undefined ? [] : read, isIncomplete };
 }
 

@@ -3,6 +3,7 @@ import type { GuestId, StateVersion } from "@berth/claims";
 import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
 import { operands } from "@berth/model";
 import type { DiskPorts } from "../ports.ts";
+import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
@@ -11,7 +12,7 @@ import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
 
 export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly startCheck: StartCheck;
-  readonly records: { markApplied(record: StoredRecord): void };
+  readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
   readonly recorder: { recordStart(guest: GuestId): Task };
   readonly diskAccess: { use(guest: GuestId, purpose: "start", work: (acquire: Acquire) => Task): Task };
   readonly replicas: { guard(guest: GuestId, acquire: Acquire): Acquire };
@@ -82,9 +83,13 @@ export class StartSequence {
 
   *#restore(record: StoredRecord, { facts }: StartVerdict, own: string | undefined): Task {
     const ports = this.#ports;
-    for (const [index, firmware] of record.firmware.entries()) {
+    const earlier = ports.records.earlierFirmware(record.guest);
+    for (const [index, recorded] of record.firmware.entries()) {
       const here = facts?.firmware[index];
-      if (canInstall(firmware, here) && !hasOriginal(firmware, here)) yield* ports.installFirmware(firmware);
+      // A start gets here without the recorded files only if it has the original or a waiver.
+      const firmware = earlier.find(({ path }) => path === recorded.path) ?? recorded;
+      if (canInstall(firmware, here) && !hasOriginal(recorded, here) && !hasOriginal(firmware, here))
+        yield* ports.installFirmware(firmware);
     }
     // With a waiver, a recorded definition whose disks are missing here is replaced by the one that policy describes.
     const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;

@@ -98,6 +98,21 @@ describe("the definition", () => {
 });
 
 describe("firmware state", () => {
+  it.each([
+    { here: missing, installed: ["install /tpm"] },
+    { here: present("earlier"), installed: [] },
+    { here: present("t"), installed: [] },
+  ])("that is older than the record is installed only with a waiver, and over no original (%j)", (given) => {
+    const { start, seen, world, check } = startingHost(onDisk({ firmware: [tpm()] }));
+    world.earlierFirmware = [tpm({ ids: ["earlier"], files: { permall: "keys" } })];
+    world.files.set("/tpm", missing);
+    expect(start).toThrow("can be found only on h1");
+    world.files.set("/tpm", given.here);
+    check.accept("db1", "ann", false);
+    start();
+    expect(seen.steps.filter((step) => step.startsWith("install"))).toEqual(given.installed);
+  });
+
   it("is not installed over its original, which may be newer", () => {
     const { start, seen, world } = startingHost(onDisk({ firmware: [copied] }));
     world.files.set("/tpm", present("t"));

@@ -31,6 +31,7 @@ const placesOf = (xml = "") => disksOf(xml).map(({ source }) => source.place);
 export function startingHost(first?: StoredRecord) {
   const time = virtualTime();
   const world = {
+    earlierFirmware: [] as RecordedFirmware[],
     records: new Map(first === undefined ? [] : [[first.guest, first]]),
     files: new Map<string, FoundFirmware>([["/vm/db", present("a")]]),
     /** Null if the storage does not respond. */
@@ -100,6 +101,7 @@ export function startingHost(first?: StoredRecord) {
   const sequence = new StartSequence({
     startCheck: check,
     records: {
+      earlierFirmware: () => world.earlierFirmware,
       markApplied: (applied) => world.records.set(applied.guest, { ...applied, applied: true }),
     },
     recorder: { recordStart: () => step("record") },

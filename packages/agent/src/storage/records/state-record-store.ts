@@ -3,8 +3,8 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
 import type { GuestId } from "@berth/claims";
-import { RecordStore } from "@berth/records/record-store";
-import type { StoredRecord } from "@berth/records/state-record";
+import { RecordStore, type StoreEntry } from "@berth/records/record-store";
+import type { RecordedFirmware, StoredRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -18,6 +18,15 @@ export interface DamagedRecord {
   readonly file: string;
   readonly why: string;
 }
+
+/** Has a file of its own, because an earlier release would send an unknown field of a record to peers that reject it. */
+interface KeptFirmware {
+  readonly version: 1;
+  readonly uuid: string;
+  readonly firmware: readonly RecordedFirmware[];
+}
+
+const firmwareSuffix = ".firmware";
 
 /** The fields that earlier releases did not write. */
 const olderDefaults = { serial: 0, host: "", disks: [], firmware: [] };
@@ -51,6 +60,10 @@ export class StateRecordStore {
     return [...this.machine.guests, ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
   }
 
+  earlierFirmware(guest: GuestId): readonly RecordedFirmware[] {
+    return this.machine.earlierFirmware(guest);
+  }
+
   places(except: GuestId): readonly string[] {
     return this.machine.places(except);
   }
@@ -73,17 +86,27 @@ export class StateRecordStore {
   }
 
   async #remove(guests: readonly GuestId[]): Promise<void> {
-    for (const guest of guests) await rm(this.#fileOf(guest), { force: true });
+    for (const file of guests.map((guest) => this.#fileOf(guest)))
+      for (const each of [file + firmwareSuffix, file]) await rm(each, { force: true });
     await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
   }
 
-  /** Atomic, so that readers and a restarted agent see either the old or the new record. */
-  async #write(record: StoredRecord): Promise<void> {
+  async #write({ earlierFirmware, ...record }: StoreEntry): Promise<void> {
     const file = this.#fileOf(record.guest);
+    if (earlierFirmware !== undefined) {
+      const kept: KeptFirmware = { version: 1, uuid: record.uuid, firmware: earlierFirmware };
+      await this.#replace(file + firmwareSuffix, kept);
+    }
+    await this.#replace(file, record);
+    if (earlierFirmware === undefined && record.firmware.length > 0) await rm(file + firmwareSuffix, { force: true });
+  }
+
+  /** Atomic, so that readers and a restarted agent see either the old or the new content. */
+  async #replace(file: string, content: StoredRecord | KeptFirmware): Promise<void> {
     const draft = `${file}.new`;
     try {
       await withFile(await open(draft, "w", 0o600), async (handle) => {
-        await handle.writeFile(`${checksummedLine(JSON.stringify(record))}\n`);
+        await handle.writeFile(`${checksummedLine(JSON.stringify(content))}\n`);
         await handle.sync();
       });
       await rename(draft, file);
@@ -94,17 +117,20 @@ export class StateRecordStore {
     }
   }
 
-  #load(): { readonly stored: readonly StoredRecord[]; readonly damaged: readonly DamagedRecord[] } {
-    const stored: StoredRecord[] = [];
+  #load(): { readonly stored: readonly StoreEntry[]; readonly damaged: readonly DamagedRecord[] } {
+    const stored: StoreEntry[] = [];
     const damaged: DamagedRecord[] = [];
     try {
       mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-      for (const name of readdirSync(this.#directory)) {
+      const names = new Set(readdirSync(this.#directory));
+      for (const name of names) {
         if (!name.endsWith(".definition")) continue;
         const file = join(this.#directory, name);
-        const text = readChecksummedLine(readUtf8(file, "state").replace(/\n$/, ""));
-        if (text === undefined) damaged.push({ file, why: "its checksum does not match" });
-        else stored.push({ ...olderDefaults, ...(JSON.parse(text) as StoredRecord) });
+        const record = readChecked<StoredRecord>(file);
+        const kept = names.has(name + firmwareSuffix) ? readChecked<KeptFirmware>(file + firmwareSuffix) : undefined;
+        const earlierFirmware = kept?.version === 1 && kept.uuid === record?.uuid ? kept.firmware : [];
+        if (record === undefined) damaged.push({ file, why: "its checksum does not match" });
+        else stored.push({ ...olderDefaults, ...record, earlierFirmware });
       }
     } catch (cause) {
       const message = `${this.#directory} cannot be used: ${reasonOf(cause)}`;
@@ -117,6 +143,11 @@ export class StateRecordStore {
   #fileOf(guest: GuestId): string {
     return join(this.#directory, `${encodeURIComponent(guest).replaceAll(".", "%2E")}.definition`);
   }
+}
+
+function readChecked<Content>(file: string): Content | undefined {
+  const text = readChecksummedLine(readUtf8(file, "state").replace(/\n$/, ""));
+  return text === undefined ? undefined : (JSON.parse(text) as Content);
 }
 
 async function withFile(file: FileHandle, work: (file: FileHandle) => Promise<void>): Promise<void> {

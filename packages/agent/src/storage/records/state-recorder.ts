@@ -1,4 +1,5 @@
 /** Connects the recorder of `@berth/records` to the hypervisor, the file system and the protocol. */
+import { hash } from "node:crypto";
 import { type FSWatcher, watch } from "node:fs";
 import type { GuestId, RecordedReplicas } from "@berth/claims";
 import { isActive, type Observation } from "@berth/model";
@@ -54,6 +55,7 @@ export class StateRecorder implements Service {
       isActive: (guest) => isActive(domains.byName.get(guest)?.state ?? "shutoff"),
       definition: (guest, which) => taskOf(() => this.#definition(guest, which)),
       appliedPolicy: (uuid) => applied.get(uuid),
+      digest: (text) => hash("sha256", text, "base64"),
       ownAddresses: ownIpAddresses,
       inspectDisks: (sources) => taskOf(() => inspectDisks(sources, diskHost(policy.resolveVolume), home.self)),
       readFirmware: (locations) => taskOf(() => readFirmware(locations, diskHost(), home.self)),

@@ -34,6 +34,16 @@ describe("a state record", () => {
     expect(await Promise.all(offers.map((each) => store.offer(each)))).toEqual([true, false, false, true, false, true]);
   });
 
+  test("keeps the previous firmware state across a restart until it has its own, in a separate file", async () => {
+    const before = tpm({ files: { permall: "b2xk" } });
+    await open().offer(record({ firmware: [before] }));
+    await open().offer(record({ serial: 2, firmware: [tpm()] }));
+    expect(open().earlierFirmware("db1")).toEqual([before]);
+    expect(readFileSync(file(), "utf8")).not.toContain("b2xk");
+    await open().offer(record({ serial: 3, firmware: [tpm({ files: { permall: "bmV3" } })] }));
+    expect(readdirSync(definitionsPath(stateDir))).toEqual(["db1.definition"]);
+  });
+
   test("is not marked as applied if a newer one arrived meanwhile", async () => {
     const store = open();
     const [first, second] = [record(), record({ serial: 2 })];

@@ -1,0 +1,148 @@
+import { describe, expect, it } from "vitest";
+import { withDigest } from "../src/firmware-digest.ts";
+import { RecordStore, type StoreEntry } from "../src/record-store.ts";
+import { isComplete, type RecordedFirmware, type StoredRecord } from "../src/state-record.ts";
+import { call, type Outcome, run } from "../src/task.ts";
+import { disk, record, tpm } from "./start/fixtures.ts";
+
+/** Each change to the disk stays pending until the test finishes it. */
+function slowStore(stored: readonly StoreEntry[] = []) {
+  const changes: (StoreEntry | readonly string[])[] = [];
+  const pending: ((outcome: Outcome<void>) => void)[] = [];
+  const change = (what: StoreEntry | readonly string[]) =>
+    call<void>((done) => {
+      changes.push(what);
+      pending.push(done);
+    });
+  const store = new RecordStore({ write: change, remove: change }, stored);
+  const finish = (error?: Error) => pending.shift()?.(error ? { ok: false, error } : { ok: true, value: undefined });
+  const begin = (offered: StoredRecord) => {
+    const results: unknown[] = [];
+    run(store.offer(offered), (outcome) => results.push(outcome.ok ? outcome.value : outcome.error));
+    return results;
+  };
+  const offer = (offered: StoredRecord) => {
+    const results = begin(offered);
+    finish();
+    return results[0];
+  };
+  return { store, changes, finish, begin, offer };
+}
+
+const keys = (content: string, change: Partial<RecordedFirmware> = {}) =>
+  withDigest(tpm({ files: { permall: content }, ...change }), (text) => text);
+const atWitness = ({ files: _, ...rest }: RecordedFirmware) => rest;
+
+it("takes only newer versions", () => {
+  const { offer, store, changes } = slowStore();
+  const versions = [{ serial: 2 }, { serial: 1 }, { serial: 2 }, { epoch: 2 }];
+  expect(versions.map((version) => offer(record(version)))).toEqual([true, false, false, true]);
+  expect([store.get("db1"), store.guests]).toEqual([record({ epoch: 2 }), ["db1"]]);
+  expect(changes).toEqual([record({ serial: 2 }), record({ epoch: 2 })]);
+});
+
+it("uses a record at once, writes one at a time, and skips those that were replaced meanwhile", () => {
+  const { begin, finish, store, changes } = slowStore();
+  const results = [1, 2, 3].map((serial) => begin(record({ serial })));
+  let isSettled = false;
+  run(store.settled(), () => {
+    isSettled = true;
+  });
+  expect([store.get("db1")?.serial, changes.length, results.flat()]).toEqual([3, 1, []]);
+  finish();
+  expect([results.flat(), isSettled]).toEqual([[true], false]);
+  finish();
+  expect([results.flat(), isSettled]).toEqual([[true, true, true], true]);
+  expect(changes).toEqual([record(), record({ serial: 3 })]);
+});
+
+it("keeps a record that it cannot write", () => {
+  const { begin, finish, store } = slowStore();
+  const [results, error] = [begin(record()), new Error("no space")];
+  finish(error);
+  expect([results, store.get("db1")]).toEqual([[error], record()]);
+});
+
+it("lists the disks of the other guests", () => {
+  const { store } = slowStore([record({ disks: [disk("/a")] }), record({ guest: "db2", disks: [disk("/b")] })]);
+  expect(store.places("db1")).toEqual(["/b"]);
+});
+
+it("marks only the current record as applied", () => {
+  const { store, offer } = slowStore();
+  const [first, second] = [record(), record({ serial: 2 })];
+  for (const each of [first, second]) offer(each);
+  store.markApplied(first);
+  expect(store.get("db1")).toEqual(second);
+  store.markApplied(second);
+  expect(store.get("db1")?.applied).toBe(true);
+});
+
+describe("a discarded record", () => {
+  it("stays visible until it is removed, and takes its earlier firmware state with it", () => {
+    const { store, finish, changes } = slowStore([{ ...record({ firmware: [tpm()] }), earlierFirmware: [keys("a")] }]);
+    run(store.discard([]));
+    run(store.discard([store.get("db1") as StoredRecord]));
+    expect([store.guests, changes]).toEqual([["db1"], [["db1"]]]);
+    finish();
+    expect([store.guests, store.earlierFirmware("db1")]).toEqual([[], []]);
+  });
+
+  it.each(["before", "during"])("leaves a successor that arrived %s its removal", (when) => {
+    const { store, finish, offer, begin, changes } = slowStore([record()]);
+    const old = store.get("db1") as StoredRecord;
+    if (when === "before") offer(record({ serial: 2 }));
+    run(store.discard([old]));
+    if (when === "during") begin(record({ serial: 2 }));
+    finish();
+    expect([store.get("db1")?.serial, changes.at(-1)]).toEqual([2, when === "before" ? [] : record({ serial: 2 })]);
+  });
+});
+
+describe("a witness's copy", () => {
+  it("is completed with the previous firmware state if that has not changed", () => {
+    const { offer, store } = slowStore([record({ firmware: [keys("a")] })]);
+    offer(record({ serial: 2, firmware: [atWitness(keys("a", { ids: ["other host"] }))] }));
+    expect(store.get("db1")).toEqual(record({ serial: 2, firmware: [keys("a", { ids: ["other host"] })] }));
+    expect(store.earlierFirmware("db1")).toEqual([]);
+  });
+
+  it("does not displace firmware state that has changed since, until the new state arrives", () => {
+    const { offer, store, changes } = slowStore([record({ firmware: [keys("a")] })]);
+    for (const serial of [2, 3]) offer(record({ serial, firmware: [atWitness(keys(`${serial}`))] }));
+    expect(isComplete(store.get("db1") as StoredRecord)).toBe(false);
+    expect(changes.at(-1)).toMatchObject({ serial: 3, earlierFirmware: [keys("a")] });
+    expect(offer(record({ serial: 3, firmware: [atWitness(keys("3"))] }))).toBe(false);
+    expect(offer(record({ serial: 3, firmware: [keys("3")] }))).toBe(true);
+    expect([changes.at(-1), store.earlierFirmware("db1")]).toEqual([record({ serial: 3, firmware: [keys("3")] }), []]);
+  });
+
+  it("is completed by an older record with the same content, and otherwise keeps that as a last resort", () => {
+    const { offer, store } = slowStore([record({ serial: 5, firmware: [atWitness(keys("c"))] })]);
+    expect([2, 1].map((serial) => offer(record({ serial, firmware: [keys(`${serial}`)] })))).toEqual([true, false]);
+    expect(store.earlierFirmware("db1")).toEqual([keys("2")]);
+    expect(offer(record({ serial: 4, firmware: [keys("c")] }))).toBe(true);
+    expect(store.get("db1")).toEqual(record({ serial: 5, firmware: [keys("c")] }));
+  });
+
+  it("of a release without digests is completed only by the same version", () => {
+    const whole = (serial: number) => record({ serial, firmware: [tpm({ files: { permall: `${serial}` } })] });
+    const { offer, store } = slowStore([whole(1)]);
+    offer(record({ serial: 2, firmware: [tpm()] }));
+    expect(store.get("db1")?.firmware).toEqual([tpm()]);
+    offer(whole(2));
+    expect(store.get("db1")).toEqual(whole(2));
+  });
+
+  it.each([
+    ["another guest of that name", { uuid: "other", firmware: [atWitness(keys("a"))] }],
+    ["another path", { firmware: [atWitness(keys("a", { path: "/other" }))] }],
+    ["state that is now on shared storage", { firmware: [atWitness(keys("a", { shared: true }))] }],
+  ])("gets no files for %s", (_, change) => {
+    for (const before of [{ firmware: [keys("a")] }, { firmware: [tpm()], earlierFirmware: [keys("a")] }]) {
+      const { offer, store } = slowStore([{ ...record(), ...before }]);
+      offer(record({ serial: 2, ...change }));
+      expect([store.get("db1")?.firmware, store.earlierFirmware("db1")]).toEqual([change.firmware, []]);
+    }
+  });
+});
