@@ -182,6 +182,12 @@ export const productionRules = Object.freeze({
 
   /** A claim keeps the state version that it finds in the register. */
   inheritedVersion: (found: StateVersion | undefined): StateVersion | undefined => found,
+  /**
+   * A claim's epoch exceeds that of every known record, even if the registers were lost. Otherwise successive owners
+   * would record under one epoch, and a fenced owner's record could outrank its successor's.
+   */
+  epochToExceed: (current: number, records: readonly (StateVersion | undefined)[]): number =>
+    Math.max(current, ...records.map((version) => version?.epoch ?? 0)),
   /** A release writes the owner's newest version, which may not have reached the register yet. */
   releasedVersion: (own: StateVersion | undefined, found: StateVersion | undefined): StateVersion | undefined =>
     own ?? found,

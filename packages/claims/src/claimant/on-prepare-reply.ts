@@ -130,7 +130,7 @@ function decideClaim(
   proposal.value = {
     owner: self,
     inc: holder.identity.inc,
-    epoch: rules.nextEpoch(current?.epoch ?? 0),
+    epoch: rules.nextEpoch(rules.epochToExceed(current?.epoch ?? 0, [heldRecord, stateVersionOf(current?.runId)])),
     runId: withStateVersion(
       withUnfenced(isTicketConfirmed ? ticket : claimant.newRunId(), unfenced),
       rules.inheritedVersion(stateVersionOf(current?.runId)),
