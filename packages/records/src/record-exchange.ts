@@ -180,6 +180,7 @@ export class RecordExchange {
       if (yield* ports.records.offer({ ...record, applied: false })) ports.recordChanged(guest);
     } catch (error) {
       logProblem(reasonOf(error));
+      ports.recordChanged(guest);
     }
   }
 }

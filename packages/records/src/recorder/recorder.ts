@@ -21,7 +21,7 @@ export interface RecorderPorts extends BasePorts, DescribePorts, ReplicaSources 
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
   /** All guests for which `isHosted` holds. */
-  hostedGuests(): readonly GuestId[];
+  promisedGuests(): readonly GuestId[];
   /** Whether policy allows the guest to start from other data than it last wrote. */
   isDisposable(guest: GuestId): boolean;
   /** Whether policy names the guest without defining it. */
@@ -130,7 +130,7 @@ export class Recorder {
    */
   beforePoll(active: readonly PolledGuest[]): void {
     // The guests that stopped while no agent ran are unknown.
-    if (!this.#hasPolled) for (const guest of this.#ports.hostedGuests()) this.#active.set(guest, false);
+    if (!this.#hasPolled) for (const guest of this.#ports.promisedGuests()) this.#active.set(guest, false);
     this.#hasPolled = true;
     const names = new Set(active.map(({ guest }) => guest));
     for (const [guest, hasRun] of this.#active) {

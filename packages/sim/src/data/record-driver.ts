@@ -121,7 +121,7 @@ export class RecordDriver {
     const { recorder, diskKeeper } = this.machines;
     const found = observed.filter(({ guest, state }) => state !== "off" && this.#ports.data.has(guest));
     const active = new Set(found.map(({ guest }) => guest));
-    yield* recorder.recordStopped(found.map(({ guest, state }) => ({ guest, isPaused: state === "paused" })));
+    recorder.beforePoll(found.map(({ guest, state }) => ({ guest, isPaused: state === "paused" })));
     yield* diskKeeper.onPolled(active, beganMs);
     this.#known.active = active;
     deliver();

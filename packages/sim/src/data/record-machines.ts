@@ -151,6 +151,7 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     appliedPolicy: () => undefined,
     setAppliedPolicy: () => {},
     ownAddresses: () => [],
+    digest: (text: string) => text,
   };
 }
 

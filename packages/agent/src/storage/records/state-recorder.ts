@@ -45,7 +45,7 @@ export class StateRecorder implements Service {
       handle: (event) => protocol.handle(event),
       log: (entry) => eventLog.write(entry),
       isHosted: (guest) => policy.promises.has(guest) && !policy.isManaged(guest),
-      hostedGuests: () => [...policy.promises.keys()].filter((guest) => !policy.isManaged(guest)),
+      promisedGuests: () => [...policy.promises.keys()].filter((guest) => !policy.isManaged(guest)),
       isDisposable: (guest) => {
         const promise = policy.promises.get(guest);
         return promise !== undefined && guestRule(promise, dependencies.agent).rule.data === "disposable";

@@ -1,0 +1,186 @@
+import type { GuestView } from "@berth/claims";
+import { describe, expect, it } from "vitest";
+import type { LogEntry } from "../src/ports.ts";
+import { RecordExchange, type RecordNotice } from "../src/record-exchange.ts";
+import { RecordStore } from "../src/record-store.ts";
+import type { StoredRecord } from "../src/state-record.ts";
+import { immediately } from "../src/task.ts";
+import { record, tpm, uuid } from "./start/fixtures.ts";
+import { virtualTime } from "./start/virtual-time.ts";
+
+/** The peers are the owner h1, a witness, and a host on a release without state records. */
+function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
+  const time = virtualTime();
+  const world = {
+    peers: ["h1", "witness", "old"].filter((host) => host !== self),
+    promised: ["db1"],
+    needsDefinition: true,
+    isDiskFull: false,
+    view: { owned: false, claim: { owner: "h1", epoch: 4 } },
+  };
+  const [sent, logged, changed] = [[] as [string, RecordNotice][], [] as LogEntry[], [] as string[]];
+  const write = () =>
+    immediately(() => {
+      if (world.isDiskFull) throw new Error("no space");
+    });
+  const records = new RecordStore({ write, remove: write }, stored);
+  const exchange = new RecordExchange({
+    ...time.timers,
+    self,
+    records,
+    guest: () => world.view as GuestView,
+    log: (entry) => logged.push(entry),
+    isHypervisor: (host) => host !== "witness",
+    reachablePeers: () => world.peers,
+    send: (to, notice) => (to !== "old" || notice.kind.startsWith("definition")) && sent.push([to, notice]) > 0,
+    random: () => 0.99,
+    promisedGuests: () => world.promised,
+    isPromised: (guest) => world.promised.includes(guest),
+    needsDefinition: () => world.needsDefinition,
+    claimedGuests: () => ["claimed", "claimed"],
+    recordChanged: (guest) => changed.push(guest),
+  });
+  return { ...time, world, exchange, records, sent, logged, changed };
+}
+
+const noticeOf = ({ applied: _, ...rest }: StoredRecord): RecordNotice => ({ kind: "state-record", record: rest });
+const whole = record({ firmware: [tpm({ files: { permall: "secret" } })] });
+const version = { epoch: 1, serial: 1, host: "h1" };
+const definition = { kind: "definition", guest: "db1", uuid, epoch: 1, xml: whole.xml } as const;
+
+it.each([true, false])("sends each peer what it may have and understands (policy lacks the XML: %s)", (lacks) => {
+  const { exchange, sent, world } = exchangeOn("h2");
+  world.needsDefinition = lacks;
+  exchange.publish(whole);
+  expect(sent).toEqual([
+    ["h1", noticeOf(whole)],
+    ["witness", noticeOf(record({ firmware: [tpm()] }))],
+    ...(lacks ? [["old", definition]] : []),
+  ]);
+});
+
+describe("a request", () => {
+  it.each([
+    ["nothing", "h2", [], {}],
+    ["a complete record", "h2", [whole], { held: version }],
+    ["a witness's copy", "h2", [record({ firmware: [tpm()] })], {}],
+    ["its own copy as a witness", "witness", [record({ firmware: [tpm()] })], { held: version }],
+  ])("from a host with %s names what it need not be sent", (_, self, stored, held) => {
+    const { exchange, sent } = exchangeOn(self, stored);
+    exchange.request(["db1"]);
+    expect(sent[0]).toEqual(["h1", { kind: "state-want", guests: [{ guest: "db1", ...held }] }]);
+  });
+
+  it.each([true, false])("asks an older release only for definitions that policy lacks (%s)", (lacks) => {
+    const { exchange, sent, world } = exchangeOn("h2");
+    world.needsDefinition = lacks;
+    exchange.request();
+    expect(sent.slice(2)).toEqual(lacks ? [["old", { kind: "definition-want", guests: ["db1"] }]] : []);
+  });
+
+  it("of a witness covers the claimed guests, since it has no policy", () => {
+    const { exchange, sent } = exchangeOn("witness");
+    exchange.onPeerUp("h1");
+    expect(sent).toEqual([["h1", { kind: "state-want", guests: [{ guest: "claimed" }] }]]);
+  });
+
+  it("is split so that each part fits into a notice", () => {
+    const { exchange, sent, world } = exchangeOn("h2");
+    world.promised = Array.from({ length: 1_000 }, (_, index) => `g${index}`);
+    exchange.onPeerUp("h1");
+    expect(sent.map(([, notice]) => "guests" in notice && notice.guests.length)).toEqual([500, 500]);
+  });
+
+  it.each([
+    [["h1", "witness"], false, ["h1"]],
+    [["h3", "witness"], false, ["witness"]],
+    [[], false, []],
+    [["h1"], true, []],
+  ])("is repeated to the owner, or else to any of %j, unless this host is the owner (%s)", (peers, owned, asked) => {
+    const { exchange, sent, world } = exchangeOn("h2");
+    Object.assign(world, { peers, view: { ...world.view, owned } });
+    exchange.tick();
+    expect(sent.map(([to]) => to)).toEqual(asked);
+  });
+
+  it("is answered only with a newer record", () => {
+    const { exchange, sent } = exchangeOn("h2", [whole]);
+    exchange.onNotice("h1", { kind: "state-want", guests: [{ guest: "db1", held: version }, { guest: "other" }] });
+    expect(sent).toEqual([]);
+    exchange.onNotice("h1", { kind: "state-want", guests: [{ guest: "db1", held: { ...version, serial: 0 } }] });
+    exchange.onNotice("h1", { kind: "state-want", guests: [{ guest: "db1" }] });
+    exchange.onNotice("old", { kind: "definition-want", guests: ["db1"] });
+    expect(sent.map(([, notice]) => notice)).toEqual([noticeOf(whole), noticeOf(whole), definition]);
+  });
+
+  it("for many records is answered in portions that do not overflow the send queue", () => {
+    const large = [1, 2, 3, 4, 5].map((index) => record({ guest: `g${index}`, xml: "x".repeat(150_000) }));
+    const { exchange, sent, advance } = exchangeOn("h2", large);
+    const want = (...guests: string[]) =>
+      exchange.onNotice("h1", { kind: "state-want", guests: guests.map((guest) => ({ guest })) });
+    want("g1", "g2", "g3", "g4");
+    want("g1", "g4", "g5");
+    const counts = [0, 100, 100, 100].map((ms) => {
+      advance(ms);
+      return sent.length;
+    });
+    expect(counts).toEqual([2, 4, 6, 6]);
+  });
+});
+
+describe("a received record", () => {
+  it("is stored as not applied, and reported once", () => {
+    const { exchange, records, changed } = exchangeOn("h2");
+    for (const from of ["h1", "h3"]) exchange.onNotice(from, noticeOf(whole));
+    expect([records.get("db1"), changed]).toEqual([whole, ["db1"]]);
+  });
+
+  it.each([
+    ["h2", undefined],
+    ["witness", record({ guest: "other" })],
+  ])("of a guest that is not promised is kept only by a witness (%s)", (self, kept) => {
+    const { exchange, records } = exchangeOn(self);
+    exchange.onNotice("h1", noticeOf(record({ guest: "other" })));
+    expect(records.get("other")).toEqual(kept);
+  });
+
+  it.each([
+    record({ guest: "other" }).xml,
+    whole.xml.replace("6ba7", "0000"),
+    whole.xml.replaceAll("domain", "network"),
+    "<domain/>",
+    "<domain>",
+  ])("is rejected if its XML is %s", (xml) => {
+    const { exchange, records, logged } = exchangeOn("h2");
+    exchange.onNotice("h1", noticeOf(record({ xml })));
+    expect([records.get("db1"), logged]).toMatchObject([undefined, [{ guest: "db1", level: "warning" }]]);
+  });
+
+  it("that cannot be written is reported, and takes effect all the same", () => {
+    const { exchange, world, logged, changed } = exchangeOn("h2");
+    world.isDiskFull = true;
+    exchange.onNotice("h1", noticeOf(whole));
+    expect([logged, changed]).toMatchObject([[{ text: "no space" }], ["db1"]]);
+  });
+});
+
+it.each([
+  ["a later epoch", "old", { epoch: 5 }, { epoch: 5, serial: 3, host: "old" }],
+  ["a change by the owner", "h1", { epoch: 4 }, { epoch: 4, serial: 4, host: "h1" }],
+  ["a change by another host", "old", { epoch: 4 }, undefined],
+  ["no change", "h1", { epoch: 4, xml: whole.xml }, undefined],
+  ["an earlier epoch", "h1", { epoch: 3 }, undefined],
+])("an older release's definition with %s", (_, from, change, expected) => {
+  const held = record({ epoch: 4, serial: 3, host: "h0" });
+  const { exchange, records } = exchangeOn("h2", [held]);
+  const notice = { ...definition, xml: `${whole.xml}\n`, ...change };
+  exchange.onNotice(from, notice);
+  expect(records.get("db1")).toEqual(expected ? record({ ...expected, xml: notice.xml }) : held);
+});
+
+it("ignores an older release's definition of a guest that policy defines", () => {
+  const { exchange, records, world } = exchangeOn("h2");
+  world.needsDefinition = false;
+  exchange.onNotice("old", definition);
+  expect(records.guests).toEqual([]);
+});

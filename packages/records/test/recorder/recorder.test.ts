@@ -1,0 +1,424 @@
+import type { GuestView, RecordedReplicas } from "@berth/claims";
+import { describe, expect, it } from "vitest";
+import type { StoredRecord } from "../../src/state-record.ts";
+import { immediately, run } from "../../src/task.ts";
+import { record } from "../start/fixtures.ts";
+import { domainXml, recordingHost } from "./recording-host.ts";
+
+function running() {
+  const host = recordingHost();
+  host.poll("running");
+  host.seen.steps.length = 0;
+  return host;
+}
+
+/** The host after a restart of its agent. */
+function restarted(change: Partial<StoredRecord> = {}) {
+  const before = running();
+  const host = recordingHost([{ ...(before.records.get("db1") as StoredRecord), ...change }]);
+  host.world.view = before.world.view;
+  return host;
+}
+
+describe("a start", () => {
+  it("is written, sent and announced, in that order, before the guest may resume", () => {
+    const { start, seen } = recordingHost();
+    start();
+    expect(seen.steps).toEqual(["held", "written", "published", "changed", "announced", "free"]);
+    expect(seen.recorded).toEqual([
+      { kind: "recorded", guest: "db1", version: { epoch: 4, serial: 1, host: "h1" }, blocksResume: true },
+    ]);
+  });
+
+  it.each<[string, boolean, (host: ReturnType<typeof restarted>) => unknown]>([
+    ["on the same data", false, () => {}],
+    ["with another definition", false, ({ world }) => Object.assign(world, { inactive: `${domainXml()}\n` })],
+    ["on another disk", true, ({ world }) => Object.assign(world.disk, { ids: ["other"] })],
+    ["whose version the claim lacks", true, ({ world }) => Object.assign(world.view, { record: undefined })],
+    ["without data", false, ({ world }) => Object.assign(world, { hasMemory: false, needsDefinition: true })],
+  ])("%s waits for a majority: %s", (_, blocksResume, arrange) => {
+    const host = restarted();
+    arrange(host);
+    host.start();
+    expect(host.seen.recorded).toMatchObject([{ blocksResume }]);
+  });
+
+  it("after another host's record continues its numbering, and waits for a majority", () => {
+    const { start, seen, records } = restarted({ host: "h2", epoch: 6, applied: false });
+    start();
+    expect(seen.recorded).toMatchObject([{ version: { epoch: 6, serial: 2, host: "h1" }, blocksResume: true }]);
+    expect(records.get("db1")?.applied).toBe(true);
+  });
+
+  it("that cannot be recorded keeps the guest paused, says why, and is tried again at each poll", () => {
+    const { start, poll, seen, world } = recordingHost();
+    world.failing.add("libvirt");
+    start();
+    poll();
+    expect([seen.awaits, seen.logged.length]).toEqual(["the state of db1 could not be recorded: libvirt fails", 1]);
+    world.failing.clear();
+    poll();
+    expect([seen.awaits, seen.published.length]).toEqual([undefined, 1]);
+    seen.steps.length = 0;
+    poll();
+    expect(seen.steps).toEqual([]);
+  });
+
+  it.each([{ isDisposable: true }, { hasMemory: false, needsDefinition: true }])(
+    "that cannot be recorded goes on if no data is at risk (%j)",
+    (change) => {
+      const { start, seen, world } = recordingHost();
+      Object.assign(world, change);
+      world.failing.add("libvirt");
+      start();
+      expect(seen.steps).toEqual(["held", "free"]);
+    },
+  );
+
+  it.each([
+    ["running", true],
+    ["off", true],
+    ["paused", false],
+    ["off", false],
+  ] as const)("that cannot be recorded holds nothing back once the guest is %s (promised: %s)", (state, isHosted) => {
+    const { start, poll, seen, world } = recordingHost();
+    world.failing.add("libvirt");
+    start();
+    world.isHosted = isHosted;
+    poll(state);
+    expect(seen.awaits).toBeUndefined();
+  });
+
+  it("that a previous agent run left unrecorded is recorded once, before the protocol sees the guest", () => {
+    const { poll, seen, world, advance } = recordingHost();
+    Object.assign(world, { writeMs: 1_000, view: { ...world.view, phase: "starting", needsRecord: true } });
+    poll("paused");
+    poll("paused");
+    expect(seen.steps).toEqual(["held"]);
+    advance(1_000);
+    expect([seen.awaits, seen.recorded[0]]).toMatchObject([undefined, { blocksResume: true }]);
+  });
+
+  it("is not mistaken for a stop by a poll that began before it", () => {
+    const { start, recorder, seen, world, advance } = restarted();
+    Object.assign(world, { writeMs: 1_000, variables: "second" });
+    start();
+    recorder.beforePoll([]);
+    world.failing.add("libvirt");
+    recorder.beforePoll([{ guest: "db1", isPaused: true }]);
+    advance(5_000);
+    expect(seen.steps).not.toContain("free");
+  });
+
+  it("does not keep a guest paused that already ran here unrecorded", () => {
+    const { poll, seen, world } = recordingHost();
+    world.failing.add("libvirt");
+    world.view = { ...world.view, needsRecord: true };
+    poll("running");
+    poll("paused");
+    expect(seen.steps).toEqual(["held", "free"]);
+  });
+});
+
+describe("a stop", () => {
+  it("holds the release back until the last firmware state is announced, however slow the disk", () => {
+    const { poll, seen, world, advance, variables } = running();
+    Object.assign(world, { writeMs: 60_000, variables: "last" });
+    poll("off");
+    advance(59_000);
+    expect(seen.steps).toEqual(["held"]);
+    advance(1_000);
+    poll("off");
+    expect(seen.steps).toEqual(["held", "written", "published", "changed", "announced", "free"]);
+    expect([variables(), seen.watches.size]).toEqual(["last", 0]);
+  });
+
+  it("while no agent ran is recorded at the first poll", () => {
+    const { poll, world, variables, seen } = restarted();
+    world.variables = "last";
+    poll("off");
+    expect([variables(), seen.inspections, seen.steps.at(0), seen.steps.at(-1)]).toEqual(["last", 0, "held", "free"]);
+  });
+
+  it("is recorded although libvirt has stopped responding", () => {
+    const { poll, world, variables } = running();
+    Object.assign(world, { variables: "last" }).failing.add("libvirt");
+    poll("off");
+    expect(variables()).toBe("last");
+  });
+
+  it("is recorded if the guest ran here too briefly for a record of its own", () => {
+    const { recorder, poll, world, records, seen } = restarted({ host: "h2", epoch: 3, applied: false });
+    recorder.beforePoll([{ guest: "db1", isPaused: false }]);
+    recorder.request("db1");
+    world.variables = "last";
+    poll("off");
+    expect(records.get("db1")).toMatchObject({ host: "h1", firmware: [{ files: { variables: "last" } }] });
+    expect([seen.inspections, seen.watches.size]).toEqual([1, 0]);
+  });
+
+  it.each([{ host: "h2" }, { applied: false }, { serial: 0 }])(
+    "records nothing from a hypervisor that may be behind (%j)",
+    (change) => {
+      const { poll, seen, world } = restarted(change);
+      world.variables = "outdated";
+      poll("off");
+      expect(seen.steps).toEqual(["held", "free"]);
+    },
+  );
+
+  it("keeps firmware state that libvirt has removed after a migration", () => {
+    const { poll, world, variables, seen } = running();
+    world.variables = undefined;
+    poll("off");
+    expect([variables(), seen.steps]).toEqual(["first", ["held", "announced", "free"]]);
+  });
+});
+
+describe("a running guest", () => {
+  it("is recorded once for a burst of changes, and not inspected while nothing changes", () => {
+    const { recorder, change, world, seen, records, poll } = running();
+    const before = seen.inspections;
+    change();
+    poll();
+    recorder.tick();
+    change();
+    expect([seen.inspections, seen.steps]).toEqual([before, []]);
+    world.inactive = domainXml({ more: "<serial>1</serial>" });
+    for (let count = 0; count < 20; count += 1) recorder.request("db1");
+    change();
+    expect([records.get("db1")?.xml, seen.published.length]).toEqual([world.inactive, 2]);
+  });
+
+  it("is recorded after any number of earlier changes", () => {
+    const { change, world, records } = running();
+    for (let count = 0; count < 20; count += 1) {
+      world.inactive = domainXml({ more: `<serial>${count}</serial>` });
+      change();
+    }
+    expect(records.get("db1")?.serial).toBe(21);
+  });
+
+  it("has its local firmware state watched", () => {
+    const { seen, world, settle, variables, recorder } = running();
+    world.variables = "second";
+    for (const changed of seen.watches.keys()) changed();
+    settle();
+    expect([variables(), [...seen.watches.values()]]).toEqual(["second", [["/nvram/db1"]]]);
+    recorder.stop();
+    expect(seen.watches.size).toBe(0);
+  });
+
+  it("loses no firmware change between the first read and the watch", () => {
+    const { start, settle, world, variables } = recordingHost();
+    start();
+    Object.assign(world, { variables: "second", view: { ...world.view, phase: "running" } });
+    settle();
+    expect(variables()).toBe("second");
+  });
+
+  it("has no watch on shared storage, where it could hang", () => {
+    const { poll, seen, world } = recordingHost();
+    world.isFirmwareShared = true;
+    poll();
+    expect([...seen.watches.values()].flat()).toEqual([]);
+  });
+
+  it("is read again at each tick while its firmware state cannot be watched", () => {
+    const { poll, change, recorder, world, variables, seen } = recordingHost();
+    world.failing.add("watch");
+    poll();
+    world.variables = "second";
+    recorder.tick();
+    change();
+    expect([variables(), seen.logged.length]).toEqual(["second", 1]);
+  });
+
+  it("is announced even if its record cannot be written, so that no host starts it from an older one", () => {
+    const { poll, seen, world } = recordingHost();
+    world.failing.add("write");
+    poll();
+    expect(seen.steps.slice(0, 3)).toEqual(["published", "changed", "announced"]);
+    expect(seen.logged).toMatchObject([{ text: "the state of db1 could not be recorded: write fails" }]);
+  });
+
+  it("is recorded above a version that its claim names but this host has lost", () => {
+    const { poll, records } = restarted({ serial: 0 });
+    poll();
+    expect(records.get("db1")?.serial).toBe(2);
+  });
+
+  it("has a failure logged once, and again only after it has left and returned", () => {
+    const { change, recorder, world, seen } = recordingHost();
+    world.failing.add("libvirt");
+    for (const owned of [true, true, false, true]) {
+      world.view = { ...world.view, owned };
+      recorder.tick();
+      change();
+    }
+    expect(seen.logged).toHaveLength(2);
+  });
+
+  it("has a definition reported that cannot be parsed", () => {
+    const { change, world, seen } = running();
+    world.inactive = "<domain";
+    change();
+    expect(seen.logged).toMatchObject([{ text: expect.stringContaining("its definition cannot be parsed") }]);
+  });
+});
+
+describe("nothing is recorded", () => {
+  it.each<[string, Partial<GuestView>, object]>([
+    ["of another host's guest", { owned: false }, {}],
+    ["of a guest that is not promised", {}, { isHosted: false }],
+    ["of a guest without data that policy defines", {}, { hasMemory: false }],
+    ["of a transient domain", {}, { inactive: undefined }],
+    ["of a copy that may be stale", { phase: "starting" }, {}],
+    ["of a guest that is off", {}, { state: "off" }],
+  ])("%s", (_, view, change) => {
+    const host = recordingHost();
+    Object.assign(host.world, change, { view: { ...host.world.view, ...view } });
+    host.change();
+    expect(host.seen.steps).toEqual([]);
+  });
+
+  it("over the record of a later owner", () => {
+    const { poll, seen } = recordingHost([record({ host: "h2", epoch: 5 })]);
+    poll();
+    expect(seen.steps).toEqual([]);
+  });
+
+  it("under the epoch of a successor", () => {
+    const { poll, seen, world } = recordingHost();
+    world.view = { ...world.view, claim: { owner: "h2", epoch: 7, inc: 1, runId: "" } };
+    poll();
+    expect(seen.published[0]?.epoch).toBe(0);
+  });
+
+  it("after the agent has begun to stop", () => {
+    const { recorder, change, start, seen } = recordingHost();
+    recorder.request("db1");
+    recorder.stop();
+    change();
+    start();
+    expect([seen.published, seen.watches.size]).toEqual([[], 0]);
+  });
+});
+
+describe("the content", () => {
+  it("names the disks, and the firmware state with its digest", () => {
+    expect(running().records.get("db1")).toEqual({
+      ...record({ epoch: 4, xml: domainXml(), applied: true }),
+      disks: [
+        {
+          target: "vda",
+          source: { type: "file", place: "/vm/db", servers: [] },
+          backing: [],
+          shared: true,
+          ids: ["disk"],
+          inode: "7",
+        },
+      ],
+      firmware: [
+        {
+          kind: "nvram",
+          path: "/nvram/db1",
+          isDirectory: false,
+          shared: false,
+          ids: ["nvram", "content 21"],
+          files: { variables: "first" },
+        },
+      ],
+    });
+  });
+
+  it("puts the definition on an overlay that only the running guest knows", () => {
+    const { change, world, records } = running();
+    world.active = domainXml({
+      disk: "/vm/top",
+      more: '<backingStore type="file"><source file="/vm/db"/></backingStore>',
+    });
+    change();
+    expect(records.get("db1")).toMatchObject({
+      xml: expect.stringContaining("/vm/top"),
+      disks: [{ backing: ["/vm/db"] }],
+    });
+  });
+
+  it.each([
+    [domainXml(), { stated: "policy" }],
+    ["earlier", { stated: "policy", applied: "earlier" }],
+  ])("has the policy in force, and what it produced only if that has changed", (applied, policy) => {
+    const { poll, world, records } = recordingHost();
+    world.applied = { stated: "policy", applied };
+    poll();
+    expect(records.get("db1")?.policy).toEqual(policy);
+  });
+
+  it("has the owner's addresses if a disk is on the network", () => {
+    const { poll, world, records } = recordingHost();
+    world.active = domainXml().replace('"file"', '"network"').replace('file="/vm/db"', 'protocol="rbd" name="p/db"');
+    poll();
+    expect(records.get("db1")?.addresses).toEqual(["192.0.2.1"]);
+  });
+
+  it.each([
+    [{ is: "denied" }, true, ["other"]],
+    [{ is: "missing" }, true, ["disk"]],
+    [{ is: "unknown", why: "" }, true, ["disk"]],
+    [{ is: "missing" }, false, []],
+  ] as const)("of a disk that is %j keeps this host's own fingerprint (%s)", (status, applied, ids) => {
+    const { start, world, records } = restarted({ applied });
+    world.disk = { status, shared: true, ids: ["other"] };
+    start();
+    expect(records.get("db1")?.disks[0]?.ids).toEqual(ids);
+  });
+
+  it("is completed at a tick after the storage has responded", () => {
+    const { poll, change, recorder, world, records, seen } = recordingHost();
+    const { disk } = world;
+    world.disk = { status: { is: "unknown", why: "" }, shared: true, ids: [] };
+    poll();
+    world.disk = disk;
+    const inspections = [1, 2].map(() => {
+      recorder.tick();
+      change();
+      return seen.inspections;
+    });
+    expect([records.get("db1")?.disks[0]?.ids, inspections[1]]).toEqual([["disk"], inspections[0]]);
+  });
+});
+
+describe("a change of replicas", () => {
+  const amend = ({ recorder }: ReturnType<typeof recordingHost>, mark: Partial<RecordedReplicas>) =>
+    run(recorder.amendReplicas("db1", () => immediately(() => [{ resource: "r0", config: 1, ...mark }])));
+
+  it("is recorded, announced and logged, and survives the next recording", () => {
+    const host = running();
+    amend(host, { only: "h1" });
+    expect(host.seen.steps).toEqual(["written", "published", "changed", "announced"]);
+    host.world.variables = "second";
+    host.change();
+    expect(host.seen.recorded.slice(-2)).toMatchObject(Array(2).fill({ hasSoleReplica: true, blocksResume: false }));
+    expect(host.records.get("db1")).toMatchObject({ serial: 3, replicas: [{ only: "h1" }] });
+    for (const mark of [{ only: "h1" }, { stale: "h2" }, {}]) amend(host, mark);
+    expect(host.seen.logged.map(({ level, text }) => `${level}: ${text}`)).toEqual([
+      "warning: db1: only the replica on h1 is current (r0)",
+      "warning: db1: the replica on h2 has failed (r0)",
+      "info: db1: both replicas are current again (r0)",
+    ]);
+  });
+
+  it("before a start keeps the recorded definition, which may be newer than this host's", () => {
+    const host = recordingHost([record({ host: "h2" })]);
+    amend(host, { only: "h1" });
+    expect(host.records.get("db1")).toMatchObject({ xml: record().xml, applied: false, host: "h1", epoch: 4 });
+  });
+
+  it.each([domainXml(), undefined])("before the first start needs this host's definition", (inactive) => {
+    const host = recordingHost();
+    host.world.inactive = inactive;
+    amend(host, {});
+    expect([host.records.get("db1")?.xml, host.seen.logged]).toEqual([inactive, []]);
+  });
+});

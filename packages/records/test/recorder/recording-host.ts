@@ -1,0 +1,123 @@
+import type { Configuration, GuestView, HostEvent } from "@berth/claims";
+import type { FoundDisk } from "../../src/disks.ts";
+import type { LogEntry } from "../../src/ports.ts";
+import { RecordStore } from "../../src/record-store.ts";
+import { Recorder } from "../../src/recorder/recorder.ts";
+import type { StateRecord, StoredRecord } from "../../src/state-record.ts";
+import { immediately, run, sleep, type Task } from "../../src/task.ts";
+import { uuid } from "../start/fixtures.ts";
+import { virtualTime } from "../start/virtual-time.ts";
+
+export function domainXml({ disk = "/vm/db", more = "", nvram = "<nvram>/nvram/db1</nvram>" } = {}): string {
+  const devices = `<disk type="file" device="disk"><source file="${disk}"/>${more}<target dev="vda"/></disk>`;
+  return `<domain type="kvm"><name>db1</name><uuid>${uuid}</uuid><os>${nvram}</os><devices>${devices}</devices></domain>`;
+}
+
+/** h1 owns db1 under epoch 4. Like the protocol, it takes each announced version into its claim. */
+export function recordingHost(stored: readonly StoredRecord[] = []) {
+  const time = virtualTime();
+  const world = {
+    view: { owned: true, phase: "running", claim: { owner: "h1", epoch: 4 } } as Partial<GuestView>,
+    state: "running" as "running" | "paused" | "off",
+    inactive: domainXml() as string | undefined,
+    active: domainXml(),
+    variables: "first" as string | undefined,
+    isFirmwareShared: false,
+    disk: { status: { is: "present" }, shared: true, ids: ["disk"], inode: "7" } as FoundDisk,
+    applied: undefined as { stated: string; applied: string } | undefined,
+    isHosted: true,
+    hasMemory: true,
+    needsDefinition: false,
+    isDisposable: false,
+    failing: new Set<"libvirt" | "write" | "watch">(),
+    writeMs: 0,
+  };
+  const seen = {
+    steps: [] as string[],
+    recorded: [] as Extract<HostEvent, { kind: "recorded" }>[],
+    published: [] as StateRecord[],
+    logged: [] as LogEntry[],
+    awaits: undefined as string | undefined,
+    inspections: 0,
+    watches: new Map<() => void, readonly string[]>(),
+  };
+  const failIf = (part: "libvirt" | "write" | "watch") => {
+    if (world.failing.has(part)) throw new Error(`${part} fails`);
+  };
+  function* write(): Task {
+    if (world.writeMs > 0) yield* sleep(time.timers, world.writeMs);
+    failIf("write");
+    seen.steps.push("written");
+  }
+  const records = new RecordStore({ write, remove: write }, stored);
+  const recorder = new Recorder({
+    ...time.timers,
+    self: "h1",
+    records,
+    guest: () => world.view as GuestView,
+    standing: () => ({ config: { number: 1 } as Configuration, leaseRemainingMs: 1_000 }),
+    handle(event) {
+      if (event.kind === "recording") seen.awaits = event.awaits;
+      if (event.kind === "recorded") {
+        seen.recorded.push(event);
+        world.view = { ...world.view, record: { version: event.version, isPending: false } };
+      }
+      seen.steps.push(event.kind === "recorded" ? "announced" : seen.awaits === undefined ? "free" : "held");
+    },
+    log: (entry) => seen.logged.push(entry),
+    isHosted: () => world.isHosted,
+    promisedGuests: () => ["db1"],
+    isDisposable: () => world.isDisposable,
+    needsDefinition: () => world.needsDefinition,
+    hasMemory: () => world.hasMemory,
+    isActive: () => world.state !== "off",
+    definition: (_, which) =>
+      immediately(() => {
+        failIf("libvirt");
+        return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
+      }),
+    appliedPolicy: () => world.applied,
+    digest: (text) => `${text.length}`,
+    ownAddresses: () => ["192.0.2.1"],
+    inspectDisks: (sources) =>
+      immediately(() => {
+        seen.inspections += 1;
+        return sources.map(() => world.disk);
+      }),
+    readFirmware: (locations) =>
+      immediately(() => {
+        const { variables, isFirmwareShared: shared } = world;
+        if (variables === undefined) return [];
+        return locations.map((at) => ({ ...at, shared, ids: ["nvram"], ...(!shared && { files: { variables } }) }));
+      }),
+    watch(paths, changed) {
+      failIf("watch");
+      seen.watches.set(changed, paths);
+      return () => void seen.watches.delete(changed);
+    },
+    publish(record) {
+      seen.steps.push("published");
+      seen.published.push(record);
+    },
+    recordChanged: () => seen.steps.push("changed"),
+  });
+  const settle = () => time.advance(100);
+  const poll = (state = world.state) => {
+    const active = state === "off" ? [] : [{ guest: "db1", isPaused: state === "paused" }];
+    world.state = state;
+    recorder.beforePoll(active);
+    recorder.onPolled(active.map(({ guest }) => guest));
+    settle();
+  };
+  const start = () => {
+    world.state = "paused";
+    world.view = { ...world.view, phase: "starting" };
+    run(recorder.recordStart("db1"));
+  };
+  const change = () => {
+    recorder.request("db1");
+    settle();
+  };
+  const variables = () => records.get("db1")?.firmware[0]?.files?.variables;
+  return { ...time, world, seen, records, recorder, settle, poll, start, change, variables };
+}
