@@ -17,7 +17,7 @@ export {
   type StopOrder,
   stopCommandMs,
 } from "./hold/hold-messages.ts";
-export { withoutStop } from "./hold/stop-field.ts";
+export { stopOf, withoutStop } from "./hold/stop-field.ts";
 export type * from "./host.ts";
 export { fenceRefusal } from "./lease-extender/fence-refusal.ts";
 export * from "./lease-extender/types.ts";

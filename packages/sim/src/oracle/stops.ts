@@ -4,6 +4,7 @@
  * A stop is certain from its confirmation until another command may have replaced it, and possible from its request
  * until it is known to be over. In between, as after a command without a confirmation, either outcome is correct.
  */
+import { stopOf } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
 import type { ChosenClaim } from "./claims.ts";
@@ -68,6 +69,9 @@ export class StopOracle {
 
   chosen(guest: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
     if (now.value.owner === null || now.value.epoch === before?.value.epoch) return;
+    // A claim that has inherited a stop begins no run.
+    const inherited = stopOf(guest, now.value.runId);
+    if (inherited !== undefined && inherited.remainingMs !== 0) return;
     const { nowMs } = this.#fleet.queue;
     for (const request of this.#of(guest))
       if (!request.isConfirmed && request.answeredMs < nowMs)
