@@ -47,7 +47,8 @@ export class CollectionOracle {
     this.#erased.set(`${voter}\n${guest}`, acceptedBallot);
     const before = this.#deps.claims.owner(guest);
     if (before === undefined || compareBallots(before.ballot, acceptedBallot) >= 0) return;
-    const why = this.#stillNeeded(guest, before.value);
+    // A stop or start of a guest that was never claimed writes an empty value too, and erases nothing.
+    const why = isTombstone(before.value) ? undefined : this.#stillNeeded(guest, before.value);
     if (why !== undefined) this.#deps.report("COLLECTED_EARLY", `${voter} erases ${guest}, although ${why}`);
   }
 
