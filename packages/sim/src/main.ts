@@ -25,8 +25,8 @@ const usage = `usage: npm run sim -- [options]
   --data                         add snapshots, disk moves, firmware writes, stale copies and missing prerequisites
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
+  --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
   --mixed                        let each seed choose which of the options above apply
-  --commands                     add stops, starts and cordons, and sometimes hundreds of stops or holds
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end

@@ -1,4 +1,4 @@
-/** Stops, starts, cordons and holds. They are drawn in sequences, because single commands rarely interact. */
+/** Stops, starts, cordons, holds and mistaken fences, drawn in sequences because single commands rarely interact. */
 import type { HoldSubject } from "@berth/claims";
 import { Prng } from "../time/prng.ts";
 import { type FleetSpec, idleGuests, nodeName } from "../world/fleet-spec.ts";
@@ -47,7 +47,7 @@ export function withCommands(spec: FleetSpec, window: CommandWindow): FleetSpec 
   const faults = Array.from({ length: 1 + random.below(3) }, () => {
     const anyMs = window.fromMs + random.unit() * window.forMs;
     const nearMs = spec.faults.length > 0 && random.chance(0.6) ? random.pick(spec.faults).atMs : anyMs;
-    const sequence = random.pick([stopAndStart, stopAndStart, lostStop, cordonedStop, cordon]);
+    const sequence = random.pick([stopAndStart, stopAndStart, lostStop, cordonedStop, cordon, mistakenFence]);
     return sequence(drawFrom(Math.max(window.fromMs, nearMs - random.between(-500, 3_000))));
   });
   return added(spec, faults.flat());
@@ -88,6 +88,23 @@ function cordon({ random, times, host, after }: Draw): Fault[] {
   const begin = { atMs: after(0), kind: "cordon", host: host() } as const;
   if (random.chance(0.4)) return [begin];
   return [begin, { ...begin, kind: "uncordon", atMs: after(randomDuration(random, times)) }];
+}
+
+/** The operator's host may have lost only its own link to the host that it takes for dead. */
+function mistakenFence({ random, spec, times, guest, host, after }: Draw): Fault[] {
+  const members = spec.hosts + spec.witnesses;
+  if (members < 2) return [];
+  const alive = host();
+  const on = (alive + 1 + random.below(members - 1)) % members;
+  const cut = { atMs: after(0), forMs: randomDuration(random, times) };
+  const cuts = random.pick<Fault[]>([
+    [],
+    [{ ...cut, kind: "one-way", from: alive, to: on }],
+    [{ ...cut, kind: "one-way", from: on, to: alive }],
+    [{ ...cut, kind: "streams-lost", host: alive }],
+  ]);
+  const mistake = { atMs: after(random.unit() * cut.forMs), kind: "mistaken-fence", host: alive, on } as const;
+  return [...cuts, random.chance(0.5) ? mistake : { ...mistake, guest }];
 }
 
 /** A host misses the start of a stopped guest, and so many later stops and starts that no list remembers the first. */

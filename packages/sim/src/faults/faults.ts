@@ -105,6 +105,8 @@ export interface FaultShapes {
   readonly hold: Command & OnHostLasting & { readonly subject: HoldSubject };
   /** An operator stops a guest, indefinitely unless `endsMs` is given. An `endsMs` of 0 starts the guest. */
   readonly stop: { readonly host: number; readonly guest: number; readonly endsMs?: number };
+  /** An operator on `on` takes the live `host` for dead, and runs `confirm-dead` or, with a guest, `takeover`. */
+  readonly "mistaken-fence": OnHost & { readonly on: number; readonly guest?: number };
   readonly cordon: OnHost;
   readonly uncordon: OnHost;
   /** An operator's script stops, starts or briefly holds every idle guest. */

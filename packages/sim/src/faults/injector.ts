@@ -216,6 +216,13 @@ const maintenance = {
   },
   stop: ({ host, guest, endsMs }, { fleet, operator }) =>
     operator.stops.order(fleet.machineAt(host), guestName(fleet, guest), endsMs),
+  "mistaken-fence": ({ host, on, guest }, { fleet, operator }) => {
+    const [target, at] = [fleet.machineAt(host), fleet.machineAt(on)];
+    const isHeard = [at, ...fleet.reachedBy(at)].some((peer) => fleet.reachedBy(peer).includes(target));
+    // If no peer can hear the host, the fleet has only the operator's word.
+    if (!isHeard && !canDisproveDeath(fleet, target, at)) return;
+    operator.fence(at, target, guest === undefined ? undefined : guestName(fleet, guest));
+  },
   cordon: ({ host }, { fleet, operator }) => operator.request(fleet.machineAt(host), { kind: "cordon" }),
   uncordon: ({ host }, { fleet, operator }) => operator.request(fleet.machineAt(host), { kind: "uncordon" }),
   bulk: ({ host, command }, { fleet, operator }) => {

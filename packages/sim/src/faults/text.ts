@@ -67,6 +67,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
   stop: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.endsMs === 0 ? "starts" : "stops"} ${n.guest(f.guest)}${f.endsMs ? ` for ${seconds(f.endsMs)}` : ""}`,
+  "mistaken-fence": (f, n) =>
+    `an operator on ${n.host(f.on)} takes ${n.host(f.host)} for dead${f.guest === undefined ? "" : `, to take over ${n.guest(f.guest)}`}`,
   cordon: (f, n) => `an operator cordons ${n.host(f.host)}`,
   uncordon: (f, n) => `an operator ends the cordon of ${n.host(f.host)}`,
   bulk: (f, n) => `a script on ${n.host(f.host)} ${f.command}s every idle guest`,

@@ -5,6 +5,7 @@ import { runFleet } from "../seeds/run-fleet.ts";
 import { catchingSeeds } from "./catching-seeds.ts";
 import { clockMutants } from "./clock.ts";
 import { collectionMutants } from "./collection.ts";
+import { commandMutants } from "./commands.ts";
 import { dataMutants } from "./data.ts";
 import { directedMutants } from "./directed.ts";
 import { guestMutants } from "./guest.ts";
@@ -43,6 +44,7 @@ export const mutants: readonly Mutant[] = [
   ...voterSetMutants,
   ...profileMutants,
   ...maintenanceMutants,
+  ...commandMutants,
   ...collectionMutants,
   ...outageMutants,
 ];

@@ -8,6 +8,8 @@ export const catchingSeeds: Readonly<Record<string, number>> = {
   "connections-live-on": 70,
   "copies-count-in-step": 52,
   "destroyed-and-writing": 226,
+  "ended-hold-returns": 2,
+  "failed-stop-returns": 28,
   "fence-in-quarantine": 8,
   "fences-not-durable": 49,
   "guarded-is-unknown": 8,
@@ -25,6 +27,7 @@ export const catchingSeeds: Readonly<Record<string, number>> = {
   "reincarnated-while-alive": 49,
   "released-while-alive": 3,
   "starts-unfenced": 51,
+  "stopped-guest-is-started": 4,
   "unknown-is-stopped": 96,
   "watchdog-always-fed": 19,
 };

@@ -276,6 +276,11 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     forMs: w.forMs(),
     graceMs: w.take("grace") ? w.timeMs() : 60_000,
   }),
+  "mistaken-fence": (w) => {
+    const host = w.node();
+    w.expect("on");
+    return { kind: "mistaken-fence", host, on: w.node(), ...(!w.done && { guest: w.guest() }) };
+  },
   cordon: (w) => ({ kind: "cordon", host: w.node() }),
   uncordon: (w) => ({ kind: "uncordon", host: w.node() }),
   bulk: (w) => {

@@ -57,7 +57,7 @@ export interface GeneratorOptions {
   readonly former?: boolean;
   /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
   readonly blocked?: boolean;
-  /** Adds stops, starts and cordons, and in a few fleets hundreds of stops or holds while a host is away. */
+  /** Adds stops, starts, cordons and mistaken fences, and in a few fleets hundreds of stops or holds. */
   readonly commands?: boolean;
   /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
   readonly stores?: boolean;
@@ -67,7 +67,7 @@ export interface GeneratorOptions {
   readonly rare?: boolean;
   /** Permanently loses one host of every fleet that has three or more. */
   readonly lasting?: boolean;
-  /** Lets each seed also enable any of `people`, `maintenance`, `data`, `lasting`, `rare`, `former` and `blocked`. */
+  /** Lets each seed also enable any of the options in `randomOptions`. */
   readonly mixed?: boolean;
   /** Faults to add to every fleet besides the generated ones. Used by mutants. */
   readonly extra?: readonly Fault[];
@@ -128,6 +128,7 @@ function randomOptions(seed: number): GeneratorOptions {
     lasting: random.chance(0.25),
     rare: random.chance(0.25),
     former: random.chance(0.25),
+    commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
   };
 }

@@ -66,8 +66,14 @@ export class Operator {
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
     const target = this.#anyAgent((candidate) => candidate !== machine);
-    if (target !== undefined)
-      this.request(target, { kind: "confirm-dead", host: machine.name, operator: operatorName });
+    if (target !== undefined) this.fence(target, machine);
+  }
+
+  /** Runs `confirm-dead` on `at`, or `takeover` if a guest is given. */
+  fence(at: Machine, { name }: Machine, guest?: string): void {
+    const operator = operatorName;
+    if (guest === undefined) this.request(at, { kind: "confirm-dead", host: name, operator });
+    else this.request(at, { kind: "takeover", guest, from: name, operator });
   }
 
   /** Creates a voter on `by` if it has none, as after a disk wipe, and has it replace the voter on `out`. */

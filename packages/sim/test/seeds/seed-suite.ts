@@ -9,12 +9,13 @@ const descriptions = {
   maintenance: "with live migrations and holds",
   data: "with snapshots, disk moves, stale copies and missing prerequisites",
   former: "with the registers of former guests deleted",
+  commands: "with stops, cordons and mistaken fences",
   replicas: "with replicated disks",
 };
 
 /** A failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, options: GeneratorOptions = {}): void {
-  const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
+  const chosen = (["lasting", "people", "maintenance", "data", "former", "commands", "replicas"] as const).filter(
     (name) => options[name] === true,
   );
   const option = chosen.map((name) => ` --${name}`).join("");
