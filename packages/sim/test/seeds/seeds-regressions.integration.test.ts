@@ -93,7 +93,8 @@ test.each([
   [111887, "the oracle expected garbage collection to consult both machines of a cloned identity"],
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold for mixed seed %i (regression: %s)", (seed) => {
-  const failure = runSeed(seed, { mixed: true });
+  // These seeds were found before commands were drawn, which would change their course.
+  const failure = runSeed(seed, { mixed: true, commands: false });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
 });
 
