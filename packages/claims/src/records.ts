@@ -87,7 +87,7 @@ export type DurableRecord =
    */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
   /**
-   * The guests that were shut down here to stay off, each with the epoch of its claim. Releases up to 0.2.0+e1c7737
+   * The guests whose claims have ended on this host, each with the epoch of that claim. Releases up to 0.2.0+e1c7737
    * ignore this record.
    */
   | {

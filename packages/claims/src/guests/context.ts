@@ -66,7 +66,7 @@ export interface LocalState {
   drainTerms: DrainTerms;
   /** While this host is cordoned: the guests that it has owned, and that no other host has taken since. */
   cordon: ReadonlySet<GuestId> | undefined;
-  /** The guests that were shut down here to stay off, each with the epoch of its claim (`last-runs.ts`). */
+  /** The guests whose claims have ended here, each with the epoch of that claim (`last-runs.ts`). */
   lastRuns: ReadonlyMap<GuestId, number>;
   /** For each guest that the drain has handed over: until when (boot time) this host would take it back. */
   handedOver: ReadonlyMap<GuestId, number>;

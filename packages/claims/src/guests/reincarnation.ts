@@ -4,9 +4,11 @@
  * for a copy whose claim this host has lost.
  */
 import type { Now } from "../time.ts";
+import type { GuestId } from "../types.ts";
 import { force } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
+import { noteLastRuns } from "./last-runs.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { free, ownedClaim } from "./state/claim.ts";
 import { setPhase } from "./state/phase.ts";
@@ -37,11 +39,15 @@ export function clearOldIncarnation(context: ControllerContext, now: Now): boole
     if (isActive(g) || mayStillStart || g.resumeInFlight) pending += 1;
   }
   if (!rules.mayReincarnate(pending)) return false;
+  const ended: [GuestId, number][] = [];
   for (const g of context.all.values()) {
-    if (ownedClaim(g)?.by !== "quorum") continue;
+    const claim = ownedClaim(g);
+    if (claim?.by !== "quorum") continue;
+    ended.push([g.guest, claim.epoch]);
     setClaim(context, g, free);
     allowProposal(g);
   }
+  noteLastRuns(context, ended);
   context.feedChanged();
   return true;
 }

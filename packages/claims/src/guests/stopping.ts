@@ -10,7 +10,7 @@ import { beginAction, canBeginAction, force, shutdownMsOf } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { noteHandedOver, noteReleased } from "./drain-terms.ts";
-import { noteLastRun } from "./last-runs.ts";
+import { noteLastRuns } from "./last-runs.ts";
 import { avoidAfterRelease } from "./state/candidacy.ts";
 import { free, ownedClaim, replaceClaim } from "./state/claim.ts";
 import { completeRelease, ensureStopping } from "./state/departure.ts";
@@ -85,7 +85,7 @@ export function releaseClaim(
   if (rules.forgetsBeforeTelling()) setClaim(context, g, { is: "released", claim });
   else replaceClaim(g, { is: "released", claim });
   noteReleased(context, g.guest);
-  if (g.promise?.wanted === "down" || stoppedItself) noteLastRun(context, g.guest, epoch);
+  noteLastRuns(context, [[g.guest, epoch]]);
   if (next !== undefined) noteHandedOver(context, g.guest, now);
   completeRelease(g);
   avoidAfterRelease(g, now.bootMs + reservedMs);
