@@ -10,7 +10,7 @@ export interface StartFacts {
   readonly isOwn?: boolean;
   /** Set for a readiness check, in which the disks have not been acquired. */
   readonly isForecast?: boolean;
-  readonly record: StateRecord;
+  readonly record: StateRecord & { readonly applied?: boolean };
   readonly starting: readonly WrittenDisk[];
   /** Set if the disks that policy moves were inspected at their new paths. */
   readonly moves?: DiskMoves | undefined;

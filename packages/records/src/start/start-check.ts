@@ -262,7 +262,8 @@ export class StartCheck {
         record,
         starting,
         moves,
-        isOwn: record.host === versionHost(this.#ports.self),
+        // Marking a replica before a start gives another host's description of the disks this host's name.
+        isOwn: record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined),
         disks: disks.splice(0, record.disks.length),
         firmware: firmware.splice(0, record.firmware.length),
       };

@@ -318,3 +318,15 @@ describe("an unrecorded overlay", () => {
     expect(start).toThrow(/\/vm\/one on its disk vda and .*; set the correct one with `virsh edit db1`$/);
   });
 });
+
+it("does not take another host's local disk for its own after it has marked a replica in the record", () => {
+  const fromH1 = onDisk({ disks: [disk("/vm/db", { ids: [] })] });
+  const marked = { ...fromH1, epoch: 2, host: "h2", replicas: [{ resource: "r", config: 1, only: "h2" }] };
+  const { world, start, seen } = startingHost(fromH1);
+  world.onInspect = () => world.records.set("db1", marked);
+  expect(start).toThrow("its disk /vm/db is on");
+  world.onInspect = () => {};
+  world.records.set("db1", { ...marked, applied: true });
+  start();
+  expect(seen.steps.at(-1)).toBe("start /vm/db");
+});
