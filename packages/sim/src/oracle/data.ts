@@ -64,7 +64,11 @@ export class DataOracle {
 
   /** @returns whether the machine has just created the record */
   offered(machine: Machine, record: StateRecord): boolean {
-    if (record.host !== machine.identity || !("applied" in record) || record.applied !== true) return false;
+    if (record.host !== machine.identity) return false;
+    // A replica mark before a start is a new record that is not applied. So is a known one that a peer sends back.
+    const isApplied = "applied" in record && record.applied === true;
+    if (!isApplied && this.#records.some((known) => compareStateVersions(known, record) === 0)) return false;
+    if (!isApplied && record.replicas === undefined) return false;
     this.#records.push(record);
     this.#records.sort(compareStateVersions);
     return true;
