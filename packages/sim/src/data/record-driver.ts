@@ -5,6 +5,7 @@ import { recorderTickMs } from "@berth/records/recorder/recorder";
 import { run, type Task } from "@berth/records/task";
 import type { HostPorts } from "../host/host-ports.ts";
 import type { CallResult } from "../host/hypervisor.ts";
+import { DrbdError } from "../replicas/drbd-host.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import type { Notice } from "./notice.ts";
 import { PortCalls } from "./port-calls.ts";
@@ -106,7 +107,8 @@ export class RecordDriver {
         const failure = hypervisor.processes.has(guest) ? undefined : this.#ports.data.get(guest)?.open(node, guest);
         if (failure !== undefined) throw new Error(failure);
         const mirror = this.#ports.mirrors.get(guest);
-        if (mirror !== undefined && mirror.on(node) === undefined) throw new Error("its replicated disk is missing");
+        if (mirror !== undefined && mirror.on(node) === undefined)
+          throw new DrbdError("its replicated disk is missing");
         hypervisor.call(operation, guest, false, (answer) => {
           result = answer;
           respond();

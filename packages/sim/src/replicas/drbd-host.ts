@@ -28,6 +28,9 @@ const promotionTimeoutMs = 30_000;
 const settleMs = 3_000;
 const pollMs = 100;
 
+/** A command of the modeled DRBD has failed. */
+export class DrbdError extends Error {}
+
 export function drbdDevice(guest: string): string {
   return `/dev/drbd/by-res/${guest}/0`;
 }
@@ -108,25 +111,25 @@ export class DrbdHost {
   *#promoteForStart(disk: DrbdDisk, { guest, formerOwners, isClaimed }: DiskRequest): Task {
     const { mirror, replica } = disk;
     yield* this.#runTool();
-    if (!isGood(replica)) throw new Error("its replica has no up-to-date data");
+    if (!isGood(replica)) throw new DrbdError("its replica has no up-to-date data");
     if (this.#agent.isWaived(guest)) mirror.acknowledged = Math.min(mirror.acknowledged, replica.generation);
     if (replica.isPrimary) {
       if (!replica.isSuspended && (replica.link === "connected" || replica.knowsPeerOutdated)) return;
-      if (!(yield* this.#demote(disk))) throw new Error("its replica is in use");
+      if (!(yield* this.#demote(disk))) throw new DrbdError("its replica is in use");
     }
     if (formerOwners.length > 0 && mirror.peerRole(replica) !== "secondary" && replica.link !== "standalone") {
-      if (!isClaimed()) throw new Error("this host has no valid claim");
+      if (!isClaimed()) throw new DrbdError("this host has no valid claim");
       mirror.disconnect(replica);
     } else if (!(yield* this.#settles(() => mirror.peerRole(replica) !== "primary")))
-      throw new Error("the other replica is still primary");
+      throw new DrbdError("the other replica is still primary");
     const promotion = response((respond) => mirror.promote(replica, () => this.#agent.whenAwake(respond)));
     yield* within(this.#timers, promotionTimeoutMs, promotion);
-    if (!replica.isPrimary) throw new Error("its replica cannot be promoted");
+    if (!replica.isPrimary) throw new DrbdError("its replica cannot be promoted");
   }
 
   *#promoteForMigration({ mirror, replica }: DrbdDisk): Task {
     yield* this.#runTool();
-    if (!mirror.promoteSecond(replica.node)) throw new Error("its replicas are not in sync");
+    if (!mirror.promoteSecond(replica.node)) throw new DrbdError("its replicas are not in sync");
   }
 
   *#release(disk: DrbdDisk): Task<boolean> {
