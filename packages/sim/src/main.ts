@@ -26,9 +26,9 @@ const usage = `usage: npm run sim -- [options]
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
   --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
-  --mixed                        let each seed choose which of the options above apply
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
+  --mixed                        let each seed choose which of the options above apply
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds

@@ -51,7 +51,7 @@ export interface GeneratorOptions {
   readonly maintenance?: boolean;
   /** Models the guests' data, with snapshots, disk moves, stale copies and missing prerequisites. */
   readonly data?: boolean;
-  /** Adds disks with a replica on each of two hosts, and failures of their link. Never enabled by `mixed`. */
+  /** Adds disks with a replica on each of two hosts, and failures of their link. */
   readonly replicas?: boolean;
   /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
@@ -130,6 +130,8 @@ function randomOptions(seed: number): GeneratorOptions {
     former: random.chance(0.25),
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
+    stores: Prng.stream(seed, "mix stores").chance(0.1),
+    replicas: Prng.stream(seed, "mix replicas").chance(0.15),
   };
 }
 
