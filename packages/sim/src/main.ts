@@ -22,13 +22,16 @@ const usage = `usage: npm run sim -- [options]
   --lasting                      lose one host of every fleet permanently
   --people                       add class guards, removed and renamed guests, virsh commands and unreadable policy
   --maintenance                  add live migrations, holds and profile changes that overlap with faults
-  --data                         add snapshots, disk moves, firmware writes, stale copies and missing prerequisites
+  --data                         add snapshots, disk moves, firmware writes, stale copies, missing prerequisites,
+                                 and state records that are written slowly, not at all or behind a broken link
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
   --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --mixed                        let each seed choose which of the options above apply
+  --offline-changes              with --data: add changes to guests that are off, overlays on other storage and, with
+                                 --people, renames of guests with data; Berth does not handle these yet, so seeds fail
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds
@@ -79,6 +82,7 @@ function readArguments() {
         maintenance: { type: "boolean" },
         replicas: { type: "boolean" },
         data: { type: "boolean" },
+        "offline-changes": { type: "boolean" },
         mixed: { type: "boolean" },
         "keep-going": { type: "boolean" },
         shorten: { type: "boolean" },
@@ -104,6 +108,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.rare === undefined ? {} : { rare: values.rare }),
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
+    ...(values["offline-changes"] === undefined ? {} : { offlineChanges: values["offline-changes"] }),
     ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.commands === undefined ? {} : { commands: values.commands }),
     ...(values.stores === undefined ? {} : { stores: values.stores }),
@@ -126,6 +131,7 @@ function replayFlags(): string {
     "people",
     "maintenance",
     "data",
+    "offline-changes",
     "former",
     "blocked",
     "replicas",

@@ -1,6 +1,8 @@
 /** Converts between the model's definitions and the XML that libvirt would return for them. */
+
 import { disksOf } from "@berth/records/written-disks";
 import type { Definition } from "./guest-data.ts";
+import { PortError } from "./port-error.ts";
 
 export interface Domain extends Definition {
   readonly name: string;
@@ -29,6 +31,6 @@ export function domainText({ name, uuid, revision, nvram, path, device, running 
 
 export function definitionIn(xml: string): Definition {
   const [disk] = disksOf(xml);
-  if (disk === undefined) throw new Error("the definition has no disk");
+  if (disk === undefined) throw new PortError("the definition has no disk");
   return { path: disk.source.place, revision: Number(/<description>(\d+)/.exec(xml)?.[1]) };
 }

@@ -6,6 +6,8 @@ export interface DataSpec {
   /** Where policy puts the disk. With `local`, each host has an empty image of its own at the same path. */
   readonly storage: "shared" | "local";
   readonly firmware: boolean;
+  /** Whether a clean shutdown changes the firmware state, as it does that of a TPM. @default false */
+  readonly writesAtShutdown?: boolean;
 }
 
 /** A disk image file. Images are compared by object identity: a copy is a different image, even at the same path. */

@@ -1,4 +1,5 @@
 /** The ports through which one agent run reads and defines its guests' domains. Each fails while libvirtd is down. */
+
 import type { RequirementPorts } from "@berth/records/readiness/readiness-check";
 import type { Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
@@ -8,6 +9,7 @@ import { definitionIn, domainText } from "./domain-text.ts";
 import { chainOf, type GuestData } from "./guest-data.ts";
 import { nvramOf } from "./host-files.ts";
 import type { PortCalls } from "./port-calls.ts";
+import { PortError } from "./port-error.ts";
 
 const readMs = 1;
 const defineMs = 5;
@@ -24,7 +26,7 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
 
   function callLibvirt<Value>(typicalMs: number, effect: () => Value): Task<Value> {
     return calls.perform(typicalMs * hypervisor.slowness, () => {
-      if (!hypervisor.libvirtdUp) throw new Error("libvirtd does not respond");
+      if (!hypervisor.libvirtdUp) throw new PortError("libvirtd does not respond");
       return effect();
     });
   }

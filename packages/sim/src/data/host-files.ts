@@ -1,4 +1,5 @@
 /** The ports through which one agent run sees its guests' images and firmware files. */
+
 import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk } from "@berth/records/disks";
 import type { DiskPorts } from "@berth/records/ports";
@@ -8,6 +9,7 @@ import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData, Image } from "./guest-data.ts";
 import type { PortCalls } from "./port-calls.ts";
+import { PortError } from "./port-error.ts";
 
 /** An inspection costs a child process. */
 const probeMs = 4;
@@ -88,7 +90,7 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
     newerOverlays: (path: string, known: ReadonlySet<string>) => probe([path], () => overlaysOf(path, known)),
     watch(paths: readonly string[], changed: () => void): () => void {
       const files = paths.map((path) => userOf(path)?.on(node));
-      if (files.some((each) => each?.firmware === undefined)) throw new Error("there is no such file to watch");
+      if (files.some((each) => each?.firmware === undefined)) throw new PortError("there is no such file to watch");
       let cancel = (): void => {};
       const watcher = (): void => {
         cancel();

@@ -1,4 +1,5 @@
 /** Passes one agent run's timers, polls, notices and starts to the shipped record code. It decides nothing itself. */
+
 import type { GuestObservation, PromisedGuest, StartObstacle, StateVersion } from "@berth/claims";
 import { exchangeTickMs } from "@berth/records/record-exchange";
 import { recorderTickMs } from "@berth/records/recorder/recorder";
@@ -9,6 +10,7 @@ import { DrbdError } from "../replicas/drbd-host.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import type { Notice } from "./notice.ts";
 import { PortCalls } from "./port-calls.ts";
+import { PortError } from "./port-error.ts";
 import {
   createRecordMachines,
   type HostKnowledge,
@@ -105,7 +107,7 @@ export class RecordDriver {
     const create = (): Task =>
       this.#calls.wait((respond) => {
         const failure = hypervisor.processes.has(guest) ? undefined : this.#ports.data.get(guest)?.open(node, guest);
-        if (failure !== undefined) throw new Error(failure);
+        if (failure !== undefined) throw new PortError(failure);
         const mirror = this.#ports.mirrors.get(guest);
         if (mirror !== undefined && mirror.on(node) === undefined)
           throw new DrbdError("its replicated disk is missing");

@@ -1,9 +1,11 @@
 /** Keeps state records on a host's disk, beside the records of the protocol. */
+
 import type { StorePorts } from "@berth/records/record-store";
 import type { StoredRecord } from "@berth/records/state-record";
 import { sleep, type Task } from "@berth/records/task";
 import type { Disk, DiskWrite } from "../host/disk.ts";
 import type { PortCalls } from "./port-calls.ts";
+import { PortError } from "./port-error.ts";
 
 const prefix = "state-record/";
 
@@ -18,7 +20,8 @@ export function storedRecord(disk: Disk, guest: string): StoredRecord | undefine
 export function storePorts(disk: Disk, calls: PortCalls): StorePorts {
   /** A draft is synced first. Only the sync after its renaming makes the change durable. */
   function* commit(writes: readonly DiskWrite[]): Task {
-    yield* sleep(calls.timers, disk.slowMs);
+    yield* sleep(calls.timers, disk.slowMs + disk.recordSlowMs);
+    if (disk.recordFailures > 0) throw new PortError("there is no space left on the device");
     yield* calls.wait((synced) => disk.write(writes, synced));
   }
   return {

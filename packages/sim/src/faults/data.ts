@@ -16,13 +16,15 @@ export const catchUpMs = 90_000;
  * a separate random stream. Most are scheduled shortly before another fault, so that the fault hits while the record is
  * being replicated.
  */
-export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
+export function withData(spec: FleetSpec, window: DataWindow, includesRenamed: boolean): FleetSpec {
   // Skip fleets with a cloned host, because two machines with one name create records with identical versions.
   if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
   const random = Prng.stream(spec.seed, "data");
   const guests = spec.guests.map((guest, index): GuestSpec => {
     const data = { storage: random.pick(["shared", "shared", "local"] as const), firmware: random.chance(0.5) };
-    return hasOneWriter(spec, guest, index) ? { ...guest, data } : guest;
+    const isRenamed = spec.faults.some((fault) => fault.kind === "rename" && [fault.guest, fault.to].includes(index));
+    const isAllowed = includesRenamed && isRenamed && guest.changesMode !== true;
+    return isAllowed || hasOneWriter(spec, guest, index) ? { ...guest, data } : guest;
   });
   const chosen = guests.flatMap(({ data }, index) => (data === undefined ? [] : [index]));
   if (chosen.length === 0) return spec;

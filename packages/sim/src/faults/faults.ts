@@ -117,8 +117,15 @@ export interface FaultShapes {
   readonly "planned-restart": OnHostLasting & { readonly graceMs: number };
   /** The guest crashes repeatedly for this long, on whichever host it runs. */
   readonly "guest-crash": Lasting & { readonly guest: number };
-  /** An operator takes an external snapshot on the host that runs the guest. */
-  readonly snapshot: { readonly guest: number };
+  /** An operator takes an external snapshot on the host that runs the guest. By default it is beside its base. */
+  readonly snapshot: { readonly guest: number; readonly on?: "shared" | "local" };
+  /** An operator changes the definition of the running guest, but none of its data. */
+  readonly "definition-edit": { readonly guest: number };
+  /** While the guest is off, an operator moves its disk or restores its firmware state on the host that last ran it. */
+  readonly "offline-change": { readonly guest: number; readonly what: "disk" | "firmware" };
+  /** Each write of a state record takes `slowMs` longer. The protocol's own writes are not affected. */
+  readonly "slow-records": Lasting & { readonly hosts: readonly number[]; readonly slowMs: number };
+  readonly "failing-records": Lasting & { readonly hosts: readonly number[] };
   /** An operator moves the disk of the running guest with `blockcopy`. */
   readonly "disk-move": { readonly guest: number; readonly to: "shared" | "local" };
   /** The running guest writes a UEFI variable or to its TPM. */

@@ -265,11 +265,38 @@ const maintenance = {
 } satisfies Partial<Injectors>;
 
 const dataFaults = {
-  snapshot: ({ guest }, { fleet }) => changeData(fleet, guest, (data, node, process) => data.snapshot(node, process)),
+  snapshot: ({ guest, on }, { fleet }) =>
+    changeData(fleet, guest, (data, node, process) => data.snapshot(node, process, on && on === "shared")),
+  "definition-edit": ({ guest }, { fleet }) => {
+    const writer = writerOf(fleet, guest);
+    if (writer?.machine.hypervisor.libvirtdUp === true)
+      writer.oracle.data.edit(writer.machine.node, writer.process.guest);
+  },
+  "offline-change": ({ guest, what }, { fleet }) => {
+    const name = guestName(fleet, guest);
+    const oracle = fleet.oracle.data.get(name);
+    const { machine, image } = oracle?.lastWrite ?? {};
+    const isOff = fleet.machines.every(({ hypervisor }) => !hypervisor.processes.has(name));
+    if (oracle === undefined || image === undefined || machine?.hypervisor.libvirtdUp !== true || !isOff) return;
+    const { data } = oracle;
+    if (what === "disk") oracle.changedWhileOff(machine, data.moveIdleDisk(machine.node, name, image));
+    else if (data.spec.firmware) {
+      data.replaceFirmware(machine.node, fleet.queue.scheduled);
+      oracle.changedWhileOff(machine, image);
+    }
+  },
+  "slow-records": ({ hosts, slowMs, forMs }, { fleet }) =>
+    during(fleet, forMs, "", (by) => {
+      for (const host of hosts) fleet.machineAt(host).disk.recordSlowMs = by > 0 ? slowMs : 0;
+    }),
+  "failing-records": ({ hosts, forMs }, { fleet }) =>
+    during(fleet, forMs, "", (by) => {
+      for (const host of hosts) fleet.machineAt(host).disk.recordFailures += by;
+    }),
   "disk-move": ({ guest, to }, { fleet }) =>
     changeData(fleet, guest, (data, node, process) => data.moveDisk(node, process, to === "shared")),
   "firmware-write": ({ guest }, { fleet }) => {
-    if (fleet.spec.guests[guest]?.data?.firmware !== true) return;
+    if (fleet.oracle.data.get(guestName(fleet, guest))?.data.spec.firmware !== true) return;
     changeData(fleet, guest, (data, node) => data.writeFirmware(node, fleet.queue.scheduled));
   },
   "stale-copy": ({ guest, host, forMs }, { fleet }) => {

@@ -76,7 +76,14 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `the agent of ${n.host(f.host)} stops for a planned restart and starts again after ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} shuts down cleanly; it is up again after ${seconds(f.forMs)}`,
   "guest-crash": (f, n) => `${n.guest(f.guest)} crashes repeatedly, for ${seconds(f.forMs)}`,
-  snapshot: (f, n) => `an operator takes an external snapshot of ${n.guest(f.guest)}`,
+  snapshot: (f, n) =>
+    `an operator takes an external snapshot of ${n.guest(f.guest)}${f.on ? ` on ${f.on} storage` : ""}`,
+  "definition-edit": (f, n) => `an operator changes the description of ${n.guest(f.guest)}`,
+  "offline-change": (f, n) =>
+    `an operator ${f.what === "disk" ? "moves the disk" : "restores the firmware state"} of ${n.guest(f.guest)} if it is off`,
+  "slow-records": (f, n) =>
+    `each state record on ${n.hosts(f.hosts)} takes ${seconds(f.slowMs)} longer to write, for ${seconds(f.forMs)}`,
+  "failing-records": (f, n) => `state records cannot be written on ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
   "disk-move": (f, n) => `an operator moves the disk of ${n.guest(f.guest)} to ${f.to} storage`,
   "firmware-write": (f, n) => `${n.guest(f.guest)} writes its firmware state`,
   "stale-copy": (f, n) => `${n.host(f.host)} has a copy of the disk of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,

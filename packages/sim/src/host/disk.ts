@@ -39,6 +39,10 @@ export class Disk {
   lying = false;
   /** Extra latency of every sync. */
   slowMs = 0;
+  /** Extra latency of writing a state record, which is a file of its own. */
+  recordSlowMs = 0;
+  /** Number of faults that make the writes of state records fail. */
+  recordFailures = 0;
   steady = false;
   #unsynced: Cached[] = [];
   #busyUntilMs = 0;

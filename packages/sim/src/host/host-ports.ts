@@ -14,7 +14,7 @@ import type {
   ReachablePeer,
   StartObstacle,
 } from "@berth/claims";
-import type { StateRecord } from "@berth/records/state-record";
+import type { StoredRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
 import type { Mirror } from "../replicas/mirror.ts";
@@ -84,7 +84,7 @@ export interface HostPorts {
   readonly data: ReadonlyMap<string, GuestData>;
   readonly mirrors: ReadonlyMap<string, Mirror>;
   /** Reports that an agent has created or received a state record, before the record is durable. */
-  offered(node: number, record: StateRecord): void;
+  offered(node: number, record: StoredRecord): void;
   /** Reports that an agent has published what keeps it from starting guests. */
   reported(node: number, obstacles: readonly StartObstacle[]): void;
   log(where: string, text: string): void;

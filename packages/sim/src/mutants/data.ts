@@ -9,15 +9,19 @@ const { placement } = productionRules;
 
 function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs = 25_000): FleetSpec {
   const fleet = directedFleet(faults);
-  return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware: false } })), tailMs };
+  const firmware = faults.some(({ kind }) => kind === "firmware-write");
+  return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware } })), tailMs };
 }
 
-/** The disk is moved and a majority has the new version, but h1's record reaches no host that may run the guest. */
+/** The disk is moved and a majority has the new version, but only h1 keeps the record, and is lost after a release. */
 const recordIsMissed = withData("shared", [
   { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
-  { atMs: 19_900, kind: "one-way", from: 0, to: 1, forMs: forEverMs },
+  { atMs: 19_000, kind: "failing-records", hosts: [1, 2, 3], forMs: 15_000 },
   { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
-  { atMs: 21_000, kind: "power-loss", host: 0, forMs: forEverMs },
+  { atMs: 21_000, kind: "policy", guest: 0, wanted: "down" },
+  { atMs: 30_000, kind: "power-loss", host: 0, forMs: forEverMs },
+  ...[1, 2, 3].map((host): Fault => ({ atMs: 31_000, kind: "agent-crash", host, forMs: 500 })),
+  { atMs: 35_000, kind: "policy", guest: 0, wanted: "running" },
 ]);
 
 /** h1 first starts the guest on a local disk, and everything that h1 sends from then on is lost. */
@@ -79,6 +83,41 @@ export const dataMutants: readonly Mutant[] = [
       ),
     },
     { awaitsRecord: () => false },
+  ),
+  withRules(
+    {
+      name: "resumes-before-record",
+      weakens: "a guest whose start the agent has not recorded yet is resumed",
+      seeds: 0,
+      // The agent restarts during the start, and h1 is lost before the next agent's record is written.
+      directed: [
+        withData("local", [
+          { atMs: 0, kind: "hang", host: 0, operation: "start", forMs: 20_000 },
+          anyHost,
+          { atMs: 20_000, kind: "slow-records", hosts: [0], slowMs: 15_000, forMs: 20_000 },
+          { atMs: 21_000, kind: "agent-restart", host: 0 },
+          { atMs: 30_000, kind: "power-loss", host: 0, forMs: forEverMs },
+        ]),
+      ],
+    },
+    { awaitsFirstRecord: () => false },
+  ),
+  withRules(
+    {
+      name: "releases-before-record",
+      weakens: "a guest is released before its last firmware state is recorded",
+      seeds: 0,
+      directed: [
+        withData("shared", [
+          anyHost,
+          { atMs: 19_000, kind: "slow-records", hosts: [0], slowMs: 8_000, forMs: 10_000 },
+          { atMs: 20_000, kind: "firmware-write", guest: 0 },
+          { atMs: 20_000, kind: "release", guest: 0, to: 1 },
+          { atMs: 20_100, kind: "guest-crash", guest: 0, forMs: 1 },
+        ]),
+      ],
+    },
+    { awaitsLastRecord: () => false },
   ),
   withRules(
     {

@@ -5,7 +5,8 @@
  * The guarantee has a documented window of exposure: from a change under a running guest (a snapshot, a disk move, a
  * firmware write, a migration with a local disk, an adoption) until a majority has the version of its record.
  * `reset-quorum` loses the majority's state and reopens the window. A start on stale data within the window is counted,
- * but is not a violation.
+ * but is not a violation. The window is for failures: a guest that its owner has released keeps its firmware state
+ * even within it, unless the owner's agent has ended since the last write.
  */
 import {
   compareStateVersions,
@@ -15,7 +16,7 @@ import {
   type StateVersion,
   stateVersionOf,
 } from "@berth/claims";
-import type { StateRecord } from "@berth/records/state-record";
+import type { StateRecord, StoredRecord } from "@berth/records/state-record";
 import type { GuestData, Image } from "../data/guest-data.ts";
 import { firmwareIn, hasFingerprintOf } from "../data/host-files.ts";
 import { storedRecord } from "../data/record-files.ts";
@@ -23,6 +24,7 @@ import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { ChosenClaim, ClaimOracle } from "./claims.ts";
+import { GivenRecords } from "./given-records.ts";
 import type { ViolationCode } from "./violation.ts";
 
 export interface DataFigures {
@@ -38,14 +40,30 @@ interface Dependencies {
   readonly report: (code: ViolationCode, text: string) => void;
 }
 
+interface Write {
+  readonly machine: Machine;
+  /** The agent run on that machine that saw the write. */
+  readonly agent: object | undefined;
+  readonly image: Image;
+  readonly firmware: number;
+}
+
+/** How long an agent may take to record a change to a guest that is off. */
+const offlineRecordMs = 10_000;
+
 export class DataOracle {
   readonly data: GuestData;
   readonly #deps: Dependencies;
   readonly #figures: DataFigures;
   /** Every state record that was created, sorted by version. */
-  readonly #records: StateRecord[] = [];
+  #records: StateRecord[] = [];
+  /** For a record that is neither on a disk nor on another host, the agent run that created it. */
+  readonly #onlyIn = new Map<StateRecord, Machine["agent"]>();
   /** The guest's last write. Undefined until the guest has written. */
-  #last: { readonly image: Image; readonly firmware: number } | undefined;
+  #last: Write | undefined;
+  /** The last write, if the agent that saw it has released the guest since. */
+  #released: Write | undefined;
+  readonly #given = new GivenRecords();
   #generation = 0;
   /** Times of the changes that no majority has a record of yet; `undefined` if the window is not measured. */
   #changedMs: (number | undefined)[] = [];
@@ -62,13 +80,28 @@ export class DataOracle {
     return this.#changedMs.length > 0;
   }
 
+  get lastWrite(): Write | undefined {
+    return this.#last;
+  }
+
+  written(machine: Machine, record: StoredRecord): void {
+    this.#given.written(machine, record, this.#deps.queue.nowMs);
+    this.#noteSurvivor(record);
+  }
+
   /** @returns whether the machine has just created the record */
-  offered(machine: Machine, record: StateRecord): boolean {
-    if (record.host !== machine.identity) return false;
+  offered(machine: Machine, record: StoredRecord): boolean {
+    this.#given.received(machine, record);
     // A replica mark before a start is a new record that is not applied. So is a known one that a peer sends back.
-    const isApplied = "applied" in record && record.applied === true;
-    if (!isApplied && this.#records.some((known) => compareStateVersions(known, record) === 0)) return false;
-    if (!isApplied && record.replicas === undefined) return false;
+    const isKnown = (): boolean => this.#records.some((known) => compareStateVersions(known, record) === 0);
+    const isNew = record.host === machine.identity && (record.applied || (record.replicas !== undefined && !isKnown()));
+    if (!isNew) {
+      this.#noteSurvivor(record);
+      return false;
+    }
+    // A record that never left the memory of an agent that has ended does not exist, and its version may be reused.
+    this.#records = this.#records.filter((each) => this.#onlyIn.get(each)?.alive !== false);
+    this.#onlyIn.set(record, machine.agent);
     this.#records.push(record);
     this.#records.sort(compareStateVersions);
     return true;
@@ -78,12 +111,15 @@ export class DataOracle {
     const last = this.#last;
     const image = this.data.imageOf(machine.node, process);
     const firmware = this.data.firmwareOn(machine.node);
-    const isStale = last !== undefined && (image.generation !== this.#generation || firmware !== last.firmware);
-    if (isStale && this.isInWindow) {
+    const hasDisk = image.generation === this.#generation && this.data.hasBackingOf(machine.node, image);
+    const isStale = last !== undefined && (!hasDisk || firmware !== last.firmware);
+    const isLostByRelease = last === this.#released && firmware !== last?.firmware;
+    if (isStale && this.isInWindow && !isLostByRelease) {
       this.#figures.staleInWindow += 1;
       this.#changedMs = [undefined];
     } else if (isStale) {
-      const found = `write ${image.generation} on ${image.path} and firmware state ${firmware}`;
+      const base = this.data.hasBackingOf(machine.node, image) ? "" : " over an old backing image";
+      const found = `write ${image.generation} on ${image.path}${base} and firmware state ${firmware}`;
       const wrote = `${this.#generation} on ${last.image.path} and ${last.firmware}`;
       this.#deps.report("STALE_DATA", `${process.guest} executes on ${machine.name} with ${found}; it wrote ${wrote}`);
     }
@@ -93,11 +129,18 @@ export class DataOracle {
     this.#closeWindow(this.#deps.claims.owner(process.guest));
   }
 
-  wrote({ node }: Machine, process: GuestProcess): void {
-    const image = this.data.imageOf(node, process);
-    this.#generation += 1;
-    image.generation = this.#generation;
-    this.#last = { image, firmware: this.data.firmwareOn(node) };
+  wrote(machine: Machine, process: GuestProcess): void {
+    this.#write(machine, this.data.imageOf(machine.node, process));
+  }
+
+  /** No claim carries a record of this change, so its window closes if the host's agent stays up for a while. */
+  changedWhileOff(machine: Machine, image: Image): void {
+    const write = this.#write(machine, image);
+    const close = (): void => {
+      if (this.#last === write && machine.agent === write.agent && machine.isResponsive) this.#changedMs = [];
+    };
+    this.#changedMs.push(undefined);
+    this.#deps.queue.after(offlineRecordMs, close, undefined);
   }
 
   /** Called when the executing copy switches to another disk or changes its firmware state. */
@@ -108,6 +151,7 @@ export class DataOracle {
 
   chosen(now: ChosenClaim, before: ChosenClaim | undefined): void {
     if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
+    if (now.era !== this.#era) this.#released = undefined;
     if (now.era !== this.#era) this.#forgetLostRecords();
     this.#era = now.era;
     this.#required = stateVersionOf(now.value.runId);
@@ -117,24 +161,53 @@ export class DataOracle {
     const owner = this.#deps.machines.find(({ identity }) => identity === before?.value.owner);
     const key = recordKey({ kind: "released", guest: this.data.name, value: null });
     const released = owner?.disk.records.get(key) as DurableRecord | undefined;
-    if (released?.kind === "released") this.#confirm(released.value?.version);
+    if (released?.kind !== "released") return;
+    this.#confirm(released.value?.version);
+    const last = this.#last;
+    const isByWriter = owner === last?.machine && owner?.agent !== undefined && owner.agent === last?.agent;
+    if (isByWriter && released.value?.epoch === before?.value.epoch) this.#released = last;
   }
 
-  /** Whether this machine must be able to start the guest: it has the data, and one of `peers` has the state record. */
-  canStartOn({ node }: Machine, peers: readonly Machine[]): boolean {
-    const newest = this.#records.at(-1);
+  /**
+   * Whether this machine must be able to start the guest: it has the guest's disk, and `peers` were given the record
+   * that the register requires and the firmware state, though perhaps in different records.
+   */
+  canStartOn(machine: Machine, peers: readonly Machine[]): boolean {
+    const { node } = machine;
     if (this.data.on(node).lacks > 0) return false;
-    if (newest === undefined) return !this.isInWindow;
-    if (this.isInWindow && !this.#describesLast(newest)) return false;
+    if (this.#records.length === 0) return !this.isInWindow;
+    const given = peers.flatMap((peer) => this.#given.of(peer));
+    const newest = this.#records.findLast((record) => given.some((each) => compareStateVersions(each, record) === 0));
+    // A register that survived `reset-quorum` may name a record that did not.
+    if (newest === undefined || !isRecordCurrent(newest, this.#required)) return false;
+    if (this.#hasUnrecordedState(machine, newest)) return true;
+    if (this.#last !== undefined && !this.#describesLast(newest)) return false;
     const image = this.#last?.image ?? this.data.at(node, newest.disks[0]?.source.place ?? "");
-    if (image === undefined || !hasFingerprintOf(newest, image)) return false;
-    const hasRecord = peers.some(({ disk }) => {
-      const held = storedRecord(disk, this.data.name);
-      if (held === undefined || firmwareIn(held) === undefined || !isRecordCurrent(held, newest)) return false;
-      // A register that survived `reset-quorum` may name a record that did not.
-      return this.#required === undefined || compareStateVersions(held, this.#required) >= 0;
-    });
-    return hasRecord && this.data.at(node, image.path) === image;
+    if (image === undefined || !hasFingerprintOf(newest, image) || !this.#hasImage(node, image)) return false;
+    return given.some((record) => firmwareIn(record) === firmwareIn(newest));
+  }
+
+  /** The author of the newest record needs no record of what the guest has written on its host since. */
+  #hasUnrecordedState(machine: Machine, newest: StateRecord): boolean {
+    const own = storedRecord(machine.disk, newest.guest);
+    const isAuthor = own?.applied === true && compareStateVersions(own, newest) === 0;
+    return isAuthor && this.#last?.machine === machine && this.#hasImage(machine.node, this.#last.image);
+  }
+
+  #noteSurvivor(version: StateVersion): void {
+    const record = this.#records.findLast((each) => compareStateVersions(each, version) === 0);
+    if (record !== undefined) this.#onlyIn.delete(record);
+  }
+
+  #hasImage(node: number, image: Image): boolean {
+    return this.data.at(node, image.path) === image && this.data.hasBackingOf(node, image);
+  }
+
+  #write(machine: Machine, image: Image): Write {
+    this.#generation += 1;
+    image.generation = this.#generation;
+    this.#last = { machine, agent: machine.agent, image, firmware: this.data.firmwareOn(machine.node) };
+    return this.#last;
   }
 
   /** After `reset-quorum`, versions continue from the newest record that a surviving host has. */
@@ -142,8 +215,7 @@ export class DataOracle {
     const held = this.#deps.machines
       .filter(({ powered }) => powered)
       .map(({ disk }) => storedRecord(disk, this.data.name));
-    const kept = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
-    this.#records.splice(0, this.#records.length, ...kept);
+    this.#records = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
   }
 
   #closeWindow(chosen: ChosenClaim | undefined): void {

@@ -113,10 +113,11 @@ export class Oracle {
     for (const [guest, fact] of facts) this.executions.addGuest(guest, () => fact.gossip);
   }
 
-  watchData(guests: Iterable<GuestData>): void {
+  watchData(guests: ReadonlyMap<string, GuestData>): void {
     const report = (code: ViolationCode, text: string): void => this.report(code, text);
     const deps = { queue: this.#queue, machines: this.#machines, claims: this.claims, report };
-    for (const data of guests) this.data.set(data.name, new DataOracle(data, deps, this.dataFigures));
+    for (const [guest, data] of guests)
+      this.data.set(guest, this.data.get(data.name) ?? new DataOracle(data, deps, this.dataFigures));
     if (this.data.size === 0) return;
     const graceMs = this.#times.fenceMs + slowSendMs;
     this.obstacles = new ObstacleOracle({ ...deps, guests: [...this.#facts.keys()], graceMs });

@@ -156,6 +156,19 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     return { kind: "delay", host, outMs, inMs: w.timeMs(), forMs: w.forMs() };
   },
   snapshot: (w) => ({ kind: "snapshot", guest: w.guest() }),
+  "definition-edit": (w) => ({ kind: "definition-edit", guest: w.guest() }),
+  "offline-change": (w) => {
+    const guest = w.guest();
+    if (w.take("disk")) return { kind: "offline-change", guest, what: "disk" };
+    w.expect("firmware");
+    return { kind: "offline-change", guest, what: "firmware" };
+  },
+  "slow-records": (w) => {
+    const hosts = w.nodes();
+    w.expect("by");
+    return { kind: "slow-records", hosts, slowMs: w.timeMs(), forMs: w.forMs() };
+  },
+  "failing-records": (w) => ({ kind: "failing-records", hosts: w.nodes(), forMs: w.forMs() }),
   "disk-move": (w) => ({ kind: "disk-move", guest: w.guest(), to: w.storage() }),
   "firmware-write": (w) => ({ kind: "firmware-write", guest: w.guest() }),
   "stale-copy": (w) => ({ kind: "stale-copy", host: w.node(), guest: w.guest(), forMs: w.forMs() }),

@@ -10,6 +10,7 @@ import { withManualActions } from "../faults/manual-actions.ts";
 import { type FaultTimes, generateFaults, randomDuration, withoutCollisions } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
+import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
@@ -49,8 +50,13 @@ export interface GeneratorOptions {
   readonly people?: boolean;
   /** Adds live migrations and holds that overlap with the faults. */
   readonly maintenance?: boolean;
-  /** Models the guests' data, with snapshots, disk moves, stale copies and missing prerequisites. */
+  /** Models the guests' data, with snapshots, disk moves, stale copies, missing prerequisites and faults of records. */
   readonly data?: boolean;
+  /**
+   * With `data`, adds what Berth does not handle yet: changes to guests that are off, overlays on other storage than
+   * their base, and data for renamed guests. Never enabled by `mixed`.
+   */
+  readonly offlineChanges?: boolean;
   /** Adds disks with a replica on each of two hosts, and failures of their link. */
   readonly replicas?: boolean;
   /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
@@ -109,7 +115,10 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const plain = stored(options.people === true ? withManualActions(rare, window) : rare);
   const maintained =
     options.maintenance === true ? withProfileChanges(withMaintenance(plain, window), window.fromMs) : plain;
-  const recorded = options.data === true ? withData(maintained, window) : maintained;
+  const isOffline = options.offlineChanges === true;
+  const changed =
+    options.data === true ? withRecordFaults(withData(maintained, window, isOffline), window) : maintained;
+  const recorded = isOffline ? withOfflineChanges(changed, window) : changed;
   const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;

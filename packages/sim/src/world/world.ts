@@ -7,8 +7,10 @@ import {
   type PromisedGuest,
   profiles,
 } from "@berth/claims";
+import type { StoredRecord } from "@berth/records/state-record";
 import { GuestData } from "../data/guest-data.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
+import { isRecordKey } from "../data/record-files.ts";
 import { recordText } from "../data/record-text.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
@@ -103,14 +105,16 @@ export class World implements Fleet {
     this.wipedVoterKeepsName = options.wipedVoterKeepsName === true;
     const onDefined = (node: number, guest: string): void =>
       this.machineAt(node).agent?.records?.onDomainEvent(guest, "onDefinitionChanged");
-    for (const { name, data } of spec.guests)
-      if (data !== undefined) this.#data.set(name, new GuestData(name, data, onDefined));
+    for (const { name, data, twinOf } of spec.guests) {
+      const original = twinOf === undefined ? undefined : this.#data.get(spec.guests[twinOf]?.name ?? "");
+      if (data !== undefined) this.#data.set(name, original ?? new GuestData(name, data, onDefined));
+    }
     const ports = this.#ports(options.builds ?? productionBuilds, options.loop ?? {});
     const config = firstConfig(spec, this.profile);
     this.machines = Array.from({ length: size }, (_, node) => this.#makeMachine(node, ports, config));
     for (const machine of this.machines) this.#byName.set(machine.name, machine);
     this.oracle = new Oracle(this, oracleTimes(spec, this.profile), this.#facts());
-    this.oracle.watchData(this.#data.values());
+    this.oracle.watchData(this.#data);
     for (const mirror of createMirrors(this, this.oracle)) this.#mirrors.set(mirror.guest, mirror);
     const { queue, network, machines } = this;
     const deliver = (from: Machine, to: Machine, notice: Notice): void => {
@@ -373,6 +377,11 @@ export class World implements Fleet {
 
   #ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
     if (this.verbose) this.log(machine.name, `${process.guest} is off (${by})`);
+    const oracle = this.oracle.data.get(process.guest);
+    if (by === "shutdown" && oracle?.data.spec.writesAtShutdown === true && oracle.lastWrite?.machine === machine) {
+      oracle.data.writeFirmware(machine.node, this.queue.scheduled);
+      oracle.changed(machine, process);
+    }
     machine.agent?.records?.onDomainEvent(process.guest, "onLifecycleEvent");
     machine.agent?.observe();
   }
@@ -384,6 +393,8 @@ export class World implements Fleet {
   #written(node: number, key: string, value: unknown, batch: readonly DiskWrite[]): void {
     this.hash.addTime(this.queue.nowMs);
     this.hash.addName(key);
+    const stored = isRecordKey(key) ? (value as StoredRecord | undefined) : undefined;
+    if (stored !== undefined) this.oracle.data.get(stored.guest)?.written(this.machineAt(node), stored);
     const activates = batch.some((write) => write.key === "voter-active");
     const machine = this.machineAt(node);
     // A register that is copied ahead of a voter change counts as accepted from the activation on.

@@ -36,6 +36,51 @@ test.each<[string, FaultBody[]]>([
     expect(run([...held, ...bodies.map((body) => ({ ...body, atMs }))]).violation).toBeUndefined();
 });
 
+test.each<[string, FaultBody[]]>([
+  ["a release", [{ kind: "release", guest: 0, to: 1 }]],
+  ["a drain", [{ kind: "drain", host: 0 }]],
+  [
+    "a stop",
+    [
+      { kind: "stop", host: 0, guest: 0, endsMs: 5_000 },
+      { kind: "class", guest: 0, hosts: [1] },
+    ],
+  ],
+])("a guest keeps the firmware state that it wrote just before %s, however slowly it is recorded", (_, bodies) => {
+  const { violation, data } = run([
+    anyHost,
+    { atMs: 19_000, kind: "slow-records", hosts: [0], slowMs: 15_000, forMs: 20_000 },
+    { atMs: 20_000, kind: "firmware-write", guest: 0 },
+    { atMs: 20_001, kind: "guest-crash", guest: 0, forMs: 1 },
+    ...bodies.map((body) => ({ ...body, atMs: 20_000 })),
+  ]);
+  expect(violation).toBeUndefined();
+  expect(data.staleInWindow).toBe(0);
+});
+
+test.each([2_000, 35_000])("a guest fails over %i ms after a change that only a witness has heard of", (afterMs) => {
+  const fleet = directedFleet([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }]);
+  const guests = fleet.guests.map((guest) => ({ ...guest, data: { storage: "shared", firmware: true } as const }));
+  const last: Fault[] = [
+    { atMs: 0, kind: "one-way", from: 0, to: 1, forMs: forEverMs },
+    { atMs: 0, kind: "one-way", from: 1, to: 0, forMs: forEverMs },
+    { atMs: 1_000, kind: "definition-edit", guest: 0 },
+    { atMs: 1_000 + afterMs, kind: "power-loss", host: 0, forMs: forEverMs },
+  ];
+  const result = runFleet({
+    ...fleet,
+    hosts: 2,
+    witnesses: 1,
+    spares: 0,
+    voters: [0, 1, 2],
+    guests,
+    tailMs: 5_000,
+    last,
+  });
+  expect(result.violation).toBeUndefined();
+  expect(result.takeovers).toBe(1);
+});
+
 test.each([
   [1, { staleInWindow: 1, windowsMs: [] }],
   [200, { staleInWindow: 0, windowsMs: [expect.any(Number)] }],
