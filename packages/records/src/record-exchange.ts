@@ -2,12 +2,12 @@
  * Replicates state records to all members except observers. The owner sends each new record, and a host that missed one
  * requests it. Witnesses store records too, without firmware state, so that a returning host can catch up from them.
  */
-import { compareStateVersions, type GuestId, type HostId, type StateVersion } from "@berth/claims";
+import { compareStateVersions, type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "./ports.ts";
 import type { RecordStore } from "./record-store.ts";
-import { isComplete, type StateRecord } from "./state-record.ts";
+import { isComplete, type StateRecord, type StoredRecord } from "./state-record.ts";
 import { run, sleep, type Task } from "./task.ts";
 
 interface WantedRecord {
@@ -28,7 +28,7 @@ export type RecordNotice =
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
 
 export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log"> {
-  readonly records: Pick<RecordStore, "get" | "offer">;
+  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten">;
   /** Whether a member, which may be this host, runs guests. */
   isHypervisor(host: HostId): boolean;
   reachablePeers(): readonly HostId[];
@@ -136,12 +136,18 @@ export class RecordExchange {
     for (const guest of queue) {
       queue.delete(guest);
       const record = this.#ports.records.get(guest);
-      chars += record === undefined ? 0 : JSON.stringify(this.#send(to, record)).length;
+      if (record === undefined || this.#isDraft(record)) continue;
+      chars += JSON.stringify(this.#send(to, record)).length;
       if (chars < batchChars) continue;
       chars = 0;
       yield* sleep(this.#ports, batchPauseMs);
     }
     this.#queued.delete(to);
+  }
+
+  /** After a crash this host would reuse the version for other content. The recorder publishes it once it is written. */
+  #isDraft(record: StoredRecord): boolean {
+    return record.host === versionHost(this.#ports.self) && this.#ports.records.isBeingWritten(record);
   }
 
   /** @returns the record as it was sent */

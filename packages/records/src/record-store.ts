@@ -25,6 +25,7 @@ export class RecordStore {
   readonly #records = new Map<GuestId, StoredRecord>();
   readonly #earlier = new Map<GuestId, readonly RecordedFirmware[]>();
   readonly #unwritten = new Set<GuestId>();
+  readonly #writing = new Set<StoredRecord>();
   readonly #changes = new TaskQueues<"disk">();
 
   constructor(ports: StorePorts, stored: readonly StoreEntry[]) {
@@ -75,10 +76,21 @@ export class RecordStore {
     const isCompleted = firmware.some((entry, index) => entry !== newest.firmware[index]);
     const earlier = firmware.flatMap((entry) => copiesFor(entry, known).slice(0, 1));
     if (order <= 0 && !isCompleted && earlier.length === kept.length) return false;
-    this.#keep(isCompleted ? { ...newest, firmware } : newest, earlier);
+    const merged = isCompleted ? { ...newest, firmware } : newest;
+    this.#keep(merged, earlier);
     this.#unwritten.add(guest);
-    yield* this.#changes.inTurn("disk", this.#writeNewest(guest));
+    this.#writing.add(merged);
+    try {
+      yield* this.#changes.inTurn("disk", this.#writeNewest(guest));
+    } finally {
+      this.#writing.delete(merged);
+    }
     return true;
+  }
+
+  /** Whether the record's write has neither ended nor failed yet. */
+  isBeingWritten(record: StoredRecord): boolean {
+    return this.#writing.has(record);
   }
 
   /** Skips replaced records. A record stays visible until its removal is durable. Errors of the removal propagate. */

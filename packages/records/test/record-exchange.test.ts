@@ -4,7 +4,7 @@ import type { LogEntry } from "../src/ports.ts";
 import { RecordExchange, type RecordNotice } from "../src/record-exchange.ts";
 import { RecordStore } from "../src/record-store.ts";
 import type { StoredRecord } from "../src/state-record.ts";
-import { immediately } from "../src/task.ts";
+import { run, sleep, type Task } from "../src/task.ts";
 import { record, tpm, uuid } from "./start/fixtures.ts";
 import { virtualTime } from "./start/virtual-time.ts";
 
@@ -16,13 +16,14 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
     promised: ["db1"],
     needsDefinition: true,
     isDiskFull: false,
+    writeMs: 0,
     view: { owned: false, claim: { owner: "h1", epoch: 4 } },
   };
   const [sent, logged, changed] = [[] as [string, RecordNotice][], [] as LogEntry[], [] as string[]];
-  const write = () =>
-    immediately(() => {
-      if (world.isDiskFull) throw new Error("no space");
-    });
+  function* write(): Task {
+    if (world.writeMs > 0) yield* sleep(time.timers, world.writeMs);
+    if (world.isDiskFull) throw new Error("no space");
+  }
   const records = new RecordStore({ write, remove: write }, stored);
   const exchange = new RecordExchange({
     ...time.timers,
@@ -183,4 +184,19 @@ it("ignores an older release's definition of a guest that policy defines", () =>
   world.needsDefinition = false;
   exchange.onNotice("old", definition);
   expect(records.guests).toEqual([]);
+});
+
+it.each([
+  ["its own record only once it is written", "h2", 0],
+  ["another host's record at once", "h1", 1],
+])("serves %s", (_, host, early) => {
+  const { exchange, records, sent, world, advance } = exchangeOn("h2");
+  const request = () => exchange.onNotice("witness", { kind: "state-want", guests: [{ guest: "db1" }] });
+  world.writeMs = 1_000;
+  run(records.offer(record({ host })));
+  request();
+  expect(sent).toHaveLength(early);
+  advance(1_000);
+  request();
+  expect(sent).toHaveLength(early + 1);
 });
