@@ -4,7 +4,7 @@ import type { RequirementPorts } from "@berth/records/readiness/readiness-check"
 import type { Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
-import { uuidOf } from "../world/policy.ts";
+import { uuidOf } from "../world/guest-uuid.ts";
 import { definitionIn, domainText } from "./domain-text.ts";
 import { chainOf, type GuestData } from "./guest-data.ts";
 import { nvramOf } from "./host-files.ts";

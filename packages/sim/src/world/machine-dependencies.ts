@@ -8,7 +8,7 @@ import { HostStorage, type StorageListener } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import { Prng } from "../time/prng.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
-import { uuidOf } from "./policy.ts";
+import { uuidOf } from "./guest-uuid.ts";
 
 /** Clocks start at a random offset within this range. */
 const hour = 3_600_000;

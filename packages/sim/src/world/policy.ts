@@ -1,8 +1,7 @@
 import type { FleetHost, PromisedGuest } from "@berth/claims";
-import { memoized } from "../time/map-entry.ts";
-import { Prng } from "../time/prng.ts";
 import type { DesiredGuest } from "./fleet.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
+import { uuidOf } from "./guest-uuid.ts";
 
 export interface PolicyReader {
   readonly node: number;
@@ -61,10 +60,3 @@ interface Listed extends PolicyReader {
   readonly identity: string;
   readonly member: boolean;
 }
-
-export const uuidOf = memoized((name: string): string => {
-  const random = Prng.stream(1, name);
-  const part = (): string => random.bits().toString(16).padStart(8, "0");
-  const text = part() + part() + part() + part();
-  return `${text.slice(0, 8)}-${text.slice(8, 12)}-${text.slice(12, 16)}-${text.slice(16, 20)}-${text.slice(20)}`;
-});
