@@ -35,13 +35,18 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
       return;
     case "failed":
-      delayProposal(g, outcome.retryAtMs);
+      // So does a host that failed to verify a claim. Otherwise each would trigger the other without a pause.
+      delayProposal(g, isVerification(g, outcome) ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs);
       if (outcome.intent === "refresh") refreshAt(g, outcome.retryAtMs);
       // A failed claim does not show whether a silent owner is alive, so check again soon.
       if (outcome.intent === "claim") retrySilenceCheck(g);
       if (outcome.intent === "refresh") retryVerificationAt(g, outcome.retryAtMs);
       return;
   }
+}
+
+function isVerification(g: GuestState, { intent }: Outcome): boolean {
+  return intent === "refresh" && g.claim.is === "free" && !isActive(g);
 }
 
 /** Postpones the next refresh, unless the claim has changed since it was sent or is due again for another reason. */

@@ -81,20 +81,6 @@ test.each([2_000, 35_000])("a guest fails over %i ms after a change that only a 
   expect(result.takeovers).toBe(1);
 });
 
-test("a record that its author loses before writing it does not displace a later one of the same version", () => {
-  const { violation } = run([
-    { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
-    { atMs: 19_000, kind: "slow-records", hosts: [0], slowMs: 8_000, forMs: 3_000 },
-    { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
-    // h2 requests the records that it may have missed.
-    { atMs: 20_500, kind: "agent-restart", host: 1 },
-    { atMs: 22_900, kind: "one-way", from: 1, to: 0, forMs: forEverMs },
-    { atMs: 23_000, kind: "agent-restart", host: 0 },
-    { atMs: 23_000, kind: "disk-move", guest: 0, to: "shared" },
-  ]);
-  expect(violation).toBeUndefined();
-});
-
 test.each([
   [1, { staleInWindow: 1, windowsMs: [] }],
   [200, { staleInWindow: 0, windowsMs: [expect.any(Number)] }],

@@ -101,3 +101,12 @@ test.each([
 test("a claim made in gossip mode is not mistaken for the voters' claim, which would cause a livelock", () => {
   expect(runSeed(5081, { people: true, maintenance: true })).toBeUndefined();
 });
+
+test.each([
+  [200234, "a claim and a verification of a fenced owner's value triggered each other without a pause"],
+  [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
+  [101402, "confirm-dead fenced a running host, because its clone looked like its next boot"],
+])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
+  const failure = runSeed(seed, { mixed: true, ...(seed === 2064 && { replicas: true, stores: true }) });
+  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
+});
