@@ -39,8 +39,11 @@ export interface StartEvent {
 }
 
 export type OperatorCommand =
-  /** Confirms that a host is off. The host is fenced regardless of its lease, and its guests fail over immediately. */
-  | { readonly kind: "confirm-dead"; readonly host: HostId; readonly operator: string }
+  /**
+   * Confirms that a host is off. The host is fenced regardless of its lease, and its guests fail over immediately.
+   * `upToInc` spares the later incarnations of a host that is back.
+   */
+  | { readonly kind: "confirm-dead"; readonly host: HostId; readonly operator: string; readonly upToInc?: number }
   /** Creates a new voter set from this host's voter when no majority is left. Every host in `deadHosts` is fenced. */
   | {
       readonly kind: "reset-quorum";

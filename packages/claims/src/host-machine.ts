@@ -243,10 +243,10 @@ export class HostMachine implements Host {
     return true;
   }
 
-  #confirmDead(agentRun: AgentRun, { host, operator }: ConfirmDead, now: Now): void {
+  #confirmDead(agentRun: AgentRun, { host, operator, upToInc }: ConfirmDead, now: Now): void {
     if (this.#refusesFence(agentRun, host, "CONFIRM_DEAD_REFUSED", now)) return;
     const { guests, claimant } = agentRun;
-    const inc = guests.newestIncarnation(host);
+    const inc = upToInc ?? guests.newestIncarnation(host);
     guests.onConfirmedOff(host, inc);
     claimant.confirmDead(host, inc, now, operator);
   }

@@ -44,7 +44,7 @@ it("fences the previous boot of a host that is back from a hold, but not once it
     const holds = { orders: [], isSettled: true };
     return checkRequest({ command: confirm("h1") }, { ...snapshot, claims: { ...snapshot.claims, holds, ...claims } });
   };
-  expect(withH1({ inc: 99, leaseRemainingMs: 0 })()).toMatchObject({ previous_boot: true });
+  expect(withH1({ inc: 99, leaseRemainingMs: 0 })()).toMatchObject({ previous_boot: true, steps: [{ upToInc: 98 }] });
   expect(withH1({ inc: 99 })).toThrow("h1 is this host");
   expect(withH1({ leaseRemainingMs: 0 })).toThrow("h1 is this host");
 });

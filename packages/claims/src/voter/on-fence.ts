@@ -8,7 +8,7 @@ import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 /**
  * Handles FENCE (protocol, step 6). It is refused while the lease is valid at this voter, and during quarantine or
  * hold-down. Otherwise the incarnation is fenced durably and permanently. One FENCE covers all guests of the host.
- * An operator's FENCE is refused only if this voter has just extended the lease.
+ * An operator's FENCE is refused only if this voter has just extended the lease, or renewed it beside a clone.
  *
  * An incarnation older than the known one is already fenced: its lease had expired when the newer one was admitted, and
  * it is never granted again. A valid lease of the newer incarnation is no reason to refuse. Otherwise a host that
@@ -18,7 +18,10 @@ export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now
   const { state, rules, outbox } = deps;
   const known = state.hosts.get(fence.host);
   if (fence.confirmedBy !== undefined) {
-    if (!rules.believesOperator(isRecent(state.extensions.get(fence.host), fence.inc, now)))
+    const isAlive = [state.extensions, state.contested].some((signs) =>
+      isRecent(signs.get(fence.host), fence.inc, now),
+    );
+    if (!rules.believesOperator(isAlive))
       return { kind: "live", remainingMs: fenceableInMs(state, rules, fence.host, now) };
     state.long.end(fence.host, fence.inc, now);
   }

@@ -1,3 +1,4 @@
+import { extensionRecentMs } from "../lease-extender/recent-extension.ts";
 import type { Renew, RenewReply } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
@@ -31,6 +32,8 @@ export function onRenew(
     if (advanced !== undefined) return advanced;
   }
   const { inc, nonce } = renew;
+  if ((state.waiting.get(from) ?? 0) > inc)
+    state.contested.set(from, { inc, untilMs: now.bootMs + extensionRecentMs(config.profile) });
   const grantMs = rules.grantMs(config.profile);
   const expires = extendLease(state, from, inc, after(now, grantMs));
   outbox.commandExtender({ kind: "grant", grant: { host: from, cfg: config.number, inc, nonce, expires, grantMs } });
@@ -46,8 +49,10 @@ function advance(
   now: Now,
 ): RenewReply["verdict"] | undefined {
   const { state, rules, outbox } = deps;
-  if (known !== undefined && !rules.mayAdvance(leaseView(state, rules, from, now)))
+  if (known !== undefined && !rules.mayAdvance(leaseView(state, rules, from, now))) {
+    state.waiting.set(from, renew.inc);
     return { kind: "wait", remainingMs: fenceableInMs(state, rules, from, now) };
+  }
   const fenced = Math.max(known?.fenced ?? 0, known?.inc ?? 0);
   const value: KnownHost = { inc: renew.inc, nonce: renew.nonce, fenced };
   state.hosts.set(from, value);

@@ -37,6 +37,10 @@ export interface VoterState {
   readonly syncedOrders: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
   readonly extensions: Map<HostId, RecentExtension>;
+  /** The newer incarnation that waits for each host's lease to expire. */
+  readonly waiting: Map<HostId, number>;
+  /** Renewals that arrived although a newer incarnation was waiting. That one is a clone, not the host's next boot. */
+  readonly contested: Map<HostId, RecentExtension>;
   readonly lastRenewalAt: Map<HostId, Now>;
   quarantineUntil: Deadline;
   holdDownUntil: Deadline | undefined;
@@ -76,6 +80,8 @@ export function loadVoter(
     next: { promised: noBallot },
     leases: new Map(),
     extensions: new Map(),
+    waiting: new Map(),
+    contested: new Map(),
     lastRenewalAt: new Map(),
     quarantineUntil,
     holdDownUntil: undefined,

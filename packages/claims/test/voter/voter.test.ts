@@ -209,6 +209,16 @@ test("confirm-dead fences a host whose lease is still valid", () => {
   expect(v.renew("h1")?.verdict.kind).toBe("fenced");
 });
 
+test.each([
+  ["stopped before a newer one appeared", [1, 2], 0, "ack"],
+  ["still renews beside a newer one", [1, 2, 1], 0, "live"],
+  ["renewed beside a newer one, but has stopped", [1, 2, 1], 2.5 * profiles.lan.renewMs, "ack"],
+])("confirm-dead of an incarnation that %s", (_, renewals, afterMs, verdict) => {
+  const v = settled();
+  for (const inc of renewals) v.renew("h1", inc, `nonce ${inc}`);
+  expect(v.advance(afterMs).fence("h1", 1, "ada")).toBe(verdict);
+});
+
 test("PREPARE promises its ballot and returns the accepted value, and a lower ballot is rejected with the promised one", () => {
   const v = settled();
   expect(v.prepare(ballot(2))).toEqual({ guest: "g" });

@@ -86,3 +86,15 @@ export function canDisproveDeath(fleet: Fleet, host: Machine, on: Machine): bool
   const reached = responsiveVoters(fleet).filter((voter) => isPrompt(voter) && outages.reach.isLinked(on, voter));
   return isPrompt(on) && reached.length > config.voters.length / 2;
 }
+
+/** False if several machines have the host's identity, and a voter may have missed the recent renewals of one. */
+export function areTwinsHeard(fleet: Fleet, host: Machine): boolean {
+  const twins = fleet.members().filter(({ identity }) => identity === host.identity);
+  if (twins.length === 1) return true;
+  const { outages } = fleet.oracle;
+  outages.sample();
+  const sinceMs = fleet.queue.nowMs - 3 * outages.profile.renewMs;
+  const isSteady = (machine: Machine): boolean =>
+    Math.max(outages.reach.of(machine).lostMs, outages.host(machine).stalledMs) < sinceMs;
+  return fleet.members().every(isSteady);
+}

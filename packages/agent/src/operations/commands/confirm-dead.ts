@@ -11,23 +11,28 @@ export const confirmDead = operation({
   describe: ({ host }) => `confirm-dead ${host}`,
   validate({ kind, host, operator }, context) {
     const { snapshot, strict } = context;
-    const previous_boot = awaitsPreviousBoot(host, snapshot);
+    const upToInc = previousBootOf(host, snapshot);
+    const previous_boot = upToInc !== undefined;
     if (!previous_boot) requireUnreachable(host, context);
     if (strict) requireQuorum(snapshot);
     const guests = guestsClaimedBy(host, snapshot).map(({ guest }) => guest);
-    return { steps: [{ kind, host, operator }], guests, previous_boot };
+    return { steps: [{ kind, host, operator, ...(previous_boot && { upToInc }) }], guests, previous_boot };
   },
 });
 
 /**
- * Whether only the host's previous boot needs fencing. The host crashed during a hold, which may have ended since; it
- * is back without a lease, and its current incarnation owns nothing.
+ * Returns the incarnation of the host's previous boot, if only that needs fencing. The host crashed during a hold, which
+ * may have ended since; it is back without a lease, and its current incarnation owns nothing. That incarnation is not
+ * fenced, because it may have got a lease and guests since its last advert.
  */
-function awaitsPreviousBoot(host: HostId, snapshot: AgentSnapshot): boolean {
+function previousBootOf(host: HostId, snapshot: AgentSnapshot): number | undefined {
   const { claims } = snapshot;
   const status = reachabilityByHost(snapshot).get(host);
-  if (claims.holds === undefined || !status?.isReachable || status.member?.hypervisor === false) return false;
+  if (claims.holds === undefined || !status?.isReachable || status.member?.hypervisor === false) return undefined;
   const present = status.self ? { inc: claims.inc, leased: claims.leaseRemainingMs > 0 } : status.advert;
-  if (present?.leased !== false) return false;
-  return guestsClaimedBy(host, snapshot).every(({ claim }) => claim !== undefined && claim.claim.inc < present.inc);
+  if (present?.leased !== false || present.inc <= 1) return undefined;
+  const claimed = guestsClaimedBy(host, snapshot);
+  return claimed.every(({ claim }) => claim !== undefined && claim.claim.inc < present.inc)
+    ? present.inc - 1
+    : undefined;
 }
