@@ -76,6 +76,7 @@ export class ActionExecutor {
   #start(action: Extract<Action, { kind: "start-paused" }>, onResult: (result: ActionOutcome | "held") => void): void {
     const { records, machine } = this.#agent;
     const operation = action.restores === true ? "restore" : "start";
+    if (operation === "start") this.#ports.startBegan(machine.node, action.guest);
     if (records === undefined || !this.#ports.data.has(action.guest)) {
       machine.hypervisor.call(operation, action.guest, false, onResult);
       return;

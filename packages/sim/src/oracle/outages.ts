@@ -201,13 +201,14 @@ export class OutageOracle implements OutageEvidence {
     }
   }
 
+  /** The start sequence may wait long for storage, so the call to the hypervisor does not date the decision. */
+  startBegan(machine: Machine, guest: string): void {
+    this.stops.starting(machine, guest, this.host(machine).promptMs - decisionMs);
+  }
+
   requested(machine: Machine, order: HypervisorRequest, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
-    if (order === "start") {
-      const { startedMs, promptMs } = this.host(machine);
-      startedMs.set(guest, this.fleet.queue.nowMs);
-      this.stops.starting(machine, guest, promptMs - decisionMs);
-    }
+    if (order === "start") this.host(machine).startedMs.set(guest, this.fleet.queue.nowMs);
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);

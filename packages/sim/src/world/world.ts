@@ -313,6 +313,7 @@ export class World implements Fleet {
         const machine = this.machineAt(node);
         for (const peer of this.members()) this.connect(machine, peer);
       },
+      startBegan: (node, guest) => this.oracle.outages.startBegan(this.machineAt(node), guest),
       resetHost: (node) => {
         const machine = this.machineAt(node);
         this.oracle.outages.reset(machine);
