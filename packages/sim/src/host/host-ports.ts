@@ -45,7 +45,8 @@ export interface ProcessHost {
   feed: DeadManFeed | undefined;
   /** The content of the lease thread's file in tmpfs. */
   extendedLease: ExtendedLease | undefined;
-  readonly heartbeat: number;
+  /** Counts the dead-man's polls, whether or not it feeds the watchdog. */
+  heartbeat: number;
   /** Boot time at which the dead-man last had to stop guests, or 0 if it never did. */
   stoppedMs: number;
   frozenGuests: readonly string[];

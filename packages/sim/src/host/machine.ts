@@ -150,7 +150,6 @@ export class Machine implements ProcessHost {
   }
 
   feedWatchdog(): void {
-    this.heartbeat += 1;
     if (this.watchdogMs === 0) return;
     this.#lastFedMs = this.#ports.queue.nowMs;
     this.#watchdogTimer ??= this.#ports.queue.after(this.watchdogMs, this.#onWatchdog, undefined);
