@@ -12,6 +12,8 @@ import { identityOf, knownHost, voterOf } from "./stored-identity.ts";
 const roundTripMs = 150;
 /** How long lease threads must keep a lease without the main thread. Their actual limit is a minute. */
 const bridgedMs = 45_000;
+/** Syncs from the seal of the old voters until the new ones grant a lease. */
+const sealedSyncs = 5;
 const never = Number.NEGATIVE_INFINITY;
 
 export interface Reach {
@@ -44,7 +46,7 @@ export class QuorumReach {
   /** By node number. */
   readonly #reaches: (Reach | undefined)[] = [];
   #config: Configuration | undefined;
-  /** The latest sample at which a voter change was incomplete while a member was unreachable. */
+  /** The latest sample at which a voter change was incomplete while a member was unreachable, or a voter's disk too slow. */
   interruptedMs = never;
 
   constructor(fleet: ObservedFleet) {
@@ -94,6 +96,8 @@ export class QuorumReach {
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
     if (latest === undefined || active === undefined) return;
+    if (latest !== active && [active, latest].some((config) => this.#outlastsLease(config, active.profile)))
+      this.interruptedMs = nowMs;
     for (const machine of machines) {
       if (!machine.member || !machine.isHypervisor) continue;
       const reach = this.of(machine);
@@ -113,6 +117,13 @@ export class QuorumReach {
       }
     }
     this.#config = latest;
+  }
+
+  /** Whether so many voters sync slowly that no majority can get from the seal to the activation within a lease. */
+  #outlastsLease({ voters }: Configuration, { fenceMs, renewMs }: Profile): boolean {
+    const isSlow = (host: string): boolean =>
+      (this.#fleet.machineNamed(host)?.disk.slowMs ?? 0) * sealedSyncs > fenceMs - renewMs;
+    return voters.filter(({ host }) => isSlow(host)).length > voters.length / 2;
   }
 
   /** Extending a lease takes only datagrams to a majority that granted it: no main thread and no connection. */
