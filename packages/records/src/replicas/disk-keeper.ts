@@ -75,6 +75,11 @@ export class DiskKeeper<Disk extends { readonly place: string }> {
     return this.#isBusy(guest) || this.#ports.backends.has(guest);
   }
 
+  /** Whether a start or an incoming migration is in progress, which may not have opened its disks yet. */
+  isPreparing(guest: GuestId): boolean {
+    return [...this.#uses].some((use) => use.guest === guest);
+  }
+
   /** Runs `work` unless the guest's disks are held. Acquisitions wait until `work` has finished. */
   *whileIdle(guest: GuestId, work: Task): Task {
     if (!this.holds(guest)) yield* this.#queues.inTurn(guest, work);
@@ -151,6 +156,6 @@ export class DiskKeeper<Disk extends { readonly place: string }> {
   }
 
   #isBusy(guest: GuestId): boolean {
-    return this.#queues.has(guest) || [...this.#uses].some((use) => use.guest === guest);
+    return this.#queues.has(guest) || this.isPreparing(guest);
   }
 }

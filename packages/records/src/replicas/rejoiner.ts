@@ -5,7 +5,11 @@ import type { ReplicaPorts } from "./replica-ports.ts";
 
 export interface RejoinerPorts<Disk> extends ReplicaPorts<Disk> {
   isHypervisorReachable(): boolean;
-  readonly diskKeeper: { holds(guest: GuestId): boolean; whileIdle(guest: GuestId, work: Task): Task };
+  readonly diskKeeper: {
+    holds(guest: GuestId): boolean;
+    isPreparing(guest: GuestId): boolean;
+    whileIdle(guest: GuestId, work: Task): Task;
+  };
   readonly replicaKeeper: { readonly guests: Iterable<GuestId>; usersOf(resource: string): readonly GuestId[] };
 }
 
@@ -45,6 +49,8 @@ export class Rejoiner<Disk> {
     for (const [resource, { disk, isPeerInSync }] of yield* storage.read(record ? storage.disksOfRecord(record) : [])) {
       if (isPeerInSync) continue;
       const users = [guest, ...replicaKeeper.usersOf(resource)];
+      // Rejoining demotes a suspended primary that no process has open, and so would undo the start's promotion.
+      if (users.some((user) => diskKeeper.isPreparing(user))) continue;
       const isStale = users.every((user) => this.#ports.replicasOf(user).mayDiscard(resource));
       if (!users.some((user) => this.#isInUse(user))) yield* diskKeeper.whileIdle(guest, storage.rejoin(disk, isStale));
       // Keep the data. The owner's side must reconnect too, and a killed guest cannot exit while its I/O is suspended.

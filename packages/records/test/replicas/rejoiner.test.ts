@@ -8,13 +8,14 @@ function secondary(pair: Parameters<typeof replicaHost>[0]) {
   const host = replicaHost(pair);
   const ownedByH1 = { owned: false, claim: { owner: "h1", inc: 1, epoch: 1, runId: "" } };
   host.setView(ownedByH1);
-  const local = { isReachable: true, held: new Set<string>(), blocked: [] as string[] };
+  const local = { isReachable: true, held: new Set<string>(), isStarting: false, blocked: [] as string[] };
   const rejoiner = new Rejoiner({
     ...host.ports,
     isHypervisorReachable: () => local.isReachable,
     replicaKeeper: host.keeper,
     diskKeeper: {
       holds: (guest) => local.held.has(guest),
+      isPreparing: () => local.isStarting,
       *whileIdle(guest, work) {
         local.blocked.push(guest);
         yield* work;
@@ -60,6 +61,7 @@ test.each<[string, (host: Host) => unknown]>([
 test.each<[string, (host: Host) => unknown]>([
   ["is in sync", (host) => host.observe(inSync)],
   ["belongs to a guest without a promise", ({ state }) => state.promised.clear()],
+  ["a start has just promoted", ({ local }) => Object.assign(local, { isStarting: true })],
   ["has no record any more", ({ records }) => records.clear()],
 ])("a replica that %s is left alone", (_title, change) => {
   const host = secondary({ only: "h1" });
