@@ -169,7 +169,9 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const waiting = owned.find((guest) => !this.#replicas(guest).isConfirmed(resource));
     if (waiting === undefined) return { kind: "recorded" };
     const replicas = this.#replicas(waiting);
-    const isRefused = replicas.mayRecord && replicas.mark(resource, this.#evidence(waiting)) === undefined;
+    // A refusal is final, and until the first poll it is unknown whether the guest runs here.
+    const canJudge = replicas.mayRecord && this.#ports.activeGuests() !== undefined;
+    const isRefused = canJudge && replicas.mark(resource, this.#evidence(waiting)) === undefined;
     // A guest that has just started or migrated here appears only in the next poll, so its request stays pending.
     if (
       isRefused &&

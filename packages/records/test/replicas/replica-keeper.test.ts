@@ -259,6 +259,15 @@ describe("the fence-peer handler", () => {
     expect(host.fence().kind).toBe("refused");
   });
 
+  test("waits for the first poll before it judges a replica without a verified record", () => {
+    const host = replicaHost({ isUnverified: true });
+    host.setView({ phase: "unknown" });
+    host.state.isPolled = false;
+    expect(host.fence().kind).toBe("pending");
+    host.state.isPolled = true;
+    expect(host.fence().kind).toBe("refused");
+  });
+
   test("trusts a running guest's replica without a verified record, unless its process is a stale copy", () => {
     const host = replicaHost({ isUnverified: true });
     host.runs();
