@@ -212,6 +212,19 @@ export class StartCheck {
     return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
   }
 
+  /** Whether `xml` has a disk on a newer overlay, or a chain of them, above a disk that the record names. */
+  *isAboveRecord(record: StateRecord, xml: string): Task<boolean> {
+    const [recorded, defined] = [disksOf(record.xml), disksOf(xml)];
+    const replaced = onlyIn(recorded, defined);
+    if (replaced.length === 0) return false;
+    const [below, tops] = yield* all([this.#pathsOf(replaced), this.#pathsOf(onlyIn(defined, recorded))]);
+    const known = new Set(this.#ports.records.places(record.guest));
+    // The iteration also visits the overlays that are added meanwhile.
+    for (const path of below)
+      for (const overlay of (yield* this.#ports.newerOverlays(path, known)) ?? []) below.add(overlay);
+    return [...tops].some((path) => below.has(path));
+  }
+
   /**
    * Checks a start that Berth did not begin, and for which it therefore restores nothing.
    *
@@ -227,6 +240,11 @@ export class StartCheck {
     yield* acquire(xml);
     this.enforce(guest, yield* this.checkChain(guest, xml));
     this.onStarted(guest);
+  }
+
+  *#pathsOf(disks: readonly WrittenDisk[]): Task<Set<string>> {
+    const inspected = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
+    return new Set(inspected.flatMap(({ path, inode }) => (inode === undefined ? [] : (path ?? []))));
   }
 
   #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {
@@ -269,4 +287,8 @@ export class StartCheck {
       };
     });
   }
+}
+
+function onlyIn(disks: readonly WrittenDisk[], others: readonly WrittenDisk[]): readonly WrittenDisk[] {
+  return disks.filter((disk) => !others.some(({ source }) => source.place === disk.source.place));
 }

@@ -95,7 +95,10 @@ export class StartSequence {
     const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;
     const isUsable =
       !lacksDisks || ports.startCheck.waiver(record.guest) === undefined || ports.needsDefinition(record.guest);
-    if (isUsable && own === undefined) yield* this.#define(record);
+    if (!isUsable || own !== undefined) return;
+    // If the record of a snapshot on this host was lost, the definition here is the only one that names the overlay.
+    const defined = ports.runsLocally(record.guest) ? yield* ports.definitionOf(record.guest) : undefined;
+    if (defined === undefined || !(yield* ports.startCheck.isAboveRecord(record, defined))) yield* this.#define(record);
   }
 
   *#checkChain(guest: GuestId, acquire: Acquire): Task {

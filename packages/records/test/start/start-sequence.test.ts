@@ -312,6 +312,28 @@ describe("an unrecorded overlay", () => {
     expect(seen.steps.at(-1)).toBe(last);
   });
 
+  it.each(["/vm/top", "/vm/topmost"])("is used if this host's own definition is on it (%s)", (path) => {
+    const { start, world, seen } = overlaid("/vm/top");
+    if (path !== "/vm/top") world.overlays.set("/vm/top", [path]);
+    world.defined = definition(path);
+    start();
+    expect(seen.steps).toEqual(["converge", `start ${path}`]);
+  });
+
+  it("is not used if the recorded disk was written after it", () => {
+    const { start, world, seen } = overlaid();
+    world.defined = definition("/vm/top");
+    start();
+    expect(seen.steps.at(-1)).toBe("start /vm/db");
+  });
+
+  it("is not used above another disk than the recorded one", () => {
+    const { start, world } = overlaid("/vm/top");
+    world.defined = definition("/vm/top");
+    world.files.set("/vm/db", present("other"));
+    expect(start).toThrow("is not the disk that it last wrote");
+  });
+
   it("is not chosen among several", () => {
     const { start, check } = overlaid("/vm/one", "/vm/other");
     check.accept("db1", "ann", true);

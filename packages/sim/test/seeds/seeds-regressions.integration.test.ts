@@ -108,6 +108,8 @@ test.each([
   [202042, "the oracle expected leases while the only voter's slow disk delayed a change of profile"],
   [200986, "a replica was demoted between its promotion for a start and the start"],
   [202304, "a restarted agent refused the fence-peer handler before it knew that the guest was running"],
+  [201360, "a host replaced its definition, which named an unrecorded overlay, with the recorded one"],
+  [201491, "a host replaced its definition, which named an unrecorded overlay, with the recorded one"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
   [101402, "confirm-dead fenced a running host, because its clone looked like its next boot"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
