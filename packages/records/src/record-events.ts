@@ -7,7 +7,7 @@ import type { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
 
 export interface RecordMachines {
-  readonly recorder: Pick<Recorder, "request">;
+  readonly recorder: Pick<Recorder, "request" | "onArrived">;
   readonly exchange: Pick<RecordExchange, "request">;
   readonly replicas: Pick<ReplicaKeeper<ReplicatedDisk>, "onPolicyChanged" | "onRecordChanged">;
   readonly readiness: Pick<Readiness, "request" | "onGuestsChanged" | "onPeerDown" | "onProtocolNote">;
@@ -26,6 +26,7 @@ export class RecordEvents {
   }
 
   onProtocolNote(note: LogEvent): void {
+    if (note.code === "MOVED" && note.guest !== undefined) this.#machines.recorder.onArrived(note.guest);
     this.#machines.readiness.onProtocolNote(note);
   }
 

@@ -1,7 +1,7 @@
 /** Builds the content of a state record from a guest's definitions and from what this host finds on its storage. */
 import type { GuestId } from "@berth/claims";
 import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
-import type { DiskFingerprint, FoundDisk } from "../disks.ts";
+import { type DiskFingerprint, type FoundDisk, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -37,7 +37,13 @@ export interface Description {
   readonly isIncomplete: boolean;
 }
 
-export function* describe(ports: DescribePorts, guest: GuestId, { inactive, active }: Definitions): Task<Description> {
+/** @param isSameRun whether the guest has been running since its last record, perhaps across a live migration */
+export function* describe(
+  ports: DescribePorts,
+  guest: GuestId,
+  { inactive, active }: Definitions,
+  isSameRun = false,
+): Task<Description> {
   const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
   const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
   // A snapshot may be missing from the inactive definition, temporarily or permanently.
@@ -53,7 +59,7 @@ export function* describe(ports: DescribePorts, guest: GuestId, { inactive, acti
   const { disks, isIncomplete } =
     live === undefined
       ? { disks: held?.disks ?? [], isIncomplete: false }
-      : yield* inspect(ports, live, held?.applied ? held.disks : []);
+      : yield* inspect(ports, live, held?.applied ? held.disks : [], (isSameRun && held?.disks) || []);
   const before = held?.firmware ?? [];
   const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
   const read = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
@@ -73,11 +79,15 @@ export function* describe(ports: DescribePorts, guest: GuestId, { inactive, acti
   return { content, changing: live === undefined ? [] : read, isIncomplete };
 }
 
-/** A disk that cannot be inspected keeps its previous fingerprint. */
+/**
+ * A disk that cannot be inspected keeps its previous fingerprint. So does a shared disk that the guest has `open` while
+ * its share is unmounted or hidden: the file that has appeared at its path is not the one that the guest writes.
+ */
 function* inspect(
   ports: DescribePorts,
   live: XmlElement,
   before: readonly RecordedDisk[],
+  open: readonly RecordedDisk[],
 ): Task<{ readonly disks: readonly RecordedDisk[]; readonly isIncomplete: boolean }> {
   const written = writtenDisks(live);
   const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
@@ -86,7 +96,9 @@ function* inspect(
     const earlier = before.find(({ source }) => source.place === disk.source.place);
     // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
     const unseen: DiskFingerprint = earlier ?? { shared: found.shared, ids: [] };
-    const { shared, ids, inode } = status.is === "present" || status.is === "denied" ? found : unseen;
+    const seen = status.is === "present" || status.is === "denied" ? found : unseen;
+    const onShare = open.find(({ source, shared }) => shared && source.place === disk.source.place);
+    const { shared, ids, inode } = onShare !== undefined && !seen.shared && !isSameDisk(onShare, seen) ? onShare : seen;
     return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
   });
   return { disks, isIncomplete: inspected.some(({ status }) => status.is === "unknown") };

@@ -75,6 +75,8 @@ export class Recorder {
   readonly #awaited = new Map<GuestId, { readonly occasion: Occasion }>();
   /** Paused guests that the protocol holds back because their start could not be recorded. */
   readonly #failedStarts = new Set<GuestId>();
+  /** For a guest whose record does not describe its process here yet: how that process came to be. */
+  readonly #origins = new Map<GuestId, "start" | "migration">();
   #hasPolled = false;
   #workers = 0;
   #isStopped = false;
@@ -99,6 +101,11 @@ export class Recorder {
    */
   onPolled(active: Iterable<GuestId>): void {
     for (const guest of active) if (this.#inputs.get(guest)?.isLive !== true) this.request(guest);
+  }
+
+  /** The guest has migrated live to this host. A shared disk is never copied, so it is still the recorded one. */
+  onArrived(guest: GuestId): void {
+    this.#origins.set(guest, "migration");
   }
 
   /** The caller then requests a recording of every promised guest. */
@@ -136,6 +143,7 @@ export class Recorder {
     for (const [guest, hasRun] of this.#active) {
       if (names.has(guest)) continue;
       this.#forget(guest);
+      this.#origins.set(guest, "start");
       if (this.#isRecorded(guest)) run(this.#recordAwaited(guest, hasRun ? "end of run" : "stop"));
       else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
     }
@@ -266,14 +274,22 @@ export class Recorder {
     if (isKnown && occasion === "change") return;
     this.#inputs.set(guest, inputs);
     try {
-      const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs);
+      const isSameRun = occasion === "change" && this.#continuesRecordedRun(guest, inputs.epoch);
+      const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs, isSameRun);
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#commit(guest, content, inputs.epoch, occasion === "start");
+      if (inputs.isLive && this.#active.has(guest)) this.#origins.delete(guest);
     } catch (error) {
       this.#inputs.delete(guest);
       throw error;
     }
+  }
+
+  #continuesRecordedRun(guest: GuestId, epoch: number): boolean {
+    const [origin, held] = [this.#origins.get(guest), this.#ports.records.get(guest)];
+    if (origin !== undefined) return origin === "migration";
+    return held?.host === versionHost(this.#ports.self) && held.epoch >= epoch;
   }
 
   /** Returns undefined while the hypervisor's copy may be older than the record. */

@@ -267,6 +267,44 @@ describe("a running guest", () => {
   });
 });
 
+describe("a local file at the path of a shared disk", () => {
+  const local = { status: { is: "present" }, shared: false, ids: ["copy"], inode: "9" } as const;
+  const fromH2 = { host: "h2", epoch: 3, applied: false };
+  type Host = ReturnType<typeof running>;
+
+  it.each<[string, string, () => Host, (host: Host) => unknown]>([
+    ["ignored while the guest keeps running", "disk", running, () => {}],
+    ["ignored after a restart of the agent", "disk", () => restarted(), () => {}],
+    ["ignored after a live migration", "disk", () => restarted(fromH2), ({ recorder }) => recorder.onArrived("db1")],
+    ["recorded after an adoption", "copy", () => restarted(fromH2), () => {}],
+    ["recorded after an adoption under a later claim", "copy", () => restarted({ epoch: 3 }), () => {}],
+    ["recorded after a manual start", "copy", running, ({ poll }) => poll("off")],
+  ])("is %s", (_, id, create, arrange) => {
+    const host = create();
+    arrange(host);
+    Object.assign(host.world, { disk: local, inactive: `${domainXml()}\n` });
+    host.poll("running");
+    host.change();
+    expect(host.records.get("db1")).toMatchObject({ xml: host.world.inactive, disks: [{ ids: [id] }] });
+  });
+
+  it("is recorded when Berth starts the guest on it", () => {
+    const { world, start, records } = restarted();
+    world.disk = local;
+    start();
+    expect(records.get("db1")?.disks).toMatchObject([{ shared: false, ids: ["copy"] }]);
+  });
+
+  it("is ignored in a run that began after the guest was off", () => {
+    const { world, poll, change, records } = running();
+    poll("off");
+    poll("running");
+    Object.assign(world, { disk: local, inactive: `${domainXml()}\n` });
+    change();
+    expect(records.get("db1")).toMatchObject({ xml: world.inactive, disks: [{ ids: ["disk"] }] });
+  });
+});
+
 describe("nothing is recorded", () => {
   it.each<[string, Partial<GuestView>, object]>([
     ["of another host's guest", { owned: false }, {}],

@@ -69,6 +69,10 @@ export class StateRecorder implements Service {
     this.machine.request(guest);
   }
 
+  onArrived(guest: GuestId): void {
+    this.machine.onArrived(guest);
+  }
+
   onPolled(): void {
     const domains = [...this.#deps.domains.byName.values()];
     this.machine.onPolled(domains.flatMap(({ name, state }) => (isActive(state) && state !== "unknown" ? name : [])));
