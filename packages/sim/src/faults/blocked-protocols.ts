@@ -95,6 +95,7 @@ export function areTwinsHeard(fleet: Fleet, host: Machine): boolean {
   outages.sample();
   const sinceMs = fleet.queue.nowMs - 3 * outages.profile.renewMs;
   const isSteady = (machine: Machine): boolean =>
-    Math.max(outages.reach.of(machine).lostMs, outages.host(machine).stalledMs) < sinceMs;
-  return fleet.members().every(isSteady);
+    Math.max(outages.reach.of(machine).downMs, outages.host(machine).stalledMs) < sinceMs &&
+    twins.every((twin) => outages.reach.isLinked(machine, twin));
+  return outages.reach.of(host).lostMs < sinceMs && fleet.members().every(isSteady);
 }

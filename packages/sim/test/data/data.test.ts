@@ -81,6 +81,16 @@ test.each([2_000, 35_000])("a guest fails over %i ms after a change that only a 
   expect(result.takeovers).toBe(1);
 });
 
+test("a guest does not restart from an old copy that hid its share while it was arriving", () => {
+  const { violation } = run([
+    { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
+    { atMs: 20_000, kind: "move", guest: 0, to: 1 },
+    { atMs: 20_700, kind: "stale-copy", guest: 0, host: 1, forMs: forEverMs },
+    { atMs: 40_000, kind: "guest-crash", guest: 0, forMs: 1 },
+  ]);
+  expect(violation).toBeUndefined();
+});
+
 test.each([
   [1, { staleInWindow: 1, windowsMs: [] }],
   [200, { staleInWindow: 0, windowsMs: [expect.any(Number)] }],

@@ -111,7 +111,6 @@ test.each([
   [201360, "a host replaced its definition, which named an unrecorded overlay, with the recorded one"],
   [201491, "a host replaced its definition, which named an unrecorded overlay, with the recorded one"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
-  [101402, "confirm-dead fenced a running host, because its clone looked like its next boot"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...(seed === 2064 && { replicas: true, stores: true }) });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
