@@ -212,9 +212,7 @@ export class DataOracle {
 
   /** After `reset-quorum`, versions continue from the newest record that a surviving host has. */
   #forgetLostRecords(): void {
-    const held = this.#deps.machines
-      .filter(({ powered }) => powered)
-      .map(({ disk }) => storedRecord(disk, this.data.name));
+    const held = this.#deps.machines.filter(({ powered }) => powered).flatMap((machine) => this.#given.of(machine));
     this.#records = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
   }
 
