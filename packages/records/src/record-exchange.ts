@@ -28,7 +28,7 @@ export type RecordNotice =
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
 
 export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log"> {
-  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten">;
+  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed">;
   /** Whether a member, which may be this host, runs guests. */
   isHypervisor(host: HostId): boolean;
   reachablePeers(): readonly HostId[];
@@ -82,6 +82,8 @@ export class RecordExchange {
   /** Requests newer records from each guest's owner, or from any peer if the owner is unreachable. */
   tick(): void {
     const ports = this.#ports;
+    // Otherwise a power cut, long after the disks had space again, would lose a record that the voters require.
+    run(ports.records.retryFailed());
     const peers = ports.reachablePeers();
     const any = peers[Math.floor(ports.random() * peers.length)];
     const others = this.#wanted().filter((guest) => ports.guest(guest)?.owned !== true);

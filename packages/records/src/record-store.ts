@@ -1,7 +1,7 @@
 import { compareStateVersions, type GuestId } from "@berth/claims";
 import { hasSameContent } from "./firmware-digest.ts";
 import type { RecordedFirmware, StoredRecord } from "./state-record.ts";
-import { immediately, type Task, TaskQueues } from "./task.ts";
+import { attempt, immediately, type Task, TaskQueues } from "./task.ts";
 
 export interface StoreEntry extends StoredRecord {
   /** Older firmware state, which is kept for as long as the record lacks its own. */
@@ -18,13 +18,14 @@ export interface StorePorts {
 /**
  * Stores the newest state record of each guest. This host may have the last copy of a record, so only the records of
  * former guests are discarded. Writes are serialized, which leaves the other I/O threads to the voter. A record that
- * cannot be written is still kept in memory.
+ * cannot be written is kept in memory until it can.
  */
 export class RecordStore {
   readonly #ports: StorePorts;
   readonly #records = new Map<GuestId, StoredRecord>();
   readonly #earlier = new Map<GuestId, readonly RecordedFirmware[]>();
   readonly #unwritten = new Set<GuestId>();
+  readonly #failed = new Set<GuestId>();
   readonly #writing = new Set<StoredRecord>();
   readonly #changes = new TaskQueues<"disk">();
 
@@ -88,6 +89,11 @@ export class RecordStore {
     return true;
   }
 
+  /** Writes the records again whose last write failed. Stops at the first failure, which was reported before. */
+  retryFailed(): Task {
+    return this.#changes.inTurn("disk", this.#rewrite());
+  }
+
   /** Whether the record's write has neither ended nor failed yet. */
   isBeingWritten(record: StoredRecord): boolean {
     return this.#writing.has(record);
@@ -116,11 +122,20 @@ export class RecordStore {
     this.#earlier.set(record.guest, earlier);
   }
 
+  *#rewrite(): Task {
+    for (const guest of [...this.#failed]) {
+      this.#unwritten.add(guest);
+      if (!(yield* attempt(this.#writeNewest(guest))).ok) return;
+    }
+  }
+
   *#writeNewest(guest: GuestId): Task {
     const record = this.#records.get(guest);
     if (!this.#unwritten.delete(guest) || record === undefined) return;
     const earlierFirmware = this.earlierFirmware(guest);
+    this.#failed.add(guest);
     yield* this.#ports.write(earlierFirmware.length === 0 ? record : { ...record, earlierFirmware });
+    this.#failed.delete(guest);
   }
 
   *#remove(records: readonly StoredRecord[]): Task {
@@ -129,6 +144,7 @@ export class RecordStore {
     for (const guest of guests.filter((each) => !this.#unwritten.has(each))) {
       this.#records.delete(guest);
       this.#earlier.delete(guest);
+      this.#failed.delete(guest);
     }
   }
 }

@@ -17,12 +17,14 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
     needsDefinition: true,
     isDiskFull: false,
     writeMs: 0,
+    writes: 0,
     view: { owned: false, claim: { owner: "h1", epoch: 4 } },
   };
   const [sent, logged, changed] = [[] as [string, RecordNotice][], [] as LogEntry[], [] as string[]];
   function* write(): Task {
     if (world.writeMs > 0) yield* sleep(time.timers, world.writeMs);
     if (world.isDiskFull) throw new Error("no space");
+    world.writes += 1;
   }
   const records = new RecordStore({ write, remove: write }, stored);
   const exchange = new RecordExchange({
@@ -199,4 +201,16 @@ it.each([
   advance(1_000);
   request();
   expect(sent).toHaveLength(early + 1);
+});
+
+it("writes a record once the disk has space again, and only once", () => {
+  const { exchange, world } = exchangeOn("h2");
+  world.isDiskFull = true;
+  exchange.onNotice("h1", noticeOf(whole));
+  exchange.tick();
+  world.isDiskFull = false;
+  expect(world.writes).toBe(0);
+  exchange.tick();
+  exchange.tick();
+  expect(world.writes).toBe(1);
 });
