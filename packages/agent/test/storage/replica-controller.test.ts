@@ -77,7 +77,9 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
         if (obstacle !== undefined && state.waiver === "") throw new AgentError("REFUSED", obstacle);
       },
     },
-    diskAccess: { keeper: { holds: () => false, whileIdle: (_guest: string, work: unknown) => work } },
+    diskAccess: {
+      keeper: { holds: () => false, isPreparing: () => false, whileIdle: (_guest: string, work: unknown) => work },
+    },
     replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
   };
   const controller: ReplicaController = new ReplicaController({

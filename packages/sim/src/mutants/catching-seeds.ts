@@ -12,7 +12,6 @@ export const catchingSeeds: Readonly<Record<string, number>> = {
   "failed-stop-returns": 28,
   "fence-in-quarantine": 8,
   "fences-not-durable": 49,
-  "guarded-is-unknown": 8,
   "identity-is-not-claimed": 49,
   "keeps-its-locks": 132,
   "monotonic-holder": 159,

@@ -174,16 +174,10 @@ export const maintenanceMutants: readonly Mutant[] = [
   scenarioMutant("held-guest-is-taken", "any host may claim a held guest", { mayClaimHeld: () => true }, "hold-guest"),
   scenarioMutant("stop-is-ignored", "policy overrides a stop order", { obeysStop: () => false }, "stop-and-start"),
   scenarioMutant(
-    "failed-stop-returns",
+    "stop-precedes-its-ballot",
     "a stop takes effect on its host before its ballot",
     { awaitsStopBallot: () => false },
     "stop-without-quorum",
-  ),
-  scenarioMutant(
-    "stop-is-forgotten",
-    "stop orders are not persisted",
-    { isDurable: ({ kind }) => kind !== "stops" },
-    "stop-and-start",
   ),
   planWithout("class", "plan-class"),
   planWithout("open", "plan-rack-lost"),

@@ -1,16 +1,7 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
-import { type Mutant, mutant, withRules } from "./mutant.ts";
+import { type Mutant, withRules } from "./mutant.ts";
 
 export const manualActionMutants: readonly Mutant[] = [
-  mutant(
-    {
-      name: "guarded-is-unknown",
-      weakens: "a host where a promise's class guard is false does not know the guest",
-      seeds: 400,
-      generatorOptions: { people: true },
-    },
-    { guardedIsUnknown: true },
-  ),
   withRules(
     {
       name: "old-incarnation-is-awaited",

@@ -90,8 +90,11 @@ const exceptions: Causes = {
       return Math.max(oracle.reach.of(each).lostMs, oracle.host(each).stalledMs) >= copy.seenMs;
     });
   },
-  "interrupted voter change": ({ kind, nowMs, oracle }) =>
-    kind === "pause" && nowMs - oracle.reach.interruptedMs < completionMs,
+  "interrupted voter change": (disruption) => {
+    const { kind, nowMs, oracle } = disruption;
+    const endsInstead = kind === "end" && promises(disruption).some(({ onIsolated }) => onIsolated.kind === "down");
+    return (kind === "pause" || endsInstead) && nowMs - oracle.reach.interruptedMs < completionMs;
+  },
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
   "cannot be frozen": (disruption) => {

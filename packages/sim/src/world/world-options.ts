@@ -18,6 +18,6 @@ export interface WorldOptions {
   readonly startsMs?: readonly number[];
   /** Limits each host's policy to the guests whose class matches it. Used to measure large fleets. */
   readonly ownGuestsOnly?: boolean;
-  /** For a mutant: hosts where a promise's class guard is false do not know the guest. */
+  /** For a test: hosts where a promise's class guard is false do not know the guest. */
   readonly guardedIsUnknown?: boolean;
 }
