@@ -146,3 +146,18 @@ describe("a witness's copy", () => {
     }
   });
 });
+
+it("repeats the failed writes in turn, and stops at the first that fails again", () => {
+  const { begin, finish, store, changes } = slowStore();
+  const full = new Error("no space");
+  const [first, second] = [record(), record({ guest: "db2" })];
+  for (const each of [first, second]) {
+    begin(each);
+    finish(full);
+  }
+  for (const errors of [[full], [undefined, undefined], []]) {
+    run(store.retryFailed());
+    for (const error of errors) finish(error);
+  }
+  expect(changes).toEqual([first, second, first, first, second]);
+});

@@ -247,3 +247,13 @@ test.each([
   fleet.advance(3_000);
   expect(fleet.running("g")).toEqual(isResumed ? [owner] : []);
 });
+
+test("a guest whose record names a sole replica does not migrate", () => {
+  const { fleet, owner, machine, drain, waits } = settled({ movable: true });
+  const version = { epoch: 1, serial: 1, host: owner };
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version, hasSoleReplica: true });
+  drain(live);
+  fleet.advance(3_000);
+  expect(machine.actions).not.toContain("move g");
+  expect(waits()).toBe("its last migration failed: the other replica of its disk is out of date");
+});

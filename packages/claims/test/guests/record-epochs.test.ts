@@ -30,3 +30,12 @@ test("a fenced owner's records stay below its successor's, even if they had a hi
   const late = { ...confirmed, serial: confirmed.serial + 5 };
   expect(compareStateVersions(nextStateVersion(second.host, second.epoch, confirmed), late)).toBeGreaterThan(0);
 });
+
+test("a host that does not own the guest ignores a record that it finishes late", () => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
+  const owner = ownerOf(fleet).host;
+  const other = hosts.find((host) => host !== owner) ?? "";
+  for (const guest of ["g", "unknown"]) fleet.deliver(other, { kind: "recorded", guest, version: survivor });
+  fleet.advance(2_000);
+  expect([fleet.machine(other).agent?.guest("g")?.owned, fleet.running("g")]).toEqual([false, [owner]]);
+});

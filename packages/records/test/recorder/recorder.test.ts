@@ -176,6 +176,14 @@ describe("a stop", () => {
 });
 
 describe("a running guest", () => {
+  it("is not read again when another guest changes", () => {
+    const { recorder, seen, settle } = running();
+    seen.read.clear();
+    recorder.request("db2");
+    settle();
+    expect([...seen.read]).toEqual(["db2"]);
+  });
+
   it("is recorded once for a burst of changes, and not inspected while nothing changes", () => {
     const { recorder, change, world, seen, records, poll } = running();
     const before = seen.inspections;

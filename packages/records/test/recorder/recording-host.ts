@@ -39,6 +39,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     logged: [] as LogEntry[],
     awaits: undefined as string | undefined,
     inspections: 0,
+    read: new Set<string>(),
     watches: new Map<() => void, readonly string[]>(),
   };
   const failIf = (part: "libvirt" | "write" | "watch") => {
@@ -71,8 +72,9 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     needsDefinition: () => world.needsDefinition,
     hasMemory: () => world.hasMemory,
     isActive: () => world.state !== "off",
-    definition: (_, which) =>
+    definition: (guest, which) =>
       immediately(() => {
+        seen.read.add(guest);
         failIf("libvirt");
         return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
       }),
