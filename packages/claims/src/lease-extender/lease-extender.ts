@@ -2,7 +2,7 @@
  * Extends valid leases from a separate thread, so that nothing else the agent does can delay them (protocol, step 17).
  *
  * It never begins a lease, at the holder or at the voter, and so has nothing to persist. It sends nothing while
- * ordinary renewals are on time.
+ * ordinary renewals are known to be on time.
  */
 import { productionRules, type Rules } from "../rules.ts";
 import { after, holderRemainingMs, later, type Now } from "../time.ts";
@@ -55,10 +55,16 @@ export class LeaseExtender {
     this.#takeCommands();
     const own = this.#own;
     if (own === undefined || this.#rules.holderPassed(own.validUntil, now) || now.bootMs >= this.#giveUpMs) return;
-    const { fenceMs, renewMs } = own.profile;
-    const lateMs = now.bootMs + holderRemainingMs(own.validUntil, now) - fenceMs + latePeriods * renewMs;
+    const { fenceMs, renewMs, pollMs } = own.profile;
+    const remainingMs = holderRemainingMs(own.validUntil, now);
+    // A lease from a longer profile does not show whether renewals are late, and outlasts the voters' new grants.
+    const outlastsGrants = remainingMs > fenceMs + pollMs;
+    const lateMs = outlastsGrants ? now.bootMs : now.bootMs + remainingMs - fenceMs + latePeriods * renewMs;
     const dueMs = Math.max(lateMs, this.#retryMs);
-    if (dueMs <= now.bootMs) this.#request(own, now);
+    if (dueMs <= now.bootMs) {
+      this.#retryMs = now.bootMs + (outlastsGrants ? renewMs : fenceMs / attemptsPerLease);
+      this.#request(own, now);
+    }
     this.#ports.wakeAt(Math.max(dueMs, this.#retryMs), now);
   }
 
@@ -93,8 +99,7 @@ export class LeaseExtender {
     this.#grants.set(grant.host, { ...grant, expires });
   }
 
-  #request({ cfg, inc, nonce, life, voters, profile }: OwnLease, now: Now): void {
-    this.#retryMs = now.bootMs + profile.fenceMs / attemptsPerLease;
+  #request({ cfg, inc, nonce, life, voters }: OwnLease, now: Now): void {
     this.#lastAttempt += 1;
     const attempt = this.#lastAttempt;
     this.#attempts.delete(attempt - attemptsPerLease);

@@ -124,6 +124,16 @@ describe("the lease extender at a holder", () => {
     expect(holder.published).toEqual([]);
   });
 
+  test("keeps the voters' grants alive while its lease from a longer profile hides late renewals", () => {
+    const holder = extenderWith({ kind: "own", lease: { ...lease, validUntil: at(6_500) }, giveUpMs: 60_000 });
+    const requestedMs: number[] = [];
+    for (; holder.nowMs <= 3_750; holder.nowMs = holder.wakeMs) {
+      holder.keeper.wake();
+      if (holder.sent.splice(0).length > 0) requestedMs.push(holder.nowMs);
+    }
+    expect(requestedMs).toEqual([0, 1_000, 2_000, 3_750]);
+  });
+
   test("requests no extension for an agent that is stuck", () => {
     expect(lateHolder(1_000).sent).toEqual([]);
   });
