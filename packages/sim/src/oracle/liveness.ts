@@ -85,7 +85,9 @@ function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: numb
     fleet.desiredGuests[index]?.promised !== true
   )
     return undefined;
-  const isAttended = replicas.nodes.every((node) => fleet.machineAt(node).isResponsive);
+  // Rejoining may discard data, so an agent does it only for a guest that its policy promises.
+  const hosts = replicas.nodes.map((node) => fleet.machineAt(node));
+  const isAttended = hosts.every(({ isResponsive, isPolicyBroken }) => isResponsive && !isPolicyBroken);
   return fleet.oracle.replicas.get(name)?.livenessViolation(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
 }
 
