@@ -63,6 +63,8 @@ type Subject = Pick<StartFacts, "record" | "moves">;
 
 /** Lifetime of an unused permission, since the circumstances for which it was given may change. */
 const acceptanceMs = 10 * 60_000;
+/** Looking for overlays reads directories, so the readiness check does it only for this long after a refused start. */
+const overlayWatchMs = 10 * 60_000;
 /** How long a start waits for a requested record to arrive. */
 const recordWaitMs = 1_000;
 const recordPollMs = 20;
@@ -70,6 +72,8 @@ const recordPollMs = 20;
 export class StartCheck {
   readonly #ports: StartCheckPorts;
   readonly #accepted = new Map<GuestId, Acceptance>();
+  /** Until when the readiness check looks for overlays of a guest, because a start here has found one. */
+  readonly #overlaidUntilMs = new Map<GuestId, number>();
   readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
 
   constructor(ports: StartCheckPorts) {
@@ -95,6 +99,7 @@ export class StartCheck {
 
   onStarted(guest: GuestId): void {
     this.#accepted.delete(guest);
+    this.#overlaidUntilMs.delete(guest);
   }
 
   /** Returns why the guest may start from data other than what it last wrote, or undefined if it may not. */
@@ -114,6 +119,7 @@ export class StartCheck {
     const { self } = this.#ports;
     const waiver = this.waiver(guest);
     if (waiver === undefined) {
+      if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + overlayWatchMs);
       const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
       const remedy = `\`${command}\` on ${self} starts it with the data there`;
       throw new Refusal(`${obstacle}; ${remedy}`);
@@ -155,13 +161,20 @@ export class StartCheck {
       }),
     );
     const decisive = new Map([...blocked, ...moved].map((facts) => [facts.record.guest, facts]));
-    return new Map(
+    const obstacles = new Map<GuestId, DataObstacle>(
       [...decisive].flatMap(([guest, facts]) => {
         const why = dataObstacle({ ...facts, isForecast: true });
         const isUnknown = facts.disks.some(({ status }) => status.is === "unknown");
         return why === undefined ? [] : [[guest, { why, isUnknown }]];
       }),
     );
+    // Otherwise the hosts pass the guest around, and may never reach the one whose definition names the overlay.
+    for (const { guest, xml } of records) {
+      if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
+      const { obstacle, overlays = [] } = yield* this.checkChain(guest, xml);
+      if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
+    }
+    return obstacles;
   }
 
   /**

@@ -334,6 +334,22 @@ describe("an unrecorded overlay", () => {
     expect(start).toThrow("is not the disk that it last wrote");
   });
 
+  it.each<[string, (host: ReturnType<typeof overlaid>) => unknown]>([
+    ["it is gone", ({ world }) => world.overlays.clear()],
+    ["its storage stops responding", ({ world }) => world.overlays.set("/vm/db", null)],
+    ["an operator accepts it", ({ check }) => check.accept("db1", "ann", true)],
+    ["the guest has started", ({ check }) => check.onStarted("db1")],
+    ["ten minutes have passed", ({ advance }) => advance(600_000)],
+  ])("makes the host unready from a refused start until %s", (_, change) => {
+    const host = overlaid("/vm/top");
+    const forecast = () => host.finish(host.check.dataObstacles(["db1"])).get("db1")?.why;
+    expect(forecast()).toBeUndefined();
+    expect(host.start).toThrow("below a newer overlay");
+    expect(forecast()).toBe("it would start below a newer overlay: /vm/top on its disk vda");
+    change(host);
+    expect(forecast()).toBeUndefined();
+  });
+
   it("is not chosen among several", () => {
     const { start, check } = overlaid("/vm/one", "/vm/other");
     check.accept("db1", "ann", true);
