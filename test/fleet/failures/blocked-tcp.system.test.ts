@@ -32,7 +32,9 @@ it("a host without TCP keeps its guest, and can be confirmed dead only once it i
   expect(await berth(other, "status")).not.toContain("failing over");
   const takeover = `takeover web --from ${owner.name} --i-have-fenced ${owner.name} --operator ann --yes`;
   for (const line of [confirm(owner.name), takeover])
-    expect(await berth(other, line)).toMatch(/keeps its lease over UDP at h\d, h\d.*REFUSED/);
+    expect(await berth(other, line)).toMatch(/keeps its lease over UDP at h\d.*REFUSED/);
+  // The second voter's announcement may arrive later.
+  await expect.poll(() => berth(other, takeover), waitOptions).toMatch(/over UDP at h\d, h\d.*REFUSED/);
   expect(await berth(owner, confirm(other.name))).toMatch(/cannot tell whether.*REFUSED/);
   expect((await fleet.ownerOf("web")).name).toBe(owner.name);
 
