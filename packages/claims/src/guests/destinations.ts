@@ -18,6 +18,7 @@ import type { GuestState } from "./state.ts";
  */
 const destinationValidMs = 12_000;
 const noDestinationRetryMs = 500;
+const silentMs = 15_000;
 
 /** Returns the planned destination of an owned guest; undefined if no other host can take it. */
 export function destinationOf(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
@@ -30,16 +31,22 @@ export function destinationOf(context: ControllerContext, g: GuestState, now: No
 function isDestinationValid(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { plannedDestination: planned } = g;
   if (planned === undefined || planned.untilMs <= now.bootMs) return false;
-  return planned.host === undefined || canTake(context, g, planned.host);
+  return planned.host === undefined || canTake(context, g, planned.host, now);
 }
 
-export function canTake(context: ControllerContext, g: GuestState, host: HostId): boolean {
+export function canTake(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
+  if (isSilent(context, host, now)) return false;
   const { guest, promise } = g;
   const obstacle = obstacleOn(context, host, guest);
   if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
   const advert = context.gossip.store.hosts.get(host);
   if (advert?.matches.includes(promise?.placementKey ?? "") !== true || context.holds.holdsHost(host)) return false;
   return advert.leased && advert.hypervisor && !advert.draining && !isLate(context, host, advert);
+}
+
+/** Without a lease, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
+function isSilent({ holder, gossip }: ControllerContext, host: HostId, now: Now): boolean {
+  return !holder.isLeased(now) && now.bootMs - (gossip.lastSeenMs(host) ?? 0) > silentMs;
 }
 
 function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {
@@ -54,7 +61,12 @@ function planDestinations(context: ControllerContext, first: GuestState, now: No
   );
   const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
   const placements = planLeaving(
-    { ...snapshot, guests: snapshot.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
+    {
+      hosts: snapshot.hosts.map((each) =>
+        isSilent(context, each.host, now) ? { ...each, closed: "is unreachable" } : each,
+      ),
+      guests: snapshot.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)),
+    },
     [...leaving].map(({ guest }) => guest),
     context.rules.placement,
   );

@@ -95,7 +95,7 @@ function validDestination(
   host: HostId | undefined,
   now: Now,
 ): HostId | undefined {
-  return host !== undefined && canTake(context, g, host) ? host : destinationOf(context, g, now);
+  return host !== undefined && canTake(context, g, host, now) ? host : destinationOf(context, g, now);
 }
 
 /** Whether the guest was paused for a lost lease. Stopping it in that state would destroy it. */

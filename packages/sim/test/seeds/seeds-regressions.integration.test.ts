@@ -113,6 +113,7 @@ test.each([
   [300415, "after a quorum reset, the oracle forgot a record that a host had only in memory"],
   [500308, "the oracle expected a host without a policy to discard its stale replica"],
   [500433, "hosts that refused to start below an overlay passed the guest around, and never to the one that could"],
+  [510103, "a host without a quorum stopped a guest in gossip mode for hosts that had long been dead"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...(seed === 2064 && { replicas: true, stores: true }) });
