@@ -21,6 +21,8 @@ export interface HostHistory {
   readonly claimed: Set<string>;
   /** When Berth last requested the start of each guest. */
   readonly startedMs: Map<string, number>;
+  /** By guest: the earliest time at which Berth can have decided on its last start here. */
+  readonly startDecidedMs: Map<string, number>;
   /** Guests that no other host was ready for when this host's drain was requested. */
   readonly stranded: Set<string>;
   /** A planned agent stop that had the time and quorum to take a long lease. It lasts until the next agent starts. */

@@ -66,6 +66,7 @@ export class OutageOracle implements OutageEvidence {
       claimed: new Set<string>(),
       stranded: new Set<string>(),
       startedMs: new Map<string, number>(),
+      startDecidedMs: new Map<string, number>(),
       minorityFencedInc: 0,
       contestedInc: 0,
       promptMs: 0,
@@ -203,7 +204,8 @@ export class OutageOracle implements OutageEvidence {
 
   /** The start sequence may wait long for storage, so the call to the hypervisor does not date the decision. */
   startBegan(machine: Machine, guest: string): void {
-    this.stops.starting(machine, guest, this.host(machine).promptMs - decisionMs);
+    const host = this.host(machine);
+    host.startDecidedMs.set(guest, host.promptMs - decisionMs);
   }
 
   requested(machine: Machine, order: HypervisorRequest, guest: string): void {
@@ -213,6 +215,9 @@ export class OutageOracle implements OutageEvidence {
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
+    const decidedMs = this.host(machine).startDecidedMs.get(guest);
+    const isFirstResume = order === "resume" && process.executions === 0 && process.restoredFrom === undefined;
+    if (isFirstResume && decidedMs !== undefined) this.stops.starting(machine, guest, decidedMs);
     if (order === "suspend" && machine.hypervisor.isExecuting(process)) this.#check("pause", order, machine, process);
     if (order === "shutdown" || order === "destroy" || order === "kill") this.#end(order, machine, process);
   }

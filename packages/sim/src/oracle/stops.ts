@@ -82,7 +82,10 @@ export class StopOracle {
     this.#resetMs = this.#fleet.queue.nowMs;
   }
 
-  /** Checks Berth's request to start a guest, on which it decided at `decidedMs` or later. */
+  /**
+   * Checks the first resume after a start on which Berth decided at `decidedMs` or later. The paused start itself is no
+   * run: a voter sends the stop just before the lease, and unlike TCP the simulated network may swap the two.
+   */
   starting(machine: Machine, guest: string, decidedMs: number): void {
     if (!this.isStopped(guest, decidedMs)) return;
     this.#fleet.oracle.report("STOP_IGNORED", `${machine.name} starts ${guest}, although its stop was confirmed`);

@@ -102,6 +102,13 @@ test("a claim made in gossip mode is not mistaken for the voters' claim, which w
   expect(runSeed(5081, { people: true, maintenance: true })).toBeUndefined();
 });
 
+/** The options that were forced when a seed was found. */
+const forced: Record<number, object> = {
+  2064: { replicas: true, stores: true },
+  410180: { data: true },
+  410214: { data: true },
+};
+
 test.each([
   [200234, "a claim and a verification of a fenced owner's value triggered each other without a pause"],
   [201131, "the simulated dead-man sent no heartbeat while it starved the watchdog, unlike the real one"],
@@ -114,8 +121,9 @@ test.each([
   [500308, "the oracle expected a host without a policy to discard its stale replica"],
   [500433, "hosts that refused to start below an overlay passed the guest around, and never to the one that could"],
   [510103, "a host without a quorum stopped a guest in gossip mode for hosts that had long been dead"],
+  [410214, "the oracle took a paused start, which was destroyed before it executed, for an ignored stop"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
-  const failure = runSeed(seed, { mixed: true, ...(seed === 2064 && { replicas: true, stores: true }) });
+  const failure = runSeed(seed, { mixed: true, ...forced[seed] });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
 });
