@@ -329,8 +329,11 @@ const replicaFaults = {
     during(fleet, forMs, "the failed disk is back", (by) =>
       fleet.oracle.replicas.get(guestName(fleet, guest))?.mirror.failDisk(host, by, keepsMetadata),
     ),
-  "accept-data": ({ guest, host }, { fleet }) =>
-    fleet.machineAt(host).agent?.records?.machines.startCheck.accept(guestName(fleet, guest), "ops", false),
+  "accept-data": ({ guest, host }, { fleet }) => {
+    const [machine, name] = [fleet.machineAt(host), guestName(fleet, guest)];
+    machine.agent?.records?.machines.startCheck.accept(name, "ops", false);
+    fleet.oracle.data.get(name)?.accepted(machine);
+  },
 } satisfies Partial<Injectors>;
 
 const injectors: Injectors = {
