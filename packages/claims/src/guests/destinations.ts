@@ -3,6 +3,7 @@
 import { canGoLive } from "../move/departure.ts";
 import { planLeaving } from "../placement/plan.ts";
 import { migratingLive } from "../placement/snapshot.ts";
+import { majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
@@ -44,9 +45,10 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId,
   return advert.leased && advert.hypervisor && !advert.draining && !isLate(context, host, advert);
 }
 
-/** Without a lease, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
-function isSilent({ holder, gossip }: ControllerContext, host: HostId, now: Now): boolean {
-  return !holder.isLeased(now) && now.bootMs - (gossip.lastSeenMs(host) ?? 0) > silentMs;
+/** Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
+function isSilent({ holder, gossip, membership }: ControllerContext, host: HostId, now: Now): boolean {
+  const hasQuorum = holder.reachableVoters(now) >= majority(membership.config.voters.length);
+  return !hasQuorum && now.bootMs - (gossip.lastSeenMs(host) ?? 0) > silentMs;
 }
 
 function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {
