@@ -64,8 +64,8 @@ export class DataOracle {
   /** The last write, if the agent that saw it has released the guest since. */
   #released: Write | undefined;
   readonly #given = new GivenRecords();
-  /** The agent runs on which an operator has accepted other data for the next start. */
-  readonly #accepted = new WeakSet<object>();
+  /** The machines on which an operator has accepted other data for the next start. */
+  readonly #accepted = new Set<Machine>();
   #generation = 0;
   /** Times of the changes that no majority has a record of yet; `undefined` if the window is not measured. */
   #changedMs: (number | undefined)[] = [];
@@ -86,8 +86,8 @@ export class DataOracle {
     return this.#last;
   }
 
-  accepted({ agent }: Machine): void {
-    if (agent !== undefined) this.#accepted.add(agent);
+  accepted(machine: Machine): void {
+    if (machine.agent !== undefined) this.#accepted.add(machine);
   }
 
   written(machine: Machine, record: StoredRecord): void {
@@ -120,7 +120,7 @@ export class DataOracle {
     const hasDisk = image.generation === this.#generation && this.data.hasBackingOf(machine.node, image);
     const isStale = last !== undefined && (!hasDisk || firmware !== last.firmware);
     const isLostByRelease = last === this.#released && firmware !== last?.firmware;
-    const isAccepted = machine.agent !== undefined && process.executions <= 1 && this.#accepted.delete(machine.agent);
+    const isAccepted = process.executions <= 1 && process.restoredFrom === undefined && this.#accepted.delete(machine);
     if (isStale && isAccepted) this.#changedMs = [undefined];
     else if (isStale && this.isInWindow && !isLostByRelease) {
       this.#figures.staleInWindow += 1;
