@@ -46,6 +46,7 @@ export interface ClaimListener {
 
 export class ClaimOracle {
   #configs = new Map<number, Configuration>();
+  #seen = new Set<string>();
   #accepted = new Map<GuestId, Map<string, Accepted>>();
   #latest = new Map<GuestId, ChosenClaim>();
   #written: FenceLedger;
@@ -64,7 +65,10 @@ export class ClaimOracle {
   }
 
   addConfig(config: Configuration): void {
-    if (this.#configs.has(config.number)) return;
+    // After the only voter of a reset has lost its disk, a second reset gets the same number.
+    const key = `${config.number} ${config.reset === undefined ? "" : config.voters.map(({ voter }) => voter)}`;
+    if (this.#seen.has(key) || (config.reset === undefined && this.#configs.has(config.number))) return;
+    this.#seen.add(key);
     this.#configs.set(config.number, config);
     if (config.reset !== undefined) this.#era += 1;
     this.#written.evaluateAll();
