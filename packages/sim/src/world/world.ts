@@ -438,14 +438,15 @@ function startPreexistingGuests(
   data: ReadonlyMap<string, GuestData>,
   machineAt: (node: number) => Machine,
 ): void {
-  for (const { name, runsAlreadyOn } of spec.guests) {
+  for (const { name, runsAlreadyOn, replicas } of spec.guests) {
     for (const [index, node] of runsAlreadyOn.entries()) {
       const machine = machineAt(node);
       const files = data.get(name);
       files?.define(node, name, files.promised);
       files?.open(node, name);
       machine.hypervisor.addRunning(name, -60_000 * (runsAlreadyOn.length - index));
-      machine.autostart.add(name);
+      // At boot a replica is secondary, so QEMU could not open it.
+      if (replicas === undefined) machine.autostart.add(name);
     }
   }
 }
