@@ -17,7 +17,7 @@ import {
   stateVersionOf,
 } from "@berth/claims";
 import type { StateRecord, StoredRecord } from "@berth/records/state-record";
-import type { GuestData, Image } from "../data/guest-data.ts";
+import { chainOf, type GuestData, type Image } from "../data/guest-data.ts";
 import { firmwareIn, hasFingerprintOf } from "../data/host-files.ts";
 import { storedRecord } from "../data/record-files.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -199,7 +199,11 @@ export class DataOracle {
   #hasUnrecordedState(machine: Machine, newest: StateRecord): boolean {
     const own = storedRecord(machine.disk, newest.guest);
     const isAuthor = own?.applied === true && compareStateVersions(own, newest) === 0;
-    return isAuthor && this.#last?.machine === machine && this.#hasImage(machine.node, this.#last.image);
+    const last = this.#last;
+    if (!isAuthor || last?.machine !== machine || !this.#hasImage(machine.node, last.image)) return false;
+    // An unrecorded disk move is lost once an older record has been restored, but a snapshot can still be traced.
+    const isDefined = this.data.on(machine.node).definitions.get(newest.guest)?.path === last.image.path;
+    return isDefined || chainOf(last.image).some((image) => hasFingerprintOf(newest, image));
   }
 
   #noteSurvivor(version: StateVersion): void {
