@@ -117,11 +117,10 @@ const exceptions: Causes = {
   "cannot be stopped": (disruption) => {
     const { request: order, machine, oracle } = disruption;
     if (order !== "reset") return false;
-    const isStuck = [...machine.hypervisor.processes.values()].some(
-      ({ unkillable, isDying, isFrozen, guest }) =>
-        unkillable || isDying || (isFrozen && machine.storage.usesKernelClient(guest)),
-    );
-    return isStuck || disruption.host.impairedMs > disruption.nowMs - oracle.profile.watchdogMs - oracle.profile.stopMs;
+    const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
+    const { impairedMs, kernelFrozenMs } = disruption.host;
+    const { watchdogMs, stopMs } = oracle.profile;
+    return isStuck || Math.max(impairedMs, kernelFrozenMs) > disruption.nowMs - watchdogMs - stopMs;
   },
 };
 

@@ -72,6 +72,7 @@ export class OutageOracle implements OutageEvidence {
       promptMs: 0,
       stalledMs: never,
       impairedMs: never,
+      kernelFrozenMs: never,
     }));
   }
 
@@ -259,6 +260,7 @@ export class OutageOracle implements OutageEvidence {
       other !== machine &&
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(ownedKey(guest))));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
+    if (process.isFrozen === true && machine.storage.usesKernelClient(guest)) this.host(machine).kernelFrozenMs = nowMs;
     if (process.isFrozen === true)
       copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {

@@ -124,6 +124,7 @@ test.each([
   [410214, "the oracle took a paused start, which was destroyed before it executed, for an ignored stop"],
   [410180, "the oracle did not know that an operator had accepted other data"],
   [510684, "the oracle missed a second quorum reset that had the number of the first"],
+  [520250, "the oracle forgot that a killed guest had been frozen with requests in the kernel"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
