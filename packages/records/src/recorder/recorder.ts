@@ -158,6 +158,8 @@ export class Recorder {
     const awaited = this.#awaited.get(guest);
     // A poll that began before the start has reported the guest as off.
     if (awaited !== undefined) return awaited.occasion !== "start";
+    // A guest that has already run here gains nothing by staying paused until its record is written.
+    if (this.#active.get(guest) === true) return false;
     // The agent may have exited before it recorded the start.
     return this.#failedStarts.has(guest) || this.#ports.guest(guest)?.needsRecord === true;
   }

@@ -116,7 +116,7 @@ describe("a start", () => {
     world.view = { ...world.view, needsRecord: true };
     poll("running");
     poll("paused");
-    expect(seen.steps).toEqual(["held", "free"]);
+    expect(seen.steps).toEqual([]);
   });
 });
 
