@@ -38,7 +38,8 @@ export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now
 export function onRejected(claimant: Claiming, attempt: Attempt, proposal: Proposal, voter: string, now: Now): void {
   const { length } = claimant.deps.membership.config.voters;
   if (!proposal.rejections.includes(voter)) proposal.rejections.push(voter);
-  if (proposal.rejections.length > length - majority(length))
+  // An operator waits for a stop, so it is retried at once instead of waiting for a voter that may be down.
+  if (proposal.intent.kind === "stop" || proposal.rejections.length > length - majority(length))
     claimant.fail(attempt, proposal, "a higher ballot was promised", now);
 }
 

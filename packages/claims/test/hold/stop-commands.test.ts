@@ -222,3 +222,16 @@ test("any number of stops and lifts reaches every host, also one that was off, a
   fleet.advance(10_000);
   expect(fleet.messages.filter(({ message }) => message.kind.startsWith("hold"))).toEqual([]);
 }, 60_000);
+
+test("a stop that one voter rejects does not wait for another that is down", () => {
+  const { fleet, stop, start, inRegister } = steady("h4");
+  start("h1");
+  fleet.advance(1_000);
+  fleet.powerOff("h3");
+  const ballot = { n: 1_000, host: "h4", life: 1 };
+  const message = { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot, guests: ["g"] } as const;
+  fleet.deliver("h2", { kind: "message", from: "h4", message });
+  stop("h1");
+  fleet.advance(100);
+  expect(inRegister("h2")).toEqual({ guest: "g", by: "ann", serial: expect.any(Number) });
+});
