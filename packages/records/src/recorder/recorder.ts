@@ -240,7 +240,9 @@ export class Recorder {
   /** Embedded and test guests write no data, so they are recorded only if the policy lacks their definition. */
   #isRecorded(guest: GuestId): boolean {
     const ports = this.#ports;
-    return ports.isHosted(guest) && (ports.needsDefinition(guest) || ports.hasMemory(guest)) && this.#owns(guest);
+    // A guest that has left policy keeps running under its claim, and may return.
+    const isKnown = ports.isHosted(guest) || ports.records.get(guest) !== undefined;
+    return isKnown && (ports.needsDefinition(guest) || ports.hasMemory(guest)) && this.#owns(guest);
   }
 
   #owns(guest: GuestId): boolean {

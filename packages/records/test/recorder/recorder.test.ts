@@ -176,6 +176,13 @@ describe("a stop", () => {
 });
 
 describe("a running guest", () => {
+  it("is still recorded after it has left policy", () => {
+    const { world, poll, variables } = running();
+    Object.assign(world, { isHosted: false, variables: "last" });
+    poll("off");
+    expect(variables()).toBe("last");
+  });
+
   it("is not read again when another guest changes", () => {
     const { recorder, seen, settle } = running();
     seen.read.clear();

@@ -107,6 +107,7 @@ const forced: Record<number, object> = {
   2064: { replicas: true, stores: true },
   410180: { data: true },
   410214: { data: true },
+  421034: { data: true },
   420636: { data: true },
 };
 
@@ -127,6 +128,7 @@ test.each([
   [510684, "the oracle missed a second quorum reset that had the number of the first"],
   [520250, "the oracle forgot that a killed guest had been frozen with requests in the kernel"],
   [420636, "a guest that had just migrated stayed paused after a lost lease until its first record was written"],
+  [421034, "a guest that had left policy was no longer recorded, and later started from older data"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
