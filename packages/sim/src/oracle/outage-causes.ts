@@ -93,7 +93,8 @@ const exceptions: Causes = {
   "interrupted voter change": (disruption) => {
     const { kind, nowMs, oracle } = disruption;
     const endsInstead = kind === "end" && promises(disruption).some(({ onIsolated }) => onIsolated.kind === "down");
-    return (kind === "pause" || endsInstead) && nowMs - oracle.reach.interruptedMs < completionMs;
+    const interruptedMs = Math.max(oracle.reach.interruptedMs, oracle.reach.of(disruption.machine).storingConfigMs);
+    return (kind === "pause" || endsInstead) && nowMs - interruptedMs < completionMs;
   },
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,

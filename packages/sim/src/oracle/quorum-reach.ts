@@ -6,7 +6,7 @@ import type { Configuration, Profile, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { fencedBy } from "./claims.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
-import { identityOf, knownHost, voterOf } from "./stored-identity.ts";
+import { identityOf, knownHost, storedConfigNumber, voterOf } from "./stored-identity.ts";
 
 /** Time for a round trip, including the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
@@ -23,6 +23,8 @@ export interface Reach {
   /** A host that renews on time holds a lease at least until this time. */
   leaseDueMs: number;
   upMs: number;
+  /** The latest sample at which the host's disk was too slow to store the new configuration within a lease. */
+  storingConfigMs: number;
   /** The latest sample at which the host's agent was not running, or had just restarted. */
   downMs: number;
   /** The currently reachable voters, each with the time since which it has been reachable without interruption. */
@@ -60,6 +62,7 @@ export class QuorumReach {
         lostMs: never,
         leaseDueMs: never,
         upMs: never,
+        storingConfigMs: never,
         downMs: never,
         stoppedMs: never,
         sinceMs: Number.POSITIVE_INFINITY,
@@ -103,6 +106,9 @@ export class QuorumReach {
       const reach = this.of(machine);
       if (latest !== active && machines.some((peer) => peer.member && !this.isLinked(machine, peer)))
         this.interruptedMs = nowMs;
+      const isSlow =
+        machine.disk.settledAtMs(nowMs) - nowMs + machine.disk.slowMs > active.profile.fenceMs - active.profile.renewMs;
+      if (isSlow && storedConfigNumber(machine) < latest.number) reach.storingConfigMs = nowMs;
       // A voter change needs both sets.
       const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
       reach.sinceMs = Math.max(this.#majoritySinceMs(machine, active, true), nextMs);

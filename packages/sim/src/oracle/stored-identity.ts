@@ -26,3 +26,8 @@ export function voterOf(machine: Machine): VoterId | undefined {
   const record = machine.disk.records.get("voter-disk") as DurableRecord | undefined;
   return record?.kind === "voter-disk" ? record.value.voter : undefined;
 }
+
+export function storedConfigNumber(machine: Machine): number {
+  const record = machine.disk.records.get("config") as DurableRecord | undefined;
+  return record?.kind === "config" ? record.value.number : 1;
+}
