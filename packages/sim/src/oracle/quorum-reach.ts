@@ -106,9 +106,9 @@ export class QuorumReach {
       const reach = this.of(machine);
       if (latest !== active && machines.some((peer) => peer.member && !this.isLinked(machine, peer)))
         this.interruptedMs = nowMs;
-      const isSlow =
-        machine.disk.settledAtMs(nowMs) - nowMs + machine.disk.slowMs > active.profile.fenceMs - active.profile.renewMs;
-      if (isSlow && storedConfigNumber(machine) < latest.number) reach.storingConfigMs = nowMs;
+      const stored = machine.disk.slowMs > 0 ? oracle.claims.configNumbered(storedConfigNumber(machine)) : undefined;
+      if (stored !== undefined && stored !== latest && syncsTooSlowly(machine, stored.profile))
+        reach.storingConfigMs = nowMs;
       // A voter change needs both sets.
       const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
       reach.sinceMs = Math.max(this.#majoritySinceMs(machine, active, true), nextMs);
@@ -126,10 +126,9 @@ export class QuorumReach {
   }
 
   /** Whether so many voters sync slowly that no majority can get from the seal to the activation within a lease. */
-  #outlastsLease({ voters }: Configuration, { fenceMs, renewMs }: Profile): boolean {
-    const isSlow = (host: string): boolean =>
-      (this.#fleet.machineNamed(host)?.disk.slowMs ?? 0) * sealedSyncs > fenceMs - renewMs;
-    return voters.filter(({ host }) => isSlow(host)).length > voters.length / 2;
+  #outlastsLease({ voters }: Configuration, profile: Profile): boolean {
+    const slow = voters.filter(({ host }) => syncsTooSlowly(this.#fleet.machineNamed(host), profile));
+    return slow.length > voters.length / 2;
   }
 
   /** Extending a lease takes only datagrams to a majority that granted it: no main thread and no connection. */
@@ -191,6 +190,10 @@ export class QuorumReach {
     const { nonce, inc } = this.of(host);
     return known !== undefined && known.nonce === nonce && fencedBy(known) < inc;
   }
+}
+
+function syncsTooSlowly(machine: Machine | undefined, { fenceMs, renewMs }: Profile): boolean {
+  return (machine?.disk.slowMs ?? 0) * sealedSyncs > fenceMs - renewMs;
 }
 
 /** For a handful of values, this is much faster than `sort`. */
