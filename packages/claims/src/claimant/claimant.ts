@@ -69,6 +69,10 @@ export class Claimant implements Claiming {
     this.#conflicts.delete(guest);
   }
 
+  forgetConflict(guest: GuestId): void {
+    this.#conflicts.delete(guest);
+  }
+
   /** Abandons the guest's proposal if it is an operator's stop or start. */
   abandonStop(guest: GuestId): void {
     const open = this.#attemptByRegister.get(guest)?.proposals.get(guest);

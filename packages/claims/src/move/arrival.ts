@@ -67,6 +67,8 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   }
   if (refusesArrival(context, g.guest, event.from, now) !== undefined) return;
   const { inc } = context.holder.identity;
+  // The source holds the guest's UUID and disks, so a conflict that this host once saw is over.
+  context.claimant.forgetConflict(g.guest);
   beginArrival(g, {
     from: event.from,
     pausedByHand: event.pausedByHand === true,
