@@ -37,19 +37,31 @@ export function probePeriodMs(failoverMs: number | undefined): number {
   return Math.min(10_000, (failoverMs ?? Number.POSITIVE_INFINITY) / 3);
 }
 
-/** A longer gap between two results means that the agent stalled, so the store's state meanwhile is unknown. */
+/** After a longer gap between two results, the store's state meanwhile is unknown. */
 const gapMaxMs = 45_000;
+/** A longer gap between two ticks means that the agent stalled. */
+const stallMs = 10_000;
 
 export class StoreHistory {
   #last: { readonly result: ProbeResult; readonly sinceMs: number; readonly atMs: number } | undefined;
+  #tickedMs: number | undefined;
+  #hasStalled = false;
 
   get result(): ProbeResult | undefined {
     return this.#last?.result;
   }
 
+  /** Call about every second. A stalled agent may have missed a whole outage that it shared with other hosts. */
+  tick(nowMs: number): void {
+    this.#hasStalled ||= nowMs - (this.#tickedMs ?? nowMs) > stallMs;
+    this.#tickedMs = nowMs;
+  }
+
   add(result: ProbeResult, atMs: number): void {
     const last = this.#last;
-    const continues = last?.result.is === result.is && atMs - last.atMs <= gapMaxMs;
+    const isUnseen = this.#hasStalled && result.is === "responds";
+    const continues = last?.result.is === result.is && atMs - last.atMs <= gapMaxMs && !isUnseen;
+    this.#hasStalled = false;
     this.#last = { result, sinceMs: continues ? last.sinceMs : atMs, atMs };
   }
 

@@ -99,6 +99,7 @@ export class StoreProber implements Service {
     if (!this.#deps.home.hypervisor || this.#isStopped) return;
     if (this.#isStale || (this.#guests.size > 0 && bootMs - this.#lastScan.atMs >= this.#periodMs))
       this.#locateDisks(bootMs);
+    for (const { history } of this.#stores.values()) history.tick(bootMs);
     for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
     if (this.#hasChanges || this.#hadUsers || this.#failing().length > 0) this.#report();
   }

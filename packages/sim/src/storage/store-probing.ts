@@ -21,6 +21,7 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     machine.policy.some(({ guest, diskFence }) => guest === name && diskFence !== undefined);
   const tick = (): void => {
     const { bootMs } = machine.now();
+    history.tick(bootMs);
     const isDue = bootMs - probe.beganMs >= periodMs;
     const responds = machine.storage.lostMs === undefined;
     const hasResult = responds ? isDue || probe.isPending : isDue && probe.isPending;
