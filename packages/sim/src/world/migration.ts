@@ -164,7 +164,7 @@ export class Migration {
         Object.assign(this.#copy ?? {}, {
           isMoving: false,
           copiedAfter: source.executions,
-          pausedByHand: source.pausedManually,
+          pausedManually: source.pausedManually,
         });
         if (this.#copy !== undefined) this.#data()?.migrate(from.node, source, to.node, this.#copy);
         break;

@@ -132,6 +132,7 @@ test.each([
   [240147891, "the oracle expected a voter with a slow disk to keep its own lease through a change of profile"],
   [240147802, "the destination destroyed a renamed guest after its migration, for a conflict that was long over"],
   [128741751, "a stalled host reported the storage as reachable throughout an outage that it had missed"],
+  [128742079, "a simulated migration forgot that an operator had suspended the guest"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
