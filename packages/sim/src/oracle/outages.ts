@@ -160,6 +160,7 @@ export class OutageOracle implements OutageEvidence {
     if (message.kind === "accept")
       for (const { guest, value } of message.values)
         if (value.owner === from.identity) this.host(from).claimed.add(guest);
+    if (message.kind === "seal") this.reach.sealRequestedMs = this.fleet.queue.nowMs;
     if (message.kind === "renew") this.#contestTwins(from, message.inc);
     if (message.kind !== "fence") return;
     const { instructions, promptMs } = this.host(from);

@@ -14,6 +14,7 @@ const roundTripMs = 150;
 const bridgedMs = 45_000;
 /** Syncs from the seal of the old voters until the new ones grant a lease. */
 const sealedSyncs = 5;
+const sealResendMs = 600;
 const never = Number.NEGATIVE_INFINITY;
 
 export interface Reach {
@@ -50,6 +51,8 @@ export class QuorumReach {
   #config: Configuration | undefined;
   /** The latest sample at which a voter change was incomplete while a member was unreachable, or a voter's disk too slow. */
   interruptedMs = never;
+  /** A voter stops granting leases when it gets a seal, before its disk shows the change. */
+  sealRequestedMs = never;
 
   constructor(fleet: ObservedFleet) {
     this.#fleet = fleet;
@@ -99,15 +102,17 @@ export class QuorumReach {
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
     if (latest === undefined || active === undefined) return;
-    if (latest !== active && [active, latest].some((config) => this.#outlastsLease(config, active.profile)))
+    const isChanging = latest !== active || nowMs - this.sealRequestedMs < sealResendMs;
+    if (isChanging && [active, latest].some((config) => this.#outlastsLease(config, active.profile)))
       this.interruptedMs = nowMs;
     for (const machine of machines) {
       if (!machine.member || !machine.isHypervisor) continue;
       const reach = this.of(machine);
       if (latest !== active && machines.some((peer) => peer.member && !this.isLinked(machine, peer)))
         this.interruptedMs = nowMs;
-      const stored = machine.disk.slowMs > 0 ? oracle.claims.configNumbered(storedConfigNumber(machine)) : undefined;
-      if (stored !== undefined && stored !== latest && syncsTooSlowly(machine, stored.profile))
+      const stored =
+        syncMs(machine, nowMs) > roundTripMs ? oracle.claims.configNumbered(storedConfigNumber(machine)) : undefined;
+      if (stored !== undefined && stored !== latest && syncsTooSlowly(machine, stored.profile, nowMs))
         reach.storingConfigMs = nowMs;
       // A voter change needs both sets.
       const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
@@ -127,7 +132,9 @@ export class QuorumReach {
 
   /** Whether so many voters sync slowly that no majority can get from the seal to the activation within a lease. */
   #outlastsLease({ voters }: Configuration, profile: Profile): boolean {
-    const slow = voters.filter(({ host }) => syncsTooSlowly(this.#fleet.machineNamed(host), profile));
+    const slow = voters.filter(({ host }) =>
+      syncsTooSlowly(this.#fleet.machineNamed(host), profile, this.#fleet.queue.nowMs),
+    );
     return slow.length > voters.length / 2;
   }
 
@@ -192,8 +199,13 @@ export class QuorumReach {
   }
 }
 
-function syncsTooSlowly(machine: Machine | undefined, { fenceMs, renewMs }: Profile): boolean {
-  return (machine?.disk.slowMs ?? 0) * sealedSyncs > fenceMs - renewMs;
+/** A slow disk may still be working through its queue after the fault has ended. */
+function syncMs({ disk }: Machine, nowMs: number): number {
+  return Math.max(disk.slowMs, disk.settledAtMs(nowMs) - nowMs);
+}
+
+function syncsTooSlowly(machine: Machine | undefined, { fenceMs, renewMs }: Profile, nowMs: number): boolean {
+  return machine !== undefined && syncMs(machine, nowMs) * sealedSyncs > fenceMs - renewMs;
 }
 
 /** For a handful of values, this is much faster than `sort`. */

@@ -133,6 +133,7 @@ test.each([
   [240147802, "the destination destroyed a renamed guest after its migration, for a conflict that was long over"],
   [128741751, "a stalled host reported the storage as reachable throughout an outage that it had missed"],
   [128742079, "a simulated migration forgot that an operator had suspended the guest"],
+  [474492302, "the oracle learned of a change of profile only when the voter's slow disk had stored the seal"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
