@@ -4,6 +4,7 @@ import { endOf } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
 import { voterOf } from "../oracle/stored-identity.ts";
+import type { Scheduled } from "../time/event-queue.ts";
 import type { Fleet } from "./fleet.ts";
 import { nodeCount, type ProfileName } from "./fleet-spec.ts";
 import { dryRun, operatorName, sendStep, submit } from "./requests.ts";
@@ -22,6 +23,7 @@ export class Operator {
   /** By incoming voter's host: the number of consecutive requests that had no effect although all faults were over. */
   readonly #failedRequests = new Map<string, number>();
   #requests = 0;
+  readonly #undrains = new Map<Machine, Scheduled>();
   #profileChanges = 0;
   #disks = new Map<string, number>();
 
@@ -32,8 +34,14 @@ export class Operator {
 
   drain(machine: Machine, kind: "drain" | "undrain"): void {
     if (!this.request(machine, { kind })) return;
-    if (kind === "drain") this.#fleet.draining.add(machine.node);
-    else this.#fleet.queue.after(drainAnswerMs, (node: number) => this.#fleet.draining.delete(node), machine.node);
+    const { draining, queue } = this.#fleet;
+    queue.cancel(this.#undrains.get(machine));
+    if (kind === "drain") draining.add(machine.node);
+    else
+      this.#undrains.set(
+        machine,
+        queue.after(drainAnswerMs, (node: number) => draining.delete(node), machine.node),
+      );
   }
 
   release(guest: string, to: Machine): void {
