@@ -311,7 +311,10 @@ export class Recorder {
     if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;
     if (!isLive) {
       const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
-      if (!isSettled && occasion !== "end of run") return undefined;
+      // A restarted agent may have lost its last record, but an earlier one shows that the guest ran under this claim.
+      const hasRun =
+        occasion === "end of run" || (occasion === "stop" && isOwn && held.applied && held.epoch === epoch);
+      if (!isSettled && !hasRun) return undefined;
       const read = yield* attempt(ports.definition(guest, "inactive"));
       // The last firmware state is worth recording even if the hypervisor has stopped responding.
       const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);

@@ -140,6 +140,13 @@ describe("a stop", () => {
     expect([variables(), seen.inspections, seen.steps.at(0), seen.steps.at(-1)]).toEqual(["last", 0, "held", "free"]);
   });
 
+  it("while no agent ran is recorded although the run's last record was never written", () => {
+    const { poll, world, variables, records } = restarted({ serial: 0 });
+    world.variables = "last";
+    poll("off");
+    expect([variables(), records.get("db1")?.serial]).toEqual(["last", 2]);
+  });
+
   it("is recorded although libvirt has stopped responding", () => {
     const { poll, world, variables } = running();
     Object.assign(world, { variables: "last" }).failing.add("libvirt");
@@ -157,7 +164,7 @@ describe("a stop", () => {
     expect([seen.inspections, seen.watches.size]).toEqual([1, 0]);
   });
 
-  it.each([{ host: "h2" }, { applied: false }, { serial: 0 }])(
+  it.each([{ host: "h2" }, { applied: false }, { epoch: 3 }])(
     "records nothing from a hypervisor that may be behind (%j)",
     (change) => {
       const { poll, seen, world } = restarted(change);

@@ -135,6 +135,7 @@ test.each([
   [128742079, "a simulated migration forgot that an operator had suspended the guest"],
   [474492302, "the oracle learned of a change of profile only when the voter's slow disk had stored the seal"],
   [474494297, "the oracle forgot a drain that directly followed the end of another"],
+  [474494630, "a restarted agent that had lost its last record released a guest without recording its shutdown"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
