@@ -17,7 +17,7 @@ import { all, attempt, run, type Task, TaskQueues, unwrap } from "../task.ts";
 import { type Content, type Definitions, type DescribePorts, describe } from "./describe.ts";
 
 export interface RecorderPorts extends BasePorts, DescribePorts, ReplicaSources {
-  readonly records: Pick<RecordStore, "get" | "offer">;
+  readonly records: Pick<RecordStore, "get" | "offer" | "guests">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
   /** All guests for which `isHosted` holds. */
@@ -136,8 +136,9 @@ export class Recorder {
    * protocol would resume or release them immediately. A shutdown changes TPM state, for example.
    */
   beforePoll(active: readonly PolledGuest[]): void {
-    // The guests that stopped while no agent ran are unknown.
-    if (!this.#hasPolled) for (const guest of this.#ports.promisedGuests()) this.#active.set(guest, false);
+    // The guests that stopped while no agent ran are unknown. The policy may not have loaded yet.
+    const unknown = this.#hasPolled ? [] : [...this.#ports.promisedGuests(), ...this.#ports.records.guests];
+    for (const guest of unknown) this.#active.set(guest, false);
     this.#hasPolled = true;
     const names = new Set(active.map(({ guest }) => guest));
     for (const [guest, hasRun] of this.#active) {
@@ -311,9 +312,10 @@ export class Recorder {
     if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;
     if (!isLive) {
       const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
-      // A restarted agent may have lost its last record, but an earlier one shows that the guest ran under this claim.
-      const hasRun =
-        occasion === "end of run" || (occasion === "stop" && isOwn && held.applied && held.epoch === epoch);
+      // A restarted agent may have lost its last record. Any record of its own under this claim shows that the guest
+      // ran here, even one that a peer has sent back, unless it only marks a replica before the start.
+      const ranHere = isOwn && held.epoch === epoch && (held.applied || held.replicas === undefined);
+      const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
       if (!isSettled && !hasRun) return undefined;
       const read = yield* attempt(ports.definition(guest, "inactive"));
       // The last firmware state is worth recording even if the hypervisor has stopped responding.

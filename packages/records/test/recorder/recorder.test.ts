@@ -133,15 +133,15 @@ describe("a stop", () => {
     expect([variables(), seen.watches.size]).toEqual(["last", 0]);
   });
 
-  it("while no agent ran is recorded at the first poll", () => {
+  it.each([true, false])("while no agent ran is recorded at the first poll (policy loaded: %s)", (isHosted) => {
     const { poll, world, variables, seen } = restarted();
-    world.variables = "last";
+    Object.assign(world, { isHosted, variables: "last" });
     poll("off");
     expect([variables(), seen.inspections, seen.steps.at(0), seen.steps.at(-1)]).toEqual(["last", 0, "held", "free"]);
   });
 
-  it("while no agent ran is recorded although the run's last record was never written", () => {
-    const { poll, world, variables, records } = restarted({ serial: 0 });
+  it.each([{ serial: 0 }, { applied: false }])("while no agent ran is recorded although the last record was lost (%j)", (change) => {
+    const { poll, world, variables, records } = restarted(change);
     world.variables = "last";
     poll("off");
     expect([variables(), records.get("db1")?.serial]).toEqual(["last", 2]);
@@ -164,7 +164,7 @@ describe("a stop", () => {
     expect([seen.inspections, seen.watches.size]).toEqual([1, 0]);
   });
 
-  it.each([{ host: "h2" }, { applied: false }, { epoch: 3 }])(
+  it.each([{ host: "h2" }, { applied: false, replicas: [] }, { epoch: 3 }])(
     "records nothing from a hypervisor that may be behind (%j)",
     (change) => {
       const { poll, seen, world } = restarted(change);

@@ -67,7 +67,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     },
     log: (entry) => seen.logged.push(entry),
     isHosted: () => world.isHosted,
-    promisedGuests: () => ["db1"],
+    promisedGuests: () => (world.isHosted ? ["db1"] : []),
     isDisposable: () => world.isDisposable,
     needsDefinition: () => world.needsDefinition,
     hasMemory: () => world.hasMemory,
