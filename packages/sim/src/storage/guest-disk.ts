@@ -66,6 +66,7 @@ export class GuestDisk {
   readonly #leaseMs: number;
   /** The connection that holds the lock, as the storage sees it. */
   holder: Connection | undefined;
+  #lender: Connection | undefined;
 
   constructor(name: string, { kind, client, leaseMs = lockLeaseMs, clientEnforcesLock = false }: DiskSpec) {
     this.clientEnforcesLock = clientEnforcesLock;
@@ -80,6 +81,8 @@ export class GuestDisk {
     if (connection.revoked) return false;
     const { holder } = this;
     if (holder !== undefined && holder !== connection && !this.#yieldsLock(holder, nowMs)) return false;
+    // A reachable client has passed the lock on cooperatively, and takes it back with its next write.
+    if (holder !== undefined && holder !== connection && this.kind === "fences the old client") this.#lender = holder;
     connection.open = true;
     this.holder = connection;
     return true;
@@ -87,7 +90,10 @@ export class GuestDisk {
 
   /** Releases the lock, when the storage learns that the connection was closed or that its host has rebooted. */
   close(connection: Connection): void {
-    if (this.holder === connection) this.holder = undefined;
+    if (this.holder !== connection) return;
+    const lender = this.#lender;
+    this.holder = lender !== connection && lender?.open === true && !lender.revoked ? lender : undefined;
+    this.#lender = undefined;
   }
 
   #yieldsLock(holder: Connection, nowMs: number): boolean {

@@ -136,6 +136,10 @@ test.each([
   [474492302, "the oracle learned of a change of profile only when the voter's slow disk had stored the seal"],
   [474494297, "the oracle forgot a drain that directly followed the end of another"],
   [474494630, "a restarted agent that had lost its last record released a guest without recording its shutdown"],
+  [
+    474494904,
+    "after a manual start elsewhere, the simulated Ceph client never took its lock back, and so was not fenced",
+  ],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
