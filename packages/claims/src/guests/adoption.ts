@@ -14,8 +14,10 @@ import type { ControllerContext } from "./context.ts";
 import { copiesOf } from "./copies.ts";
 import { delayProposal } from "./state/candidacy.ts";
 import { type Claim, free } from "./state/claim.ts";
+import { cancelStopping } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
-import { type GuestState, ownerOf } from "./state.ts";
+import { type GuestState, ownerOf, whyDown } from "./state.ts";
+import { stop } from "./stopping.ts";
 import { survivor } from "./survivor-order.ts";
 
 /** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
@@ -48,6 +50,12 @@ export function adopt(
   setPhase(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
   if (ours && g.observed?.state === "running" && context.rules.mustSuspend(context.holder.isLeased(now)))
     force(context, g, "suspend", "this host has no lease", now);
+  // The voters accept no claim of a stopped guest.
+  if (promise.stoppedBy !== undefined) {
+    stop(context, g, { why: whyDown(promise), next: undefined }, now);
+    return true;
+  }
+  cancelStopping(g);
   const atMs = Math.max(untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
     if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {

@@ -10,6 +10,7 @@ import { onDiskFenced } from "./disk-fence.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
 import { failuresBeforeAlarm, settleActions } from "./state/action.ts";
 import { free } from "./state/claim.ts";
+import { cancelStopping } from "./state/departure.ts";
 import { forgetFeedEntry, observe } from "./state/process.ts";
 import { discardRun } from "./state/runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
@@ -49,6 +50,7 @@ function applyObservation(
   if (changed || inFlight !== g.resumeInFlight) context.feedChanged();
   if (changed) context.advertChanged(g);
   if (g.observed === undefined) {
+    if (g.claim.is === "adopting") cancelStopping(g);
     if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(context, g, free);
     forgetFeedEntry(g);
   }

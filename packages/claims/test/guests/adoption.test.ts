@@ -164,3 +164,25 @@ test("does not start a second copy of a guest being adopted while its host holds
     (from === "h1" && kind === "prepare") || ((from === "h1" || to === "h1") && kind.startsWith("gossip"));
   fleet.advance(60_000, () => expect(fleet.running("g")).toEqual(["h1"]));
 });
+
+test("shuts down a guest that is stopped before its adoption is complete, and starts it again later", () => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g", { eligible: false })], off: ["h3"] });
+  const command = (end: { forMs?: number }) =>
+    fleet.deliver("h1", {
+      kind: "operator",
+      command: { kind: "stop", guest: "g", by: "ann", stamp: fleet.nowMs, ...end },
+    });
+  fleet.advance(10_000);
+  command({});
+  fleet.advance(2_000);
+  fleet.place("h3", "g", "running", 5);
+  fleet.powerOn("h3");
+  fleet.advance(15_000);
+  expect([fleet.running("g"), fleet.machine("h3").actions]).toEqual([[], ["shutdown g"]]);
+  fleet.setPolicy([promised("g")], "h3");
+  command({ forMs: 0 });
+  fleet.advance(200_000);
+  command({});
+  fleet.advance(15_000);
+  expect(fleet.machine("h3").actions).toEqual(["shutdown g", "start-paused g", "resume g", "shutdown g"]);
+});

@@ -140,12 +140,15 @@ describe("a stop", () => {
     expect([variables(), seen.inspections, seen.steps.at(0), seen.steps.at(-1)]).toEqual(["last", 0, "held", "free"]);
   });
 
-  it.each([{ serial: 0 }, { applied: false }])("while no agent ran is recorded although the last record was lost (%j)", (change) => {
-    const { poll, world, variables, records } = restarted(change);
-    world.variables = "last";
-    poll("off");
-    expect([variables(), records.get("db1")?.serial]).toEqual(["last", 2]);
-  });
+  it.each([{ serial: 0 }, { applied: false }])(
+    "while no agent ran is recorded although the last record was lost (%j)",
+    (change) => {
+      const { poll, world, variables, records } = restarted(change);
+      world.variables = "last";
+      poll("off");
+      expect([variables(), records.get("db1")?.serial]).toEqual(["last", 2]);
+    },
+  );
 
   it("is recorded although libvirt has stopped responding", () => {
     const { poll, world, variables } = running();
