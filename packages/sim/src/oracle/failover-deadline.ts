@@ -52,6 +52,7 @@ export function failoverDeadlineMs(fleet: Fleet): number {
 function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
   const desired = fleet.desiredGuests[index];
   if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;
+  if (desired.mode === "gossip") return undefined;
   const { stops, cordons } = fleet.oracle;
   if (stops.mayBeStopped(guest.name)) return undefined;
   const eligible = good
