@@ -217,11 +217,12 @@ export class Oracle {
     return this.#isGossipOn(machine, process.guest) ? "gossip" : undefined;
   }
 
-  /** A host stays in gossip mode until its agent has read the change. */
+  /** A host stays in gossip mode until its agent has read the change. It never does if the guest left policy first. */
   #isGossipOn(machine: Machine, guest: string): boolean {
     const [promise] = this.outages.host(machine).instructions.promises(guest, this.#queue.nowMs);
+    const hasLeft = !machine.policy.some((each) => each.guest === guest);
     const isBehind = machine.policyReceivedMs === Number.POSITIVE_INFINITY;
-    return this.#facts.get(guest)?.gossip === true || (isBehind && promise?.mode === "gossip");
+    return this.#facts.get(guest)?.gossip === true || ((isBehind || hasLeft) && promise?.mode === "gossip");
   }
 
   #rightful(machine: Machine, guest: string): boolean {

@@ -142,6 +142,10 @@ test.each([
   ],
   [474494696, "the adoption of a stopped guest never ended, because the voters refuse its claim"],
   [474497859, "the oracle applied the deadline of quorum mode to a guest that had changed to gossip mode"],
+  [
+    474498342,
+    "the oracle applied a change to quorum mode that the owner never saw, because the guest then left policy",
+  ],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
