@@ -33,7 +33,7 @@ export interface Description {
   readonly content: Content;
   /** The firmware state that a running guest may change. */
   readonly changing: readonly RecordedFirmware[];
-  /** Whether the storage of a disk did not respond. */
+  /** Whether the storage of a disk did not respond, or a disk has never been found. */
   readonly isIncomplete: boolean;
 }
 
@@ -101,7 +101,8 @@ function* inspect(
     const { shared, ids, inode } = onShare !== undefined && !seen.shared && !isSameDisk(onShare, seen) ? onShare : seen;
     return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
   });
-  return { disks, isIncomplete: inspected.some(({ status }) => status.is === "unknown") };
+  const lacksIds = (index: number) => inspected[index]?.status.is === "missing" && disks[index]?.ids.length === 0;
+  return { disks, isIncomplete: inspected.some(({ status }, index) => status.is === "unknown" || lacksIds(index)) };
 }
 
 function locationOf({ kind, path, isDirectory }: RecordedFirmware) {

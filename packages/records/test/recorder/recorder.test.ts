@@ -186,6 +186,17 @@ describe("a stop", () => {
 });
 
 describe("a running guest", () => {
+  it("has a disk that was missing at its first record inspected again", () => {
+    const { world, poll, recorder, change, records } = recordingHost();
+    const present = world.disk;
+    world.disk = { status: { is: "missing" }, shared: false, ids: [] };
+    poll("running");
+    world.disk = present;
+    recorder.tick();
+    change();
+    expect(records.get("db1")?.disks).toMatchObject([{ shared: true, ids: ["disk"] }]);
+  });
+
   it("is still recorded after it has left policy", () => {
     const { world, poll, variables } = running();
     Object.assign(world, { isHosted: false, variables: "last" });
