@@ -23,6 +23,8 @@ export interface Reach {
   lostMs: number;
   /** A host that renews on time holds a lease at least until this time. */
   leaseDueMs: number;
+  /** The latest sample at which that time had passed. */
+  lapsedMs: number;
   upMs: number;
   /** The latest sample at which the host's disk was too slow to store the new configuration within a lease. */
   storingConfigMs: number;
@@ -64,6 +66,7 @@ export class QuorumReach {
       reach = {
         lostMs: never,
         leaseDueMs: never,
+        lapsedMs: never,
         upMs: never,
         storingConfigMs: never,
         downMs: never,
@@ -118,6 +121,7 @@ export class QuorumReach {
       const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
       reach.sinceMs = Math.max(this.#majoritySinceMs(machine, active, true), nextMs);
       if (reach.sinceMs >= nowMs) reach.lostMs = nowMs;
+      if (reach.leaseDueMs <= nowMs) reach.lapsedMs = nowMs;
       const renewedMs = nowMs - profile.renewMs * (1 + 2 * profile.rho) - roundTripMs;
       if (reach.sinceMs <= renewedMs) reach.leaseDueMs = renewedMs + profile.fenceMs * (1 - 2 * profile.rho);
       if (latest !== active || latest !== this.#config || reach.leaseDueMs <= nowMs + roundTripMs)

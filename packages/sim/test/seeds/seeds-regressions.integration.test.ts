@@ -147,6 +147,7 @@ test.each([
     "the oracle applied a change to quorum mode that the owner never saw, because the guest then left policy",
   ],
   [474499818, "a disk that was missing when it was first recorded was never inspected again"],
+  [474502473, "the oracle judged a suspend that had waited behind a slow disk by the time of its call"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
