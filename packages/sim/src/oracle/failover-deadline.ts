@@ -62,10 +62,10 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (able.length === 0) return undefined;
   const alias = aliasOf(fleet.spec.guests, index);
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
-  if (good.some((machine) => isPausedManually(machine, guest.name))) return undefined;
+  const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
+  if (fleet.machines.some((machine) => isPausedManually(machine, guest.name) && mayKeep(machine))) return undefined;
   const stuck = fleet.machines.some(({ hypervisor }) => hypervisor.processes.get(guest.name)?.unkillable === true);
   const where = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node));
-  const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
   if (stuck || (where.length === 1 && where.every(mayKeep))) return undefined;
   const could = able.map(({ name }) => name).join(", ");
   const location = where.length === 0 ? "nowhere" : `on ${where.map(({ name }) => name).join(" and ")}`;
