@@ -203,7 +203,7 @@ function reasonToLeave(
 
 /** These reasons apply only if another host can take the guest: running on the wrong host beats not running. */
 function betterElsewhere(
-  { rules }: ControllerContext,
+  { rules, holder }: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   destination: () => Leaving["next"],
@@ -214,6 +214,8 @@ function betterElsewhere(
   const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g);
   // Finding a destination requires a plan, so skip it for a guest that has no reason to leave.
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
+  const hasBegun = g.stoppingSinceMs !== undefined || g.action?.kind === "move";
+  if (!failed && !hasBegun && isActive(g) && holder.hasJustRegained(now)) return undefined;
   const next = destination();
   if (next === undefined) return undefined;
   if (!failed) return { why: "its class is no longer defined here", next, live: true };

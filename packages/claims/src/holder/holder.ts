@@ -137,6 +137,12 @@ export class Holder {
     return now.bootMs - before.atMs < unstableWindowMs && this.#validUntil.bootMs <= last.untilMs;
   }
 
+  /** Whether a gap in the lease ended less than T_fence ago, so that the other hosts' adverts may still be outdated. */
+  hasJustRegained(now: Now): boolean {
+    const [last] = this.#regained;
+    return last !== undefined && now.bootMs - last.atMs < this.#deps.membership.config.profile.fenceMs;
+  }
+
   /** Whether the lease has been held for T_fence without a gap, which suggests that any start-up load is over. */
   isSteady(now: Now): boolean {
     return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#deps.membership.config.profile.fenceMs;
