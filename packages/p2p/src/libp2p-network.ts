@@ -225,7 +225,10 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (engine === undefined) return { kind: "dropped", reason: "not-started" };
     // Otherwise every peer would reject an observer's messages and log a warning once a second.
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
-    return engine.topic.publish(this.#proofs.signed(message));
+    if (isKnownTo({ can: () => false }, message)) return engine.topic.publish(this.#proofs.signed(message));
+    // The topic also reaches older releases, which would reject this kind of message as malformed.
+    for (const { member } of this.members()) this.send(member.hostId, message);
+    return { kind: "queued" };
   }
 
   onMessage(listener: (from: HostId, message: Message) => void): () => void {
