@@ -218,14 +218,17 @@ export class StartCheck {
     for (const [index, { target }] of starting.entries()) {
       const { path, inode } = inspected[index] ?? {};
       const found = path === undefined || inode === undefined ? [] : yield* this.#ports.newerOverlays(path, known);
-      if (found === undefined) return { obstacle: `the storage of its disk ${path} does not respond` };
+      if (found === undefined) return { obstacle: silentStorage(path) };
       overlays.push(...found.map((overlay) => ({ target, path: overlay })));
     }
     const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
     return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
   }
 
-  /** Whether `xml` has a disk on a newer overlay, or a chain of them, above a disk that the record names. */
+  /**
+   * Whether `xml` has a disk on a newer overlay, or a chain of them, above a disk that the record names.
+   * @throws Refusal if that is unknown and not waived
+   */
   *isAboveRecord(record: StateRecord, xml: string): Task<boolean> {
     const [recorded, defined] = [disksOf(record.xml), disksOf(xml)];
     const replaced = onlyIn(recorded, defined);
@@ -233,8 +236,11 @@ export class StartCheck {
     const [below, tops] = yield* all([this.#pathsOf(replaced), this.#pathsOf(onlyIn(defined, recorded))]);
     const known = new Set(this.#ports.records.places(record.guest));
     // The iteration also visits the overlays that are added meanwhile.
-    for (const path of below)
-      for (const overlay of (yield* this.#ports.newerOverlays(path, known)) ?? []) below.add(overlay);
+    for (const path of below) {
+      const found = yield* this.#ports.newerOverlays(path, known);
+      if (found === undefined) this.enforce(record.guest, { obstacle: silentStorage(path) });
+      for (const overlay of found ?? []) below.add(overlay);
+    }
     return [...tops].some((path) => below.has(path));
   }
 
@@ -300,6 +306,10 @@ export class StartCheck {
       };
     });
   }
+}
+
+function silentStorage(path: string | undefined): string {
+  return `the storage of its disk ${path} does not respond`;
 }
 
 function onlyIn(disks: readonly WrittenDisk[], others: readonly WrittenDisk[]): readonly WrittenDisk[] {

@@ -320,6 +320,14 @@ describe("an unrecorded overlay", () => {
     expect(seen.steps).toEqual(["converge", `start ${path}`]);
   });
 
+  it("stays in this host's definition while the storage does not respond", () => {
+    const { start, world } = overlaid();
+    world.overlays.set("/vm/db", null);
+    world.defined = definition("/vm/top");
+    expect(start).toThrow("does not respond");
+    expect(world.defined).toBe(definition("/vm/top"));
+  });
+
   it("is not used if the recorded disk was written after it", () => {
     const { start, world, seen } = overlaid();
     world.defined = definition("/vm/top");
