@@ -147,7 +147,7 @@ export class RecordExchange {
     this.#queued.delete(to);
   }
 
-  /** After a crash this host would reuse the version for other content. The recorder publishes it once it is written. */
+  /** After a crash this host would reuse the version for other content. The recorder publishes it once written. */
   #isDraft(record: StoredRecord): boolean {
     return record.host === versionHost(this.#ports.self) && this.#ports.records.isBeingWritten(record);
   }

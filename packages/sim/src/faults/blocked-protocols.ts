@@ -88,14 +88,14 @@ export function canDisproveDeath(fleet: Fleet, host: Machine, on: Machine): bool
 }
 
 /** False if several machines have the host's identity, and a voter may have missed the recent renewals of one. */
-export function areTwinsHeard(fleet: Fleet, host: Machine): boolean {
-  const twins = fleet.members().filter(({ identity }) => identity === host.identity);
-  if (twins.length === 1) return true;
+export function areClonesHeard(fleet: Fleet, host: Machine): boolean {
+  const clones = fleet.members().filter(({ identity }) => identity === host.identity);
+  if (clones.length === 1) return true;
   const { outages } = fleet.oracle;
   outages.sample();
   const sinceMs = fleet.queue.nowMs - 3 * outages.profile.renewMs;
   const isSteady = (machine: Machine): boolean =>
     Math.max(outages.reach.of(machine).downMs, outages.host(machine).stalledMs) < sinceMs &&
-    twins.every((twin) => outages.reach.isLinked(machine, twin));
+    clones.every((clone) => outages.reach.isLinked(machine, clone));
   return outages.reach.of(host).lostMs < sinceMs && fleet.members().every(isSteady);
 }

@@ -6,7 +6,7 @@ import { policyDelayMs } from "../oracle/facts.ts";
 import type { DesiredGuest, Fleet } from "../world/fleet.ts";
 import { healthyLink } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
-import { areTwinsHeard, canDisproveDeath } from "./blocked-protocols.ts";
+import { areClonesHeard, canDisproveDeath } from "./blocked-protocols.ts";
 import { bulk, type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
@@ -222,7 +222,7 @@ const maintenance = {
     // If no peer can hear the host, the fleet has only the operator's word.
     if (!isHeard && !canDisproveDeath(fleet, target, at)) return;
     // Only the voters can tell a clone from the host's next boot, and only if they hear both machines.
-    if (!areTwinsHeard(fleet, target)) return;
+    if (!areClonesHeard(fleet, target)) return;
     operator.fence(at, target, guest === undefined ? undefined : guestName(fleet, guest));
   },
   cordon: ({ host }, { fleet, operator }) => operator.request(fleet.machineAt(host), { kind: "cordon" }),

@@ -51,7 +51,7 @@ export class QuorumReach {
   /** By node number. */
   readonly #reaches: (Reach | undefined)[] = [];
   #config: Configuration | undefined;
-  /** The latest sample at which a voter change was incomplete while a member was unreachable, or a voter's disk too slow. */
+  /** The latest sample at which an unreachable member or slow disks kept a voter change incomplete. */
   interruptedMs = never;
   /** A voter stops granting leases when it gets a seal, before its disk shows the change. */
   sealRequestedMs = never;

@@ -21,9 +21,9 @@ export const confirmDead = operation({
 });
 
 /**
- * Returns the incarnation of the host's previous boot, if only that needs fencing. The host crashed during a hold, which
- * may have ended since; it is back without a lease, and its current incarnation owns nothing. That incarnation is not
- * fenced, because it may have got a lease and guests since its last advert.
+ * Returns the incarnation of the host's previous boot, if only that needs fencing. The host crashed during a hold,
+ * which may have ended since; it is back without a lease, and its current incarnation owns nothing. That incarnation is
+ * not fenced, because it may have got a lease and guests since its last advert.
  */
 function previousBootOf(host: HostId, snapshot: AgentSnapshot): number | undefined {
   const { claims } = snapshot;
