@@ -301,6 +301,12 @@ export const productionRules = Object.freeze({
   awaitsStopBallot: (): boolean => true,
   /** Every write of a register keeps its stop order, so a host that missed the stop learns of it with its claim. */
   inheritedStop: (found: StopOrder | undefined): StopOrder | undefined => found,
+  /**
+   * A timed stop counts down only in the hosts' copies, so one that the owner finds in its register alone may be long
+   * over. If it was confirmed, a majority has a copy, which reaches the owner and restores the field.
+   */
+  dropsUnknownStop: (found: StopOrder, known: StopOrder | undefined): boolean =>
+    (found.remainingMs ?? 0) > 0 && found.serial > (known?.serial ?? -1),
   /** A new order outranks the one that it replaces in the register, whatever the clocks say. */
   nextStopSerial: (wanted: number, current: number): number => Math.max(wanted, current + 1),
   /** A stop overrides policy. */

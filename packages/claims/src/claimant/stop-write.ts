@@ -13,7 +13,10 @@ export function stopToWrite(
   { guest, intent, best }: Proposal,
   now: Now,
 ): StopOrder | undefined {
-  const current = stops.latest(guest, rules.inheritedStop(best?.stop), now);
+  const found = rules.inheritedStop(best?.stop);
+  const known = stops.latest(guest, undefined, now);
+  const isDropped = intent.kind === "refresh" && found !== undefined && rules.dropsUnknownStop(found, known);
+  const current = isDropped ? known : stops.latest(guest, found, now);
   const above = (serial: number) => rules.nextStopSerial(serial, current?.serial ?? 0);
   if (intent.kind === "stop") return { ...intent.order, serial: above(intent.order.serial) };
   // A repeated release finds its own result, whose stop may have been lifted since.

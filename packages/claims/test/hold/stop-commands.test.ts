@@ -83,6 +83,38 @@ test.each([true, false])(
   },
 );
 
+/** The voters accept a stop of 3 s, but h4, which asked for it, hears of no reply. */
+function survivesOutdatedStop(rules: Partial<Rules>): boolean {
+  const { fleet, stop, inRegister, keepsRunning } = steady("h1", rules);
+  fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "accept-reply";
+  stop("h4", "g", { forMs: 3_000 });
+  fleet.advance(5_000);
+  expect(inRegister("h2")?.remainingMs).toBe(3_000);
+  fleet.drop = () => false;
+  fleet.stopAgent("h1");
+  fleet.startAgent("h1");
+  return keepsRunning(90_000);
+}
+
+test("an unconfirmed timed stop does not shut the guest down after its time is over", () => {
+  expect(survivesOutdatedStop({})).toBe(true);
+  expect(survivesOutdatedStop({ dropsUnknownStop: () => false })).toBe(false);
+});
+
+test("a confirmed timed stop reaches an owner that has dropped it from the register", () => {
+  const { fleet, stop, inRegister } = steady("h4");
+  fleet.drop = (_from, to, { kind }) => to === "h4" && kind.startsWith("hold");
+  stop("h1", "g", { forMs: 600_000 });
+  fleet.advance(1_000);
+  fleet.stopAgent("h4");
+  fleet.startAgent("h4");
+  fleet.advanceUntil(() => inRegister("h2") === undefined, 90_000);
+  fleet.drop = () => false;
+  fleet.advanceUntil(() => fleet.running("g").length === 0, 10_000);
+  fleet.advance(30_000);
+  expect([fleet.running("g"), inRegister("h2")?.by]).toEqual([[], "ann"]);
+});
+
 test("a guest's own shutdown that reached no quorum does not end its run after a failover", () => {
   const { fleet, keepsRunning } = steady("h1");
   fleet.machine("h1").isPartitioned = true;
