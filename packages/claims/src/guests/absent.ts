@@ -13,7 +13,7 @@ import { runsElsewhere } from "./copies.ts";
 import { cordonBlocksClaim } from "./drain-terms.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
-import { ownObstacle } from "./readiness.ts";
+import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
 import { noteSilenceCheck } from "./state/known-claim.ts";
 import { setPhase } from "./state/phase.ts";
@@ -167,9 +167,12 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
   return Math.max(knownSinceMs, seenMs) + reservedMs;
 }
 
-/** A crash during a claim leaves the register naming this host, which neither owns the guest nor may run it. */
+/** A crash or a lost reply during a claim leaves the register naming this host, which neither owns the guest nor may run it. */
 function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
   if (g.known?.owner !== context.self || g.claim.is === "released") return false;
+  // Other hosts take over from an earlier incarnation by themselves, but would wait for this one forever.
+  const isPresent = g.known.inc === context.holder.identity.inc;
+  if (isPresent && excludes(obstacleOn(context, context.self, g.guest))) return true;
   return promise.wanted === "down" || !promise.eligible || context.here.draining || !context.here.hypervisor;
 }
 
