@@ -200,7 +200,7 @@ export class AgentProcess {
     // The result reflects a time between request and response, so events in between make it stale.
     const { random, adversarial, steady, queue } = this.#ports;
     const delay = steady ? 2 : adversarial && random.chance(0.1) ? random.between(20, 200) : random.between(1, 5);
-    queue.after(delay * this.machine.hypervisor.slowness, this.#onObserved, this.machine.observation());
+    queue.after(this.machine.hypervisor.beginList(delay), this.#onObserved, this.machine.observation());
   }
 
   /** Builds the loop's ports. Each flaw makes a port violate its contract. */

@@ -47,6 +47,7 @@ export class Hypervisor {
   #frozen = false;
   #nextPid = 1000;
   #bootedAtMs = 0;
+  #slowListEndsMs = 0;
   #queue: EventQueue;
   #random: Prng;
   #storage: HostStorage;
@@ -80,6 +81,17 @@ export class Hypervisor {
 
   get libvirtdUp(): boolean {
     return this.#up && this.#powered;
+  }
+
+  /** A listing of the guests that began while libvirt was slow stays slow until it ends. */
+  get isSlow(): boolean {
+    return this.slowness > 1 || this.#queue.nowMs < this.#slowListEndsMs;
+  }
+
+  /** Begins a listing of the guests, and returns its duration. */
+  beginList(usualMs: number): number {
+    if (this.slowness > 1) this.#slowListEndsMs = this.#queue.nowMs + usualMs * this.slowness;
+    return usualMs * this.slowness;
   }
 
   isExecuting(process: GuestProcess): boolean {

@@ -241,8 +241,7 @@ export class OutageOracle implements OutageEvidence {
       const isDiskSlow = disk.slowMs > 0 || disk.settledAtMs(nowMs) > nowMs + decisionMs / 5;
       if (isDiskSlow || machine.agent?.halted === true) host.stalledMs = nowMs;
       if (nowMs - host.stalledMs > decisionMs) host.promptMs = nowMs;
-      if (!hypervisor.libvirtdUp || hypervisor.slowness > 1 || machine.deadMan?.halted !== false)
-        host.impairedMs = nowMs;
+      if (!hypervisor.libvirtdUp || hypervisor.isSlow || machine.deadMan?.halted !== false) host.impairedMs = nowMs;
       if (machine.storage.lostMs !== undefined) host.impairedMs = nowMs;
       if (hypervisor.processes.size === 0) continue;
       const inc = incarnationOf(machine);
