@@ -308,8 +308,7 @@ export class Recorder {
     // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
     const epoch = view.claim?.owner === ports.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(ports.self);
-    // Another host has recorded the guest under a later claim, which this host has not seen yet.
-    if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;
+    if (!isStart && this.#isSuperseded(guest, epoch)) return undefined;
     if (!isLive) {
       const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
       // A restarted agent may have lost its last record. Any record of its own under this claim shows that the guest
@@ -329,6 +328,14 @@ export class Recorder {
     return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
   }
 
+  /** Whether another host has recorded the guest under a later claim, which this host may not have seen yet. */
+  #isSuperseded(guest: GuestId, epoch: number): boolean {
+    const ports = this.#ports;
+    const held = ports.records.get(guest);
+    if (held === undefined || held.host === versionHost(ports.self)) return false;
+    return Math.max(epoch, ports.guest(guest)?.record?.version.epoch ?? 0) < held.epoch;
+  }
+
   /** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */
   #isLive(guest: GuestId): boolean {
     const phase = this.#ports.isActive(guest) ? this.#ports.guest(guest)?.phase : undefined;
@@ -339,6 +346,12 @@ export class Recorder {
     const ports = this.#ports;
     const view = ports.guest(guest);
     if (view?.owned !== true || this.#isStopped) return;
+    // Describing the guest can take so long that it has failed over meanwhile. A lease rules that out.
+    if (this.#isSuperseded(guest, epoch)) {
+      if (!isStart) return;
+      if (view.isInGossipMode !== true && ports.standing().leaseRemainingMs <= 0)
+        throw new Error("this host has no lease, and another host has recorded the guest under a later claim");
+    }
     const held = ports.records.get(guest);
     const content =
       held?.replicas === undefined ? described : { ...described, replicas: replicasOf(ports, guest).recorded };

@@ -496,3 +496,17 @@ describe("a change of replicas", () => {
     expect([host.records.get("db1")?.xml, host.seen.logged]).toEqual([inactive, []]);
   });
 });
+
+it.each(["stop", "start"])(
+  "a recording of a %s that outlasts a failover does not outrank the successor's",
+  (occasion) => {
+    const host = recordingHost();
+    host.poll();
+    Object.assign(host.world, { inspectMs: 10_000, leaseRemainingMs: 0, variables: "stale" });
+    if (occasion === "stop") host.poll("off");
+    else host.start();
+    run(host.records.offer({ ...host.records.get("db1"), epoch: 5, serial: 9, host: "h2" } as StoredRecord));
+    host.advance(30_000);
+    expect(host.records.get("db1")).toMatchObject({ epoch: 5, serial: 9, host: "h2" });
+  },
+);

@@ -31,6 +31,8 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     isDisposable: false,
     failing: new Set<"libvirt" | "write" | "watch">(),
     writeMs: 0,
+    inspectMs: 0,
+    leaseRemainingMs: 1_000,
   };
   const seen = {
     steps: [] as string[],
@@ -56,7 +58,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     self: "h1",
     records,
     guest: () => world.view as GuestView,
-    standing: () => ({ config: { number: 1 } as Configuration, leaseRemainingMs: 1_000 }),
+    standing: () => ({ config: { number: 1 } as Configuration, leaseRemainingMs: world.leaseRemainingMs }),
     handle(event) {
       if (event.kind === "recording") seen.awaits = event.awaits;
       if (event.kind === "recorded") {
@@ -81,11 +83,11 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     appliedPolicy: () => world.applied,
     digest: (text) => `${text.length}`,
     ownAddresses: () => ["192.0.2.1"],
-    inspectDisks: (sources) =>
-      immediately(() => {
-        seen.inspections += 1;
-        return sources.map(() => world.disk);
-      }),
+    *inspectDisks(sources) {
+      if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);
+      seen.inspections += 1;
+      return sources.map(() => world.disk);
+    },
     readFirmware: (locations) =>
       immediately(() => {
         const { variables, isFirmwareShared: shared } = world;
