@@ -26,6 +26,8 @@ export interface HostEvents {
   "domain-changed": [GuestId];
   /** The protocol has seen the result of a poll. */
   "domains-polled": [];
+  /** The guests that the dead-man has frozen for good, just before the protocol sees its heartbeat. */
+  "dead-man-polled": [readonly GuestId[]];
   /** The dead-man has frozen or thawed a guest. The argument lists all currently frozen guests. */
   "frozen-guests-changed": [readonly GuestId[]];
   /** A guest has a new state record here, or an operator has accepted other data for it. */

@@ -222,6 +222,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("frozen-guests-changed", (frozen) => guests.onFrozenGuests(frozen));
   events.on("frozen-guests-changed", (frozen) => services.fencing.onFrozenGuests(frozen));
   events.on("domains-polled", () => recorder.onPolled());
+  events.on("dead-man-polled", (surrendered) => recorder.machine.beforeSurrender(surrendered));
   events.on("record-changed", (guest) => {
     const { mode, acquiresDisks = false } = policy.guests.get(guest) ?? {};
     const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));

@@ -202,12 +202,12 @@ export function noteSurrendered(context: ControllerContext, guests: readonly Gue
 }
 
 /**
- * Releases a guest that the dead-man has frozen permanently, whatever has happened since the request. The dead-man
- * kills the process once that is safe.
+ * Releases a guest that the dead-man has frozen permanently, with its last state record and whatever has happened since
+ * the request. The dead-man kills the process once that is safe.
  */
 export function evaluateSurrendered(context: ControllerContext, g: GuestState, now: Now): void {
-  if (g.claim.is === "owned") release(context, g, now);
-  else proposeRelease(context, g, now);
+  if (g.claim.is !== "owned") proposeRelease(context, g, now);
+  else if (!context.rules.awaitsLastRecord(g.recordAwaited !== undefined)) release(context, g, now);
   setPhase(
     g,
     "stopping",

@@ -50,9 +50,10 @@ interface Inputs extends Definitions {
 
 /**
  * `start`: the guest was started paused. `stop`: it is off. `end of run`: it is off, after it ran here under this
- * host's claim, so that the hypervisor has its newest state whatever the record says.
+ * host's claim, so that the hypervisor has its newest state whatever the record says. `surrender`: it is frozen for
+ * good, because its storage is lost.
  */
-type Occasion = "start" | "change" | "stop" | "end of run";
+type Occasion = "start" | "change" | "stop" | "end of run" | "surrender";
 
 /** Interval of the scan for changes that raise no event. */
 export const recorderTickMs = 30_000;
@@ -77,6 +78,7 @@ export class Recorder {
   readonly #failedStarts = new Set<GuestId>();
   /** For a guest whose record does not describe its process here yet: how that process came to be. */
   readonly #origins = new Map<GuestId, "start" | "migration">();
+  #surrendered: ReadonlySet<GuestId> = new Set();
   #hasPolled = false;
   #workers = 0;
   #isStopped = false;
@@ -155,7 +157,23 @@ export class Recorder {
     }
   }
 
+  /**
+   * Records the last firmware state of the guests that the dead-man has frozen for good. Must be called before the
+   * protocol learns of them, because it would release them immediately.
+   */
+  beforeSurrender(guests: readonly GuestId[]): void {
+    const before = this.#surrendered;
+    if (before.size > 0 || guests.length > 0) this.#surrendered = new Set(guests);
+    for (const guest of guests) {
+      if (before.has(guest) || !this.#isRecorded(guest)) continue;
+      const hasLocalFirmware = this.#ports.records.get(guest)?.firmware.some(({ shared }) => !shared) === true;
+      if (hasLocalFirmware) run(this.#recordAwaited(guest, "surrender"));
+      else this.#endWait(guest);
+    }
+  }
+
   #needsStartRecord(guest: GuestId): boolean {
+    if (this.#surrendered.has(guest)) return false;
     const awaited = this.#awaited.get(guest);
     // A poll that began before the start has reported the guest as off.
     if (awaited !== undefined) return awaited.occasion !== "start";
@@ -316,6 +334,8 @@ export class Recorder {
       const ranHere = isOwn && held.epoch === epoch && (held.applied || held.replicas === undefined);
       const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
       if (!isSettled && !hasRun) return undefined;
+      // Neither the frozen process nor its lost disks would respond.
+      if (isSettled && occasion === "surrender") return { epoch, isLive, inactive: held.xml, active: undefined };
       const read = yield* attempt(ports.definition(guest, "inactive"));
       // The last firmware state is worth recording even if the hypervisor has stopped responding.
       const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);

@@ -510,3 +510,25 @@ it.each(["stop", "start"])(
     expect(host.records.get("db1")).toMatchObject({ epoch: 5, serial: 9, host: "h2" });
   },
 );
+
+it("holds back the release of a surrendered guest until its last firmware state is recorded", () => {
+  const host = recordingHost();
+  host.poll();
+  host.world.failing.add("libvirt");
+  Object.assign(host.world, { inspectMs: 10_000, writeMs: 2_000, variables: "last" });
+  host.recorder.beforeSurrender(["db1"]);
+  host.advance(1_000);
+  expect(host.seen.awaits).toBeDefined();
+  host.advance(1_100);
+  expect([host.seen.awaits, host.variables()]).toEqual([undefined, "last"]);
+  host.recorder.beforeSurrender(["db1"]);
+  expect(host.seen.awaits).toBeUndefined();
+});
+
+it("does not delay the release of a surrendered guest whose firmware state is shared", () => {
+  const host = recordingHost();
+  host.world.isFirmwareShared = true;
+  host.poll();
+  host.recorder.beforeSurrender(["db1"]);
+  expect(host.seen.steps.slice(-2)).toEqual(["announced", "free"]);
+});

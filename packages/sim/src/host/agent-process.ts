@@ -309,6 +309,7 @@ export class AgentProcess {
     if (machine.heartbeat !== this.#heartbeatSeen) {
       this.#heartbeatSeen = machine.heartbeat;
       const { stoppedMs, frozenGuests: frozen, surrenderedGuests: surrendered } = machine;
+      this.records?.machines.recorder.beforeSurrender(surrendered);
       this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs, frozen, surrendered });
     }
     this.#reportRemains();

@@ -154,6 +154,7 @@ test.each([
   [836639559, "a host that could not start a guest kept a claim whose reply it had missed"],
   [317405682, "the oracle expected a resume while a slow listing of the guests was still in progress"],
   [317405510, "a fenced owner whose recording had waited for its storage outranked its successor's record"],
+  [836641392, "a guest that had lost its storage failed over without its last firmware state"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });

@@ -53,7 +53,10 @@ export class HealthMonitor implements Service {
   tick(): void {
     const { clock, protocol, ownership, membership, deadMan, domains, network, eventLog } = this.#deps;
     const heartbeat = deadMan.poll(clock);
-    if (heartbeat !== undefined) protocol.handle(heartbeat);
+    if (heartbeat !== undefined) {
+      this.#deps.events.emit("dead-man-polled", heartbeat.surrendered ?? []);
+      protocol.handle(heartbeat);
+    }
     const frozen = deadMan.heartbeat?.frozen?.map(({ guest }) => guest) ?? [];
     if (this.#changed("frozen", frozen.join("\n"))) this.#deps.events.emit("frozen-guests-changed", frozen);
     if (this.#changed("membership", membership.isRemoved) && membership.isRemoved)
