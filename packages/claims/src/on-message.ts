@@ -49,7 +49,9 @@ export function onMessage(
       const { host, inc } = message;
       if (deps.rules.believesOperator(agentRun.extendedLeases.isExtended(host, inc, now)))
         agentRun.guests.onConfirmedOff(host, inc);
+      else agentRun.extendedLeases.dispute(host);
     }
+    if (message.kind === "renew") withdrawConfirmation(agentRun, from, message.inc);
     // A migrated guest is paused while it is claimed. Knowing the ballot of its release saves the claim a round trip.
     if (
       message.kind === "accept" &&

@@ -26,6 +26,8 @@ export class ExtendedLeases {
   readonly #announced = new Map<HostId, ReadonlyMap<HostId, RecentExtension>>();
   #announcedMs = Number.NEGATIVE_INFINITY;
   #hasNews = false;
+  /** The hosts that an operator has taken for dead since the last announcement. */
+  readonly #disputed = new Set<HostId>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -44,6 +46,13 @@ export class ExtendedLeases {
     this.#hasNews = true;
   }
 
+  /** Every host hears an operator's FENCE, so a voter that disproves it tells them all, and at once. */
+  dispute(host: HostId): void {
+    this.#disputed.add(host);
+    this.#hasNews = true;
+    this.#announcedMs = Number.NEGATIVE_INFINITY;
+  }
+
   onAnnouncement(from: HostId, { hosts }: Extending, now: Now): void {
     const entries = hosts.map(
       ({ host, inc, remainingMs }) => [host, { inc, untilMs: now.bootMs + remainingMs }] as const,
@@ -54,16 +63,18 @@ export class ExtendedLeases {
   /** Hosts whose renewals still arrive are not announced: they have a connection, and their voter may be overloaded. */
   tick(now: Now): void {
     const { voter, membership, outbox } = this.#deps;
-    if (voter === undefined || now.bootMs < this.nextMs) return;
+    if (now.bootMs < this.nextMs) return;
     this.#hasNews = false;
+    if (voter === undefined) return;
     const { fleet, config } = membership;
     const hosts: LateHost[] = [];
     for (const [host, { inc, untilMs }] of voter.state.extensions) {
       const renewedMs = voter.state.lastRenewalAt.get(host)?.bootMs ?? Number.NEGATIVE_INFINITY;
       if (untilMs <= now.bootMs) voter.state.extensions.delete(host);
-      else if (now.bootMs - renewedMs > config.profile.renewMs)
+      else if (now.bootMs - renewedMs > config.profile.renewMs || this.#disputed.has(host))
         hosts.push({ host, inc, remainingMs: Math.ceil(untilMs - now.bootMs) });
     }
+    this.#disputed.clear();
     if (hosts.length === 0) return;
     this.#announcedMs = now.bootMs;
     outbox.send("*", { kind: "extending", fleet, cfg: config.number, hosts: hosts.slice(0, guestsPerMessage) });

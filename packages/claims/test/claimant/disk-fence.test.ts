@@ -1,6 +1,6 @@
 /** A guest whose former host may still write starts elsewhere only once that host is fenced from its disks. */
 import { expect, test } from "vitest";
-import type { PromisedGuest } from "../../src/index.ts";
+import { after, grantMs, type PromisedGuest } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
@@ -110,3 +110,29 @@ test("a guest that replaces another on its disk starts after the former host is 
   fleet.advanceUntil(() => fleet.running("again").length === 1, 30_000);
   expect(hosts.flatMap((host) => fences(fleet, host))).toEqual([]);
 });
+
+test.each(["extending", "renew"])(
+  "a confirm-dead that the host's %s disproves spares it no later disk fence",
+  (sign) => {
+    const voters = sign === "renew" ? hosts : hosts.slice(0, 3);
+    const guest = { ...promised("g"), diskFence: "command" as const };
+    const fleet = new SmallFleet({ hosts, voters, guests: [{ ...guest, eligible: false }] });
+    fleet.setPolicy([guest], "h5");
+    fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+    fleet.setPolicy([guest], "h4");
+    fleet.advance(6_000);
+    if (sign === "renew") fleet.drop = (_from, _to, { kind }) => kind === "extending";
+    const expires = after(fleet.now(), grantMs(fleet.config.profile));
+    for (const voter of ["h1", "h2", "h3"])
+      fleet.deliver(voter, {
+        kind: "leases-extended",
+        reports: [{ kind: "grant", host: "h5", cfg: 1, inc: 1, expires }],
+      });
+    fleet.deliver("h4", { kind: "operator", command: { kind: "confirm-dead", host: "h5", operator: "ada" } });
+    fleet.advance(10_000);
+    expect([notes(fleet, "CONFIRM_DEAD_REFUSED").length, fleet.running("g")]).toEqual([1, ["h5"]]);
+    fleet.powerOff("h5");
+    fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
+    expect(fences(fleet, "h4")).toEqual(["fence-disk g from h5"]);
+  },
+);
