@@ -90,6 +90,8 @@ export interface GuestView {
   readonly needsRecord?: true;
   /** A copy that predates this claim exists on this host and is about to be destroyed. */
   readonly hasStaleCopy?: true;
+  /** A majority of the voters reports that the claim's owner, another host, has stopped renewing its lease. */
+  readonly isOwnerLate?: true;
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
   /** For an owned guest with `acquiresDisks`, until it has started: the hosts that lost it without stopping it. */

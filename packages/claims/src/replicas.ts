@@ -32,7 +32,7 @@ export interface ReplicaContext {
   readonly self: HostId;
   readonly config: Pick<Configuration, "number" | "reset">;
   readonly hasLease: boolean;
-  readonly view: Pick<GuestView, "owned" | "claim" | "record"> | undefined;
+  readonly view: Pick<GuestView, "owned" | "claim" | "record" | "isOwnerLate"> | undefined;
   /** The newest state record on this host. */
   readonly held: (StateVersion & { readonly replicas?: readonly RecordedReplicas[] }) | undefined;
 }
@@ -138,12 +138,14 @@ export class Replicas {
 
   /** Whether this host's replica may be overwritten by its peer's where the two have diverged. */
   mayDiscard(resource: string): boolean {
-    const { self, held, view } = this.#context;
+    const { self, held, view, hasLease } = this.#context;
     const pair = this.#pair(resource);
     const claim = view?.claim;
     if (held === undefined || pair === undefined || claim === undefined) return false;
     // A later owner may have written a record that this host missed or lost with its disk. A release adds one epoch.
-    const isLatest = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
+    const isUnderClaim = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
+    // The claim itself may come from a fenced owner's advert. Only the voters can tell, so they must be reachable.
+    const isLatest = isUnderClaim && hasLease && view?.isOwnerLate !== true;
     return this.#rules.discards(pair.isUnverified !== true && excludes(pair, self), isLatest);
   }
 

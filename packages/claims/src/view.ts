@@ -32,6 +32,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(g.knownVersion !== undefined && g.promise?.mode !== "gossip" && { requiredRecord: g.knownVersion }),
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
+    ...(isOwnerLate(context, g) && { isOwnerLate: true as const }),
     ...expected,
     ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
     ...(stoppedBy !== undefined && { stoppedBy }),
@@ -45,6 +46,11 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
   return known === undefined ? view : { ...view, claim: known };
+}
+
+function isOwnerLate({ self, holder, membership }: ControllerContext, { known }: GuestState): boolean {
+  if (known === undefined || known.owner === null || known.owner === self) return false;
+  return Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc));
 }
 
 export function hostView(agentRun: AgentRun, now: Now): HostView {

@@ -171,6 +171,13 @@ test("a replica is not discarded on an unverified record, or without a record or
   expect(on("h2", {}, { view, held: undefined }).mayDiscard("r")).toBe(false);
 });
 
+test("a replica is not discarded on the word of an owner that may have been fenced", () => {
+  const view = { owned: false, claim: { owner: "h1", inc: 1, epoch: 3, runId: "" } };
+  expect(on("h2", { only: "h1" }, { view }).mayDiscard("r")).toBe(true);
+  expect(on("h2", { only: "h1" }, { view, hasLease: false }).mayDiscard("r")).toBe(false);
+  expect(on("h2", { only: "h1" }, { view: { ...view, isOwnerLate: true } }).mayDiscard("r")).toBe(false);
+});
+
 test("only a verified mark that names one host keeps a guest from migrating", () => {
   const migrates = (pair: Partial<RecordedReplicas>) =>
     replicaRules.migrates(hasSoleReplica([both, { ...both, ...pair }]));

@@ -156,6 +156,7 @@ test.each([
   [317405510, "a fenced owner whose recording had waited for its storage outranked its successor's record"],
   [836641392, "a guest that had lost its storage failed over without its last firmware state"],
   [317400681, "a confirm-dead that the voters had refused spared the host a later disk fence"],
+  [836637552, "a host that had lost its store discarded its current replica on a fenced owner's record"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
