@@ -68,6 +68,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   if (executing.length === 0 && holders.some((machine) => isPausedManually(machine, guest.name))) return undefined;
   if (executing.length === 0 && holders.some((machine) => hasReportedStuck(fleet, machine, guest.name)))
     return undefined;
+  if (executing.length === 2 && holders.some((machine) => isStuckManualCopy(machine, guest.name))) return undefined;
   if (executing.length !== 1) {
     const where = executing.length === 0 ? "executes nowhere" : `executes on ${executing.join(" and ")}`;
     const could = able.map(({ name }) => name).join(", ");
@@ -128,6 +129,12 @@ function hasReportedStuck(fleet: Fleet, machine: Machine, guest: string): boolea
   const unkillable = machine.hypervisor.processes.get(guest)?.unkillable === true;
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   return unkillable && owner === machine.name && machine.agent?.stuck.has(guest) === true;
+}
+
+/** An operator has started a second copy, which no signal stops. Its host can only raise an alarm. */
+function isStuckManualCopy({ hypervisor, agent }: Machine, guest: string): boolean {
+  const process = hypervisor.processes.get(guest);
+  return process?.unkillable === true && process.isManual && agent?.stuck.has(guest) === true;
 }
 
 function isHealthy(fleet: Fleet, machine: Machine): boolean {
