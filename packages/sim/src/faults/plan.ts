@@ -1,6 +1,6 @@
 import type { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import type { Fault, FaultBody, FaultKind } from "./faults.ts";
+import { type Fault, type FaultBody, type FaultKind, stopWaitMs } from "./faults.ts";
 
 /**
  * Generates fault plans: which faults happen, when and for how long.
@@ -215,7 +215,7 @@ function wakes(other: Fault, stuck: Fault & { host: number }): boolean {
 
 /** Faults that keep an agent from pausing its guests in time, so that the dead-man must do it. */
 const hindersAgent: ReadonlySet<FaultKind> = new Set([
-  ...(["agent-crash", "agent-stop", "agent-stall", "wipe-disk", "slow-disk"] as const),
+  ...(["agent-crash", "agent-stop", "agent-stall", "planned-restart", "wipe-disk", "slow-disk"] as const),
   ...(["libvirtd-restart", "slow-hypervisor", "hang", "storage-cut"] as const),
 ]);
 
@@ -225,5 +225,6 @@ function hindersAgentDuring(other: Fault, deadman: Fault & { host: number; forMs
     "hosts" in other ? other.hosts.includes(deadman.host) : "host" in other && other.host === deadman.host;
   if (!isSameHost) return false;
   const margin = 1000;
-  return other.atMs < deadman.atMs + deadman.forMs + margin && deadman.atMs < other.atMs + other.forMs + margin;
+  const endMs = other.atMs + other.forMs + (other.kind === "planned-restart" ? stopWaitMs : 0);
+  return other.atMs < deadman.atMs + deadman.forMs + margin && deadman.atMs < endMs + margin;
 }

@@ -123,7 +123,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
   const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;
-  const fleet = options.commands === true ? withCommands(blocked, window) : blocked;
+  const commanded = options.commands === true ? withCommands(blocked, window) : blocked;
+  const fleet = { ...commanded, faults: withoutCollisions(commanded.faults) };
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 
