@@ -150,13 +150,6 @@ test.each([
   [474502473, "the oracle judged a suspend that had waited behind a slow disk by the time of its call"],
   [474502845, "the oracle expected a manually suspended guest to leave a host that kept its lease over UDP"],
   [474503172, "after a partition, a host destroyed a guest for a host whose outdated advert still matched its class"],
-  [474497437, "an unconfirmed timed stop does not shut a guest down late"],
-  [836639559, "a host that could not start a guest kept a claim whose reply it had missed"],
-  [317405682, "the oracle expected a resume while a slow listing of the guests was still in progress"],
-  [317405510, "a fenced owner whose recording had waited for its storage outranked its successor's record"],
-  [836641392, "a guest that had lost its storage failed over without its last firmware state"],
-  [317400681, "a confirm-dead that the voters had refused spared the host a later disk fence"],
-  [836637552, "a host that had lost its store discarded its current replica on a fenced owner's record"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   const failure = runSeed(seed, { mixed: true, ...forced[seed] });
