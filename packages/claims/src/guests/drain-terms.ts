@@ -95,9 +95,10 @@ export function isClosed({ draining, cordon }: LocalState): boolean {
 }
 
 export function setCordon(context: ControllerContext, isOn: boolean): void {
-  const isOwn = ({ claim, guest }: GuestState) => claim.is === "owned" || lastRanHere(context, guest);
-  const own = [...context.all.values()].filter(isOwn).map(({ guest }) => guest);
-  storeCordon(context, isOn ? [...(context.here.cordon ?? []), ...own] : undefined);
+  const { all, here } = context;
+  const owned = [...all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
+  const former = [...here.lastRuns.keys()].filter((guest) => lastRanHere(context, guest));
+  storeCordon(context, isOn ? [...(here.cordon ?? []), ...owned, ...former] : undefined);
 }
 
 /**

@@ -19,6 +19,7 @@ export function noteLastRuns(context: ControllerContext, ended: readonly (readon
 /** The release has the epoch after the claim's, so any higher one belongs to a later claim. */
 export function lastRanHere({ all, here, self }: ControllerContext, guest: GuestId): boolean {
   const [epoch, g] = [here.lastRuns.get(guest), all.get(guest)];
-  if (epoch === undefined || g === undefined) return false;
+  if (epoch === undefined) return false;
+  if (g === undefined) return !here.policySeen;
   return (g.known?.owner ?? self) === self && (g.known?.epoch ?? 0) <= epoch + 1;
 }
