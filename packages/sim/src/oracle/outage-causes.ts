@@ -124,9 +124,9 @@ const exceptions: Causes = {
     const { request: order, machine, oracle } = disruption;
     if (order !== "reset") return false;
     const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
-    const { impairedMs, kernelFrozenMs } = disruption.host;
+    const { impairedMs, kernelWritesMs } = disruption.host;
     const { watchdogMs, stopMs } = oracle.profile;
-    return isStuck || Math.max(impairedMs, kernelFrozenMs) > disruption.nowMs - watchdogMs - stopMs;
+    return isStuck || Math.max(impairedMs, kernelWritesMs) > disruption.nowMs - watchdogMs - stopMs;
   },
 };
 

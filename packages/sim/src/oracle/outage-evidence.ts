@@ -19,8 +19,8 @@ export interface HostHistory {
   /** The latest incarnation that was fenced by an operator, a clone, or a host that may run one of its guests. */
   contestedInc: number;
   readonly claimed: Set<string>;
-  /** When a guest on kernel storage was last seen frozen. Its requests may outlive its process. */
-  kernelFrozenMs: number;
+  /** When a guest on kernel storage was last seen frozen, or was killed during a call. Its requests may outlive its process. */
+  kernelWritesMs: number;
   /** When Berth last requested the start of each guest. */
   readonly startedMs: Map<string, number>;
   /** By guest: the earliest time at which Berth can have decided on its last start here. */

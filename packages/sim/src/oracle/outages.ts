@@ -72,7 +72,7 @@ export class OutageOracle implements OutageEvidence {
       promptMs: 0,
       stalledMs: never,
       impairedMs: never,
-      kernelFrozenMs: never,
+      kernelWritesMs: never,
     }));
   }
 
@@ -216,6 +216,8 @@ export class OutageOracle implements OutageEvidence {
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
+    if (order === "kill" && machine.storage.usesKernelClient(guest) && machine.hypervisor.isBusyWith(guest))
+      this.host(machine).kernelWritesMs = this.fleet.queue.nowMs;
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
     const decidedMs = this.host(machine).startDecidedMs.get(guest);
     const isFirstResume = order === "resume" && process.executions === 0 && process.restoredFrom === undefined;
@@ -260,7 +262,7 @@ export class OutageOracle implements OutageEvidence {
       other !== machine &&
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(ownedKey(guest))));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
-    if (process.isFrozen === true && machine.storage.usesKernelClient(guest)) this.host(machine).kernelFrozenMs = nowMs;
+    if (process.isFrozen === true && machine.storage.usesKernelClient(guest)) this.host(machine).kernelWritesMs = nowMs;
     if (process.isFrozen === true)
       copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
