@@ -1,22 +1,14 @@
 /** Records an owned guest's definition, disks and firmware state at each start and after each change. */
-import {
-  type GuestId,
-  hasSoleReplica,
-  isRecordCurrent,
-  nextStateVersion,
-  type RecordedReplicas,
-  versionHost,
-} from "@berth/claims";
+import { type GuestId, isRecordCurrent, type RecordedReplicas, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
-import type { BasePorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
-import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
 import { isSameValue } from "../same-value.ts";
-import type { RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
+import type { RecordedFirmware } from "../state-record.ts";
 import { all, attempt, run, type Task, TaskQueues, unwrap } from "../task.ts";
-import { type Content, type Definitions, type DescribePorts, describe } from "./describe.ts";
+import { type Definitions, describe } from "./describe.ts";
+import { RecordWriter, type RecordWriterPorts } from "./record-writer.ts";
 
-export interface RecorderPorts extends BasePorts, DescribePorts, ReplicaSources {
+export interface RecorderPorts extends RecordWriterPorts {
   readonly records: Pick<RecordStore, "get" | "offer" | "guests">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
@@ -28,12 +20,8 @@ export interface RecorderPorts extends BasePorts, DescribePorts, ReplicaSources 
   needsDefinition(guest: GuestId): boolean;
   /** Whether the last poll found the guest active. */
   isActive(guest: GuestId): boolean;
-  /** Undefined if the hypervisor has no such domain. Fails if it does not respond or withholds passwords. */
-  definition(guest: GuestId, which: "active" | "inactive"): Task<string | undefined>;
   /** Calls `changed` whenever one of the paths changes. Throws if it cannot. @returns a function that ends the watch */
   watch(paths: readonly string[], changed: () => void): () => void;
-  publish(record: StateRecord): void;
-  recordChanged(guest: GuestId): void;
 }
 
 /** An active guest in a poll of the hypervisor. */
@@ -63,6 +51,7 @@ const concurrency = 8;
 
 export class Recorder {
   readonly #ports: RecorderPorts;
+  readonly #writer: RecordWriter;
   readonly #inputs = new Map<GuestId, Inputs>();
   readonly #watches = new Map<GuestId, () => void>();
   readonly #queues = new TaskQueues<GuestId>();
@@ -85,6 +74,11 @@ export class Recorder {
 
   constructor(ports: RecorderPorts) {
     this.#ports = ports;
+    this.#writer = new RecordWriter(ports, {
+      isStopped: () => this.#isStopped,
+      onAmending: (guest) => this.#inputs.delete(guest),
+      report: (guest, error) => this.#report(guest, error),
+    });
   }
 
   /** Schedules a recording because the guest may have changed. Cheap if it has not. */
@@ -215,45 +209,7 @@ export class Recorder {
     find: () => Task<readonly RecordedReplicas[]>,
     isRetained?: (resource: string) => boolean,
   ): Task {
-    return this.#queues.inTurn(guest, this.#amend(guest, find, isRetained));
-  }
-
-  *#amend(
-    guest: GuestId,
-    find: () => Task<readonly RecordedReplicas[]>,
-    isRetained: ((resource: string) => boolean) | undefined,
-  ): Task {
-    const ports = this.#ports;
-    const first = ports.records.get(guest) === undefined ? yield* this.#describeDefined(guest) : undefined;
-    const found = yield* find();
-    const replicas = replicasOf(ports, guest).amended(found, isRetained);
-    const [view, held] = [ports.guest(guest), ports.records.get(guest)];
-    const base = held ?? first;
-    if (replicas === undefined || base === undefined || this.#isStopped) return;
-    const { replicas: _before, ...rest } = { applied: true, ...base };
-    const next = nextStateVersion(ports.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
-    const record = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
-    this.#inputs.delete(guest);
-    yield* this.#store(record);
-    this.#announce(record, false);
-    this.#logReplicas(guest, held?.replicas ?? [], replicas);
-  }
-
-  #logReplicas(guest: GuestId, before: readonly RecordedReplicas[], after: readonly RecordedReplicas[]): void {
-    for (const { resource, only, stale } of after) {
-      const earlier = before.find((pair) => pair.resource === resource);
-      if (earlier?.only === only && earlier?.stale === stale) continue;
-      const lacking =
-        only === undefined ? stale && `the replica on ${stale} has failed` : `only the replica on ${only} is current`;
-      const text = `${guest}: ${lacking ?? "both replicas are current again"} (${resource})`;
-      this.#ports.log({ level: lacking === undefined ? "info" : "warning", code: "REPLICA", guest, text });
-    }
-  }
-
-  *#describeDefined(guest: GuestId): Task<Content | undefined> {
-    const inactive = yield* this.#ports.definition(guest, "inactive");
-    if (inactive === undefined) return undefined;
-    return (yield* describe(this.#ports, guest, { inactive, active: undefined })).content;
+    return this.#queues.inTurn(guest, this.#writer.amend(guest, find, isRetained));
   }
 
   /** Embedded and test guests write no data, so they are recorded only if the policy lacks their definition. */
@@ -301,7 +257,7 @@ export class Recorder {
       const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs, isSameRun);
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
-      yield* this.#commit(guest, content, inputs.epoch, occasion === "start");
+      yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
       if (inputs.isLive && this.#active.has(guest)) this.#origins.delete(guest);
     } catch (error) {
       this.#inputs.delete(guest);
@@ -326,7 +282,7 @@ export class Recorder {
     // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
     const epoch = view.claim?.owner === ports.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(ports.self);
-    if (!isStart && this.#isSuperseded(guest, epoch)) return undefined;
+    if (!isStart && this.#writer.isSuperseded(guest, epoch)) return undefined;
     if (!isLive) {
       const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
       // A restarted agent may have lost its last record. Any record of its own under this claim shows that the guest
@@ -348,63 +304,10 @@ export class Recorder {
     return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
   }
 
-  /** Whether another host has recorded the guest under a later claim, which this host may not have seen yet. */
-  #isSuperseded(guest: GuestId, epoch: number): boolean {
-    const ports = this.#ports;
-    const held = ports.records.get(guest);
-    if (held === undefined || held.host === versionHost(ports.self)) return false;
-    return Math.max(epoch, ports.guest(guest)?.record?.version.epoch ?? 0) < held.epoch;
-  }
-
   /** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */
   #isLive(guest: GuestId): boolean {
     const phase = this.#ports.isActive(guest) ? this.#ports.guest(guest)?.phase : undefined;
     return phase !== undefined && !["starting", "isolated", "unknown"].includes(phase);
-  }
-
-  *#commit(guest: GuestId, described: Content, epoch: number, isStart: boolean): Task {
-    const ports = this.#ports;
-    const view = ports.guest(guest);
-    if (view?.owned !== true || this.#isStopped) return;
-    // Describing the guest can take so long that it has failed over meanwhile. A lease rules that out.
-    if (this.#isSuperseded(guest, epoch)) {
-      if (!isStart) return;
-      if (view.isInGossipMode !== true && ports.standing().leaseRemainingMs <= 0)
-        throw new Error("this host has no lease, and another host has recorded the guest under a later claim");
-    }
-    const held = ports.records.get(guest);
-    const content =
-      held?.replicas === undefined ? described : { ...described, replicas: replicasOf(ports, guest).recorded };
-    const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
-    const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
-    const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
-    const isCurrent = isSame && isRecordCurrent(held, view.record?.version);
-    const record = isCurrent ? held : { ...content, ...next, applied: true };
-    if (!isCurrent) yield* this.#store(record);
-    const hasState = content.disks.length + content.firmware.length > 0;
-    const isOtherData =
-      held?.host !== next.host ||
-      held.serial !== view.record?.version.serial ||
-      !isSameValue(held.disks, content.disks);
-    this.#announce(record, isStart && hasState && isOtherData);
-  }
-
-  /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */
-  *#store(record: StoredRecord): Task {
-    const outcome = yield* attempt(this.#ports.records.offer(record));
-    if (!outcome.ok) this.#report(record.guest, outcome.error);
-    this.#ports.publish(record);
-    this.#ports.recordChanged(record.guest);
-  }
-
-  #announce({ guest, epoch, serial, host, replicas }: StateRecord, blocksResume: boolean): void {
-    this.#ports.handle({
-      kind: "recorded",
-      guest,
-      version: { epoch, serial, host },
-      blocksResume,
-      ...(hasSoleReplica(replicas) && { hasSoleReplica: true }),
-    });
   }
 
   #watch(guest: GuestId, firmware: readonly RecordedFirmware[]): void {

@@ -1,0 +1,133 @@
+/** Gives a guest's new state record its version, stores and publishes it, and announces it to the protocol. */
+import {
+  type GuestId,
+  hasSoleReplica,
+  isRecordCurrent,
+  nextStateVersion,
+  type RecordedReplicas,
+  versionHost,
+} from "@berth/claims";
+import type { BasePorts } from "../ports.ts";
+import type { RecordStore } from "../record-store.ts";
+import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
+import { isSameValue } from "../same-value.ts";
+import type { StateRecord, StoredRecord } from "../state-record.ts";
+import { attempt, type Task } from "../task.ts";
+import { type Content, type DescribePorts, describe } from "./describe.ts";
+
+export interface RecordWriterPorts extends BasePorts, DescribePorts, ReplicaSources {
+  readonly records: Pick<RecordStore, "get" | "offer">;
+  /** Undefined if the hypervisor has no such domain. Fails if it does not respond or withholds passwords. */
+  definition(guest: GuestId, which: "active" | "inactive"): Task<string | undefined>;
+  publish(record: StateRecord): void;
+  recordChanged(guest: GuestId): void;
+}
+
+interface RecorderHooks {
+  isStopped(): boolean;
+  /** The guest's record is about to change although its definitions have not. */
+  onAmending(guest: GuestId): void;
+  report(guest: GuestId, error: unknown): void;
+}
+
+/** The caller runs one task per guest at a time. */
+export class RecordWriter {
+  readonly #ports: RecordWriterPorts;
+  readonly #recorder: RecorderHooks;
+
+  constructor(ports: RecordWriterPorts, recorder: RecorderHooks) {
+    this.#ports = ports;
+    this.#recorder = recorder;
+  }
+
+  /** Whether another host has recorded the guest under a later claim, which this host may not have seen yet. */
+  isSuperseded(guest: GuestId, epoch: number): boolean {
+    const ports = this.#ports;
+    const held = ports.records.get(guest);
+    if (held === undefined || held.host === versionHost(ports.self)) return false;
+    return Math.max(epoch, ports.guest(guest)?.record?.version.epoch ?? 0) < held.epoch;
+  }
+
+  *commit(guest: GuestId, described: Content, epoch: number, isStart: boolean): Task {
+    const ports = this.#ports;
+    const view = ports.guest(guest);
+    if (view?.owned !== true || this.#recorder.isStopped()) return;
+    // Describing the guest can take so long that it has failed over meanwhile. A lease rules that out.
+    if (this.isSuperseded(guest, epoch)) {
+      if (!isStart) return;
+      if (view.isInGossipMode !== true && ports.standing().leaseRemainingMs <= 0)
+        throw new Error("this host has no lease, and another host has recorded the guest under a later claim");
+    }
+    const held = ports.records.get(guest);
+    const content =
+      held?.replicas === undefined ? described : { ...described, replicas: replicasOf(ports, guest).recorded };
+    const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
+    const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
+    const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
+    const isCurrent = isSame && isRecordCurrent(held, view.record?.version);
+    const record = isCurrent ? held : { ...content, ...next, applied: true };
+    if (!isCurrent) yield* this.#store(record);
+    const hasState = content.disks.length + content.firmware.length > 0;
+    const isOtherData =
+      held?.host !== next.host ||
+      held.serial !== view.record?.version.serial ||
+      !isSameValue(held.disks, content.disks);
+    this.#announce(record, isStart && hasState && isOtherData);
+  }
+
+  /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */
+  *#store(record: StoredRecord): Task {
+    const outcome = yield* attempt(this.#ports.records.offer(record));
+    if (!outcome.ok) this.#recorder.report(record.guest, outcome.error);
+    this.#ports.publish(record);
+    this.#ports.recordChanged(record.guest);
+  }
+
+  #announce({ guest, epoch, serial, host, replicas }: StateRecord, blocksResume: boolean): void {
+    this.#ports.handle({
+      kind: "recorded",
+      guest,
+      version: { epoch, serial, host },
+      blocksResume,
+      ...(hasSoleReplica(replicas) && { hasSoleReplica: true }),
+    });
+  }
+
+  *amend(
+    guest: GuestId,
+    find: () => Task<readonly RecordedReplicas[]>,
+    isRetained: ((resource: string) => boolean) | undefined,
+  ): Task {
+    const ports = this.#ports;
+    const first = ports.records.get(guest) === undefined ? yield* this.#describeDefined(guest) : undefined;
+    const found = yield* find();
+    const replicas = replicasOf(ports, guest).amended(found, isRetained);
+    const [view, held] = [ports.guest(guest), ports.records.get(guest)];
+    const base = held ?? first;
+    if (replicas === undefined || base === undefined || this.#recorder.isStopped()) return;
+    const { replicas: _before, ...rest } = { applied: true, ...base };
+    const next = nextStateVersion(ports.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
+    const record = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
+    this.#recorder.onAmending(guest);
+    yield* this.#store(record);
+    this.#announce(record, false);
+    this.#logReplicas(guest, held?.replicas ?? [], replicas);
+  }
+
+  #logReplicas(guest: GuestId, before: readonly RecordedReplicas[], after: readonly RecordedReplicas[]): void {
+    for (const { resource, only, stale } of after) {
+      const earlier = before.find((pair) => pair.resource === resource);
+      if (earlier?.only === only && earlier?.stale === stale) continue;
+      const lacking =
+        only === undefined ? stale && `the replica on ${stale} has failed` : `only the replica on ${only} is current`;
+      const text = `${guest}: ${lacking ?? "both replicas are current again"} (${resource})`;
+      this.#ports.log({ level: lacking === undefined ? "info" : "warning", code: "REPLICA", guest, text });
+    }
+  }
+
+  *#describeDefined(guest: GuestId): Task<Content | undefined> {
+    const inactive = yield* this.#ports.definition(guest, "inactive");
+    if (inactive === undefined) return undefined;
+    return (yield* describe(this.#ports, guest, { inactive, active: undefined })).content;
+  }
+}
