@@ -73,6 +73,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     stops: holds.stops,
     self: host,
     resourcesOf,
+    advertisedInc: (other): number => gossip.store.hosts.get(other)?.inc ?? 0,
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });
   const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);

@@ -63,11 +63,15 @@ function askUndecidedVoters({ deps, fences }: Claiming, owner: string, inc: numb
 /**
  * Judged from PREPARE and RENEW replies. Checking first keeps a minority from fencing a live host, which would lose
  * those voters permanently.
+ *
+ * One voter's word suffices for a host that advertises a newer incarnation. No RENEW reply lists such a host as late,
+ * and a voter that missed the claim says nothing about its owner.
  */
 export function fenceableFromMs(claimant: Claiming, proposal: Proposal, host: string, inc: number): number {
-  const { membership, holder } = claimant.deps;
+  const { membership, holder, advertisedInc } = claimant.deps;
   const named = [...proposal.owners.values()].filter((o) => o.host === host && o.inc === inc).map((o) => o.fromMs);
-  const byPromises = reachedByMajority(membership.config.voters.length, named);
+  const byPromises =
+    advertisedInc(host) > inc ? Math.min(...named) : reachedByMajority(membership.config.voters.length, named);
   return Math.min(byPromises, holder.late.fenceableFromMs(membership.voterIds, host, inc));
 }
 

@@ -20,6 +20,8 @@ export interface ClaimantDependencies {
   readonly self: HostId;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
   readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
+  /** The incarnation in the host's advert; 0 without one. */
+  readonly advertisedInc: (host: HostId) => number;
   /** Whether former owners must be cut off from the guest's disks before this host starts it. */
   readonly fencesDisks: (guest: GuestId) => boolean;
 }

@@ -31,6 +31,7 @@ function newClaimant() {
     stops: new StopOrders({ outbox }, [], at(0)),
     self: "h1",
     resourcesOf: () => [],
+    advertisedInc: () => 0,
     fencesDisks: () => false,
   });
   return { claimant, sent: () => outbox.take(undefined).send };

@@ -327,3 +327,20 @@ test("a dead host's guest fails over even if one of the two remaining voters mis
   fleet.powerOff(owner);
   fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
 });
+
+test("a guest that its rebooted owner cannot start fails over although the claimant's own voter missed the claim", () => {
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g", { eligible: false })] });
+  fleet.drop = (_from, to, { kind }) => to === "h2" && kind === "accept";
+  fleet.setPolicy([promised("g")], "h1");
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.powerOff("h1");
+  fleet.powerOn("h1");
+  fleet.deliver("h1", { kind: "readiness", host: "h1", obstacles: [{ guest: "g", why: "its bridge is missing" }] });
+  fleet.setPolicy([promised("g")], "h1");
+  fleet.drop = (from, to, { kind }) =>
+    from === "h1" && (kind === "prepare" || (to === "h2" && kind === "prepare-reply"));
+  fleet.advance(15_000);
+  fleet.deliver("h2", { kind: "readiness", host: "h1", obstacles: [{ guest: "g", why: "its bridge is missing" }] });
+  fleet.setPolicy([promised("g")], "h2");
+  fleet.advanceUntil(() => fleet.running("g").join() === "h2", 20_000);
+});
