@@ -86,6 +86,11 @@ export class DataOracle {
     return this.#last;
   }
 
+  /** A record that never left the memory of an agent that has ended does not exist, and its version may be reused. */
+  get records(): StateRecord[] {
+    return this.#records.filter((each) => this.#onlyIn.get(each)?.alive !== false);
+  }
+
   accepted(machine: Machine): void {
     if (machine.agent !== undefined) this.#accepted.add(machine);
   }
@@ -105,8 +110,7 @@ export class DataOracle {
       this.#noteSurvivor(record);
       return false;
     }
-    // A record that never left the memory of an agent that has ended does not exist, and its version may be reused.
-    this.#records = this.#records.filter((each) => this.#onlyIn.get(each)?.alive !== false);
+    this.#records = this.records;
     this.#onlyIn.set(record, machine.agent);
     this.#records.push(record);
     this.#records.sort(compareStateVersions);

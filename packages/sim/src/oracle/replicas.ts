@@ -15,15 +15,12 @@ const stallMs = 20_000;
 export class ReplicaOracle {
   readonly mirror: Mirror;
   readonly #claims: ClaimOracle;
-  readonly #records: StateRecord[] = [];
+  readonly #records: () => readonly StateRecord[];
 
-  constructor(mirror: Mirror, claims: ClaimOracle) {
+  constructor(mirror: Mirror, claims: ClaimOracle, records: () => readonly StateRecord[]) {
     this.mirror = mirror;
     this.#claims = claims;
-  }
-
-  recorded(record: StateRecord): void {
-    this.#records.push(record);
+    this.#records = records;
   }
 
   began({ node }: Machine): void {
@@ -68,6 +65,6 @@ export class ReplicaOracle {
 
   #usableRecords(): StateRecord[] {
     const required: StateVersion | undefined = stateVersionOf(this.#claims.owner(this.mirror.guest)?.value.runId);
-    return required === undefined ? [] : this.#records.filter((record) => isRecordCurrent(record, required));
+    return required === undefined ? [] : this.#records().filter((record) => isRecordCurrent(record, required));
   }
 }

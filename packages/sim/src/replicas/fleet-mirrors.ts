@@ -31,7 +31,7 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
       replica.isPrimary = runsAlreadyOn.includes(replica.node);
       fleet.machineAt(replica.node).onPowerOff.push(() => mirror.powerOff(replica.node));
     }
-    oracle.replicas.set(name, new ReplicaOracle(mirror, oracle.claims));
+    oracle.replicas.set(name, new ReplicaOracle(mirror, oracle.claims, () => oracle.data.get(name)?.records ?? []));
     return [mirror];
   });
 }

@@ -296,7 +296,6 @@ export class World implements Fleet {
         const machine = this.machineAt(node);
         if (this.oracle.data.get(record.guest)?.offered(machine, record) !== true) return;
         if (this.verbose) this.log(machine.name, recordText(record));
-        this.oracle.replicas.get(record.guest)?.recorded(record);
       },
       reported: (node, obstacles) => this.oracle.obstacles?.reported(this.machineAt(node), obstacles),
       log: (where, text) => this.log(where, text),
