@@ -74,7 +74,11 @@ export class ClaimOracle {
     this.#written.evaluateAll();
     this.#effective.evaluateAll();
     for (const [guest, ballots] of this.#accepted) {
-      for (const entry of ballots.values()) if (!entry.chosen) this.#checkChosen(guest, entry);
+      for (const entry of ballots.values()) {
+        // The new voters may once have accepted a ballot that the old ones have since outvoted.
+        const latest = this.#latest.get(guest);
+        if (!entry.chosen && (latest === undefined || !isOlder(entry, latest))) this.#checkChosen(guest, entry);
+      }
     }
   }
 
