@@ -195,7 +195,7 @@ export const productionRules = Object.freeze({
   requiredVersion: (claimed: StateVersion | undefined): StateVersion | undefined => claimed,
   /** A guest is resumed only after its start has been recorded. */
   awaitsFirstRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
-  /** A guest is released only after the state in which it stopped has been recorded, however long that takes. */
+  /** A guest is released or restarted only after the state in which it stopped has been recorded, however long that takes. */
   awaitsLastRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
   /** A guest started on other data than its record describes stays paused until a majority has the new version. */
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,

@@ -121,6 +121,11 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     setPhase(g, "starting", here.hypervisorUp ? "waiting for the dead-man" : "waiting for the hypervisor");
     return;
   }
+  // Otherwise the start could restore an older record over the definition with which the guest has just stopped.
+  if (context.rules.awaitsLastRecord(g.recordAwaited !== undefined)) {
+    setPhase(g, "starting", `off: ${g.recordAwaited}`);
+    return;
+  }
   if (g.startFailures > 0) {
     const againMs = g.actionSinceMs + Math.min(30_000, 500 * 2 ** g.startFailures);
     if (now.bootMs < againMs) {

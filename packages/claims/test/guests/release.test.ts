@@ -170,6 +170,16 @@ test("a release waits for the guest's last record, however long that takes, and 
   expect(fleet.machine(other(owner)).agent?.guest("g")?.record?.version).toEqual(version);
 });
 
+test("a restart waits for the guest's last record", () => {
+  const { fleet, owner } = settled();
+  fleet.deliver(owner, { kind: "recording", guest: "g", awaits: "its state is being recorded" });
+  fleet.machine(owner).domains.clear();
+  fleet.advance(20_000);
+  expect(fleet.machine(owner).agent?.guest("g")?.reason).toBe("off: its state is being recorded");
+  fleet.deliver(owner, { kind: "recording", guest: "g" });
+  fleet.advanceUntil(() => fleet.running("g").join() === owner, 2_000);
+});
+
 test("a guest is not resumed until its start is recorded", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   const owns = (host: string) => fleet.machine(host).agent?.guest("g")?.owned === true;
