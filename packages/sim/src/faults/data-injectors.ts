@@ -5,8 +5,10 @@ import type { Fleet } from "../world/fleet.ts";
 import { during, guestName, type Injectors } from "./injection.ts";
 
 export const dataFaults = {
-  snapshot: ({ guest, on }, { fleet }) =>
-    changeData(fleet, guest, (data, node, process) => data.snapshot(node, process, on && on === "shared")),
+  snapshot: ({ guest, on }, { fleet }) => {
+    if (isImageHidden(fleet, guest)) return;
+    changeData(fleet, guest, (data, node, process) => data.snapshot(node, process, on && on === "shared"));
+  },
   "definition-edit": ({ guest }, { fleet }) => {
     const writer = writerOf(fleet, guest);
     if (writer?.machine.hypervisor.libvirtdUp === true)
@@ -82,6 +84,15 @@ function writerOf(fleet: Fleet, guest: number) {
   const process = machine?.hypervisor.processes.get(name);
   if (oracle === undefined || machine === undefined || process === undefined) return undefined;
   return machine.hypervisor.isExecuting(process) ? { oracle, machine, process } : undefined;
+}
+
+/** A host cannot create an overlay on a share that a local copy hides from it. */
+function isImageHidden(fleet: Fleet, guest: number): boolean {
+  const writer = writerOf(fleet, guest);
+  if (writer === undefined) return false;
+  const { oracle, machine, process } = writer;
+  const image = oracle.data.imageOf(machine.node, process);
+  return oracle.data.at(machine.node, image.path) !== image;
 }
 
 function changeData(
