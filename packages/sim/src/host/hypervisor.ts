@@ -196,6 +196,7 @@ export class Hypervisor {
     this.#frozen = frozen;
     if (frozen) for (const process of before) this.#changed(process, false);
     else for (const process of this.processes.values()) if (this.isExecuting(process)) this.#changed(process, true);
+    if (!frozen) this.#calls.onWake();
     this.#storage.setAsleep(frozen);
   }
 

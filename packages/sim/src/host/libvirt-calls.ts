@@ -102,6 +102,12 @@ export class LibvirtCalls {
     this.#calls.clear();
   }
 
+  /** A call that waits behind another when the host wakes was due during the suspension too. */
+  onWake(): void {
+    for (const [, ...waiting] of this.#calls.values())
+      for (const call of waiting) call.overslept ||= !this.#hanging.has(call.operation);
+  }
+
   forgetHangs(): void {
     this.#hanging.clear();
   }
