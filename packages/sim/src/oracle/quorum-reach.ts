@@ -51,6 +51,8 @@ export class QuorumReach {
   /** By node number. */
   readonly #reaches: (Reach | undefined)[] = [];
   #config: Configuration | undefined;
+  /** The T_fence of the previous configuration, and the first sample under the present one. */
+  #former = { fenceMs: Number.POSITIVE_INFINITY, untilMs: never };
   /** The latest sample at which an unreachable member or slow disks kept a voter change incomplete. */
   interruptedMs = never;
   /** A voter stops granting leases when it gets a seal, before its disk shows the change. */
@@ -105,6 +107,8 @@ export class QuorumReach {
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
     if (latest === undefined || active === undefined) return;
+    if (this.#config !== undefined && latest !== this.#config)
+      this.#former = { fenceMs: this.#config.profile.fenceMs, untilMs: nowMs };
     const isChanging = latest !== active || nowMs - this.sealRequestedMs < sealResendMs;
     if (isChanging && [active, latest].some((config) => this.#outlastsLease(config, active.profile)))
       this.interruptedMs = nowMs;
@@ -123,7 +127,10 @@ export class QuorumReach {
       if (reach.sinceMs >= nowMs) reach.lostMs = nowMs;
       if (reach.leaseDueMs <= nowMs) reach.lapsedMs = nowMs;
       const renewedMs = nowMs - profile.renewMs * (1 + 2 * profile.rho) - roundTripMs;
-      if (reach.sinceMs <= renewedMs) reach.leaseDueMs = renewedMs + profile.fenceMs * (1 - 2 * profile.rho);
+      // The last renewal may have been granted under the previous profile.
+      const fenceMs =
+        renewedMs < this.#former.untilMs ? Math.min(this.#former.fenceMs, profile.fenceMs) : profile.fenceMs;
+      if (reach.sinceMs <= renewedMs) reach.leaseDueMs = renewedMs + fenceMs * (1 - 2 * profile.rho);
       if (latest !== active || latest !== this.#config || reach.leaseDueMs <= nowMs + roundTripMs)
         reach.extenders.clear();
       else if (this.#isExtended(machine, active, renewedMs - profile.renewMs)) {
