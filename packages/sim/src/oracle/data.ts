@@ -6,7 +6,8 @@
  * firmware write, a migration with a local disk, an adoption) until a majority has the version of its record.
  * `reset-quorum` loses the majority's state and reopens the window. A start on stale data within the window is counted,
  * but is not a violation. The window is for failures: a guest that its owner has released keeps its firmware state
- * even within it, unless the owner's agent has ended since the last write.
+ * even within it, unless the owner's agent has ended since the last write. A live migration carries that state itself
+ * and waits for no record, so its failure is one of those for which the window exists.
  */
 import {
   compareStateVersions,
@@ -177,7 +178,10 @@ export class DataOracle {
     this.#confirm(released.value?.version);
     const last = this.#last;
     const isByWriter = owner === last?.machine && owner?.agent !== undefined && owner.agent === last?.agent;
-    if (isByWriter && released.value?.epoch === before?.value.epoch) this.#released = last;
+    const hasMigrated = this.#deps.machines.some(
+      ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
+    );
+    if (isByWriter && !hasMigrated && released.value?.epoch === before?.value.epoch) this.#released = last;
   }
 
   /**
