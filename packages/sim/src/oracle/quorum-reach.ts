@@ -134,7 +134,7 @@ export class QuorumReach {
       if (latest !== active || latest !== this.#config || reach.leaseDueMs <= nowMs + roundTripMs)
         reach.extenders.clear();
       else if (this.#isExtended(machine, active, renewedMs - profile.renewMs)) {
-        const extendedMs = renewedMs - profile.renewMs / 2 + profile.fenceMs * (1 - 2 * profile.rho);
+        const extendedMs = renewedMs - profile.renewMs / 2 + fenceMs * (1 - 2 * profile.rho);
         reach.leaseDueMs = Math.max(reach.leaseDueMs, extendedMs);
       }
     }
