@@ -200,7 +200,14 @@ export class DataOracle {
     if (this.#last !== undefined && !this.#describesLast(newest)) return false;
     const image = this.#last?.image ?? this.data.at(node, newest.disks[0]?.source.place ?? "");
     if (image === undefined || !hasFingerprintOf(newest, image) || !this.#hasImage(node, image)) return false;
-    return given.some((record) => firmwareIn(record) === firmwareIn(newest));
+    return peers.some((peer) => this.#firmwareGivenTo(peer) === firmwareIn(newest));
+  }
+
+  /** A host keeps one firmware state per guest, that of the newest record that had one. */
+  #firmwareGivenTo(machine: Machine): number | undefined {
+    const complete = this.#given.of(machine).filter((record) => firmwareIn(record) !== undefined);
+    const newest = complete.sort(compareStateVersions).at(-1);
+    return newest && firmwareIn(newest);
   }
 
   /** The author of the newest record needs no record of what the guest has written on its host since. */
