@@ -45,6 +45,8 @@ interface Write {
   readonly machine: Machine;
   /** The agent run on that machine that saw the write. */
   readonly agent: object | undefined;
+  /** The epoch of the claim under which it was made. */
+  readonly epoch: number | undefined;
   readonly image: Image;
   readonly firmware: number;
 }
@@ -181,7 +183,8 @@ export class DataOracle {
     const hasMigrated = this.#deps.machines.some(
       ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
     );
-    if (isByWriter && !hasMigrated && released.value?.epoch === before?.value.epoch) this.#released = last;
+    const isSameClaim = [released.value?.epoch, last?.epoch].every((epoch) => epoch === before?.value.epoch);
+    if (isByWriter && isSameClaim && !hasMigrated) this.#released = last;
   }
 
   /**
@@ -233,7 +236,8 @@ export class DataOracle {
   #write(machine: Machine, image: Image): Write {
     this.#generation += 1;
     image.generation = this.#generation;
-    this.#last = { machine, agent: machine.agent, image, firmware: this.data.firmwareOn(machine.node) };
+    const epoch = this.#deps.claims.owner(this.data.name)?.value.epoch;
+    this.#last = { machine, agent: machine.agent, epoch, image, firmware: this.data.firmwareOn(machine.node) };
     return this.#last;
   }
 
