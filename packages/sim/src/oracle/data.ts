@@ -69,6 +69,8 @@ export class DataOracle {
   readonly #given = new GivenRecords();
   /** The machines on which an operator has accepted other data for the next start. */
   readonly #accepted = new Set<Machine>();
+  /** Whether such a start has recorded the other data, so that the next run has it even if this one never executes. */
+  #isOtherDataRecorded = false;
   #generation = 0;
   /** Times of the changes that no majority has a record of yet; `undefined` if the window is not measured. */
   #changedMs: (number | undefined)[] = [];
@@ -113,6 +115,7 @@ export class DataOracle {
       this.#noteSurvivor(record);
       return false;
     }
+    this.#isOtherDataRecorded ||= record.applied && this.#accepted.has(machine) && machine !== this.#last?.machine;
     this.#records = this.records;
     this.#onlyIn.set(record, machine.agent);
     this.#records.push(record);
@@ -127,7 +130,9 @@ export class DataOracle {
     const hasDisk = image.generation === this.#generation && this.data.hasBackingOf(machine.node, image);
     const isStale = last !== undefined && (!hasDisk || firmware !== last.firmware);
     const isLostByRelease = last === this.#released && firmware !== last?.firmware;
-    const isAccepted = process.executions <= 1 && process.restoredFrom === undefined && this.#accepted.delete(machine);
+    const isBoot = process.executions <= 1 && process.restoredFrom === undefined;
+    const isAccepted = isBoot && (this.#accepted.delete(machine) || this.#isOtherDataRecorded);
+    this.#isOtherDataRecorded = false;
     if (isStale && isAccepted) this.#changedMs = [undefined];
     else if (isStale && this.isInWindow && !isLostByRelease) {
       this.#figures.staleInWindow += 1;
