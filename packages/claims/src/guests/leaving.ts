@@ -211,7 +211,8 @@ function betterElsewhere(
 ): Leaving | undefined {
   const { short, hasTriedElsewhere, endedManually: isManual } = g.runs;
   const crashes = !isManual && rules.triesAnotherHost(short, hasTriedElsewhere);
-  const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g);
+  // The last observation may predate a copy that has just been started or migrated here.
+  const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g) && !g.awaitsObservation;
   // Finding a destination requires a plan, so skip it for a guest that has no reason to leave.
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
   const hasBegun = g.stoppingSinceMs !== undefined || g.action?.kind === "move";
