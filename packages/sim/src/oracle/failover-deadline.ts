@@ -64,7 +64,9 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
   const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
   if (fleet.machines.some((machine) => isPausedManually(machine, guest.name) && mayKeep(machine))) return undefined;
-  const stuck = fleet.machines.some(({ hypervisor }) => hypervisor.processes.get(guest.name)?.unkillable === true);
+  const stuck = fleet.machines.some(({ hypervisor }) =>
+    [guest, alias ?? guest].some(({ name }) => hypervisor.processes.get(name)?.unkillable === true),
+  );
   const where = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node));
   if (stuck || (where.length === 1 && where.every(mayKeep))) return undefined;
   const could = able.map(({ name }) => name).join(", ");

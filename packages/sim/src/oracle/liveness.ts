@@ -42,6 +42,8 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   // Of two guests with the same UUID and disk, only one runs, and either is acceptable.
   const alias = aliasOf(fleet.spec.guests, index);
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
+  if (alias !== undefined && fleet.machines.some((machine) => hasReportedStuck(fleet, machine, alias.name)))
+    return undefined;
   const holders = fleet.machines.filter((machine) => machine.hypervisor.processes.has(guest.name));
   const stuck = holders.some((machine) => machine.hypervisor.processes.get(guest.name)?.unkillable === true);
   const executing = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node).name);
