@@ -30,6 +30,7 @@ export interface StopRequest {
 export class StopOracle {
   readonly #fleet: ObservedFleet;
   readonly #requests = new Map<string, StopRequest[]>();
+  readonly #claimedMs = new Map<string, number>();
   #resetMs = Number.NEGATIVE_INFINITY;
 
   constructor(fleet: ObservedFleet) {
@@ -69,10 +70,11 @@ export class StopOracle {
 
   chosen(guest: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
     if (now.value.owner === null || now.value.epoch === before?.value.epoch) return;
+    const { nowMs } = this.#fleet.queue;
+    this.#claimedMs.set(guest, nowMs);
     // A claim that has inherited a stop begins no run.
     const inherited = stopOf(guest, now.value.runId);
     if (inherited !== undefined && inherited.remainingMs !== 0) return;
-    const { nowMs } = this.#fleet.queue;
     for (const request of this.#of(guest))
       if (!request.isConfirmed && request.answeredMs < nowMs)
         request.overtakenMs = Math.min(request.overtakenMs, nowMs);
@@ -85,9 +87,13 @@ export class StopOracle {
   /**
    * Checks the first resume after a start on which Berth decided at `decidedMs` or later. The paused start itself is no
    * run: a voter sends the stop just before the lease, and unlike TCP the simulated network may swap the two.
+   *
+   * A restart under an older claim reads no register. Its owner hears of the stop with the next lease that is granted.
    */
   starting(machine: Machine, guest: string, decidedMs: number): void {
-    if (!this.isStopped(guest, decidedMs)) return;
+    const leasedMs = this.#fleet.queue.nowMs - this.#fleet.oracle.outages.profile.fenceMs;
+    const knownMs = Math.min(decidedMs, Math.max(this.#claimedMs.get(guest) ?? 0, leasedMs));
+    if (!this.isStopped(guest, knownMs)) return;
     this.#fleet.oracle.report("STOP_IGNORED", `${machine.name} starts ${guest}, although its stop was confirmed`);
   }
 
