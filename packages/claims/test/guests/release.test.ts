@@ -170,6 +170,18 @@ test("a release waits for the guest's last record, however long that takes, and 
   expect(fleet.machine(other(owner)).agent?.guest("g")?.record?.version).toEqual(version);
 });
 
+test("a release that a fence has overtaken does not shut the guest down when it returns", () => {
+  const { fleet, owner } = settled();
+  fleet.deliver(owner, { kind: "recording", guest: "g", awaits: "its state is being recorded" });
+  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other(owner) } });
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 20_000);
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advance(10_000);
+  fleet.deliver(fleet.running("g")[0] ?? "", { kind: "operator", command: { kind: "release", guest: "g", to: owner } });
+  fleet.advanceUntil(() => fleet.running("g").join() === owner, 5_000);
+});
+
 test("a restart waits for the guest's last record", () => {
   const { fleet, owner } = settled();
   fleet.deliver(owner, { kind: "recording", guest: "g", awaits: "its state is being recorded" });

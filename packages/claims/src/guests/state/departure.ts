@@ -129,8 +129,9 @@ export function cancelDeparture(g: Fields): void {
   if (g.plannedDestination?.host !== undefined) g.plannedDestination = undefined;
 }
 
-/** Called when this host no longer owns the guest. */
+/** Called when this host no longer owns the guest. A request to release it must not end a run under a later claim. */
 export function clearDeparture(g: Fields): void {
+  completeRelease(g);
   g.departure = undefined;
   g.drainWaits = undefined;
   g.plannedDestination = undefined;
