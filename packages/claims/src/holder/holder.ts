@@ -22,6 +22,12 @@ import { OverdueHosts } from "./overdue-hosts.ts";
  */
 const unstableWindowMs = 30_000;
 
+/**
+ * The first renewal under a new configuration reaches some voters just before their activation, so it is repeated after
+ * this time. A voter that has not granted the lease would not extend it either.
+ */
+const activationSkewMs = 100;
+
 interface Attempt {
   readonly sentAt: Now;
   readonly fenceMs: number;
@@ -60,6 +66,7 @@ export class Holder {
   #splitSince: Now | undefined;
   #hasGivenUp = false;
   #nextRenewMs = 0;
+  #isNewConfig = false;
   #paused = false;
   /** The number of the configuration that granted the last renewal; undefined before this agent run's first. */
   #grantedBy: number | undefined;
@@ -246,7 +253,8 @@ export class Holder {
     // the previous profile's lease.
     const isChanging = this.#grantedBy !== undefined && !this.wasGrantedByCurrent && this.isLeased(now);
     const periodMs = isChanging ? Math.min(renewMs, Math.max(50, this.remainingMs(now) / 4)) : renewMs;
-    this.#nextRenewMs = now.bootMs + periodMs;
+    this.#nextRenewMs = now.bootMs + (this.#isNewConfig ? Math.min(periodMs, activationSkewMs) : periodMs);
+    this.#isNewConfig = false;
     for (const [number, attempt] of this.#attempts)
       if (now.bootMs - attempt.sentAt.bootMs > attempt.fenceMs) this.#attempts.delete(number);
     this.#attempts.set(this.#lastAttempt, { sentAt: now, fenceMs, acks: [] });
@@ -366,6 +374,7 @@ export class Holder {
     this.#attempts = new Map();
     this.#forgetFences();
     this.late.forget();
+    this.#isNewConfig = true;
     this.renewSoon();
   }
 

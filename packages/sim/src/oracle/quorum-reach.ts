@@ -158,10 +158,11 @@ export class QuorumReach {
     // Otherwise only a blocked main thread limits the extensions, and missing connections do not.
     const isOver = (reachedMs: number): boolean =>
       lostMs < queue.nowMs ? queue.nowMs - reachedMs > config.profile.renewMs : queue.nowMs - upMs > bridgedMs;
+    const isRenewalDue = queue.nowMs - this.#former.untilMs > config.profile.renewMs + roundTripMs;
     for (const [peer, sinceMs] of voters) {
       const own = this.of(peer).voter;
       const isVoter = config.voters.some(({ voter }) => voter === own);
-      if (isVoter && sinceMs <= grantedMs) extenders.set(peer, queue.nowMs);
+      if (isVoter && sinceMs <= grantedMs && isRenewalDue) extenders.set(peer, queue.nowMs);
     }
     for (const peer of machines) {
       const reachedMs = extenders.get(peer);
