@@ -75,7 +75,10 @@ function diskObstacle(
   }
   if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
   // The owner could not inspect the disk either, so only its kind of storage is known.
-  if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;
+  if (disk.ids.length === 0) {
+    const isLocalFile = status.is === "present" && !here.shared;
+    return (disk.shared ? !isLocalFile : isOwn) ? undefined : `its disk ${place} is ${where}`;
+  }
   if (isForecast && here.awaitsAcquire && disk.shared) return undefined;
   if (status.is === "missing")
     return `its disk ${place} is missing${status.why ? ` (${status.why})` : ""}; the data is ${where}`;

@@ -33,6 +33,12 @@ describe("a start", () => {
     expect(check(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
   });
 
+  it("is refused on a local file if all that the owner knew of its disk is that it is shared", () => {
+    const written = disk("/vm/db", { ids: [], shared: true });
+    expect(check(present("b"), [written], written)).toBe("its disk /vm/db is on storage that h1 has");
+    expect(check(missing, [written], written)).toBeUndefined();
+  });
+
   it("is refused while the storage does not respond", () => {
     expect(check({ status: { is: "unknown", why: "/vm does not respond" }, shared: true, ids: ["a"] })).toMatch(
       /cannot be checked/,
