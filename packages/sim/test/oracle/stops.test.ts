@@ -63,9 +63,25 @@ test("a stop with an end replaces an indefinite one", () => {
   expect([stops.isStopped("web1"), stops.mayBeStopped("web1")]).toEqual([false, false]);
 });
 
+const claim = { ballot: { n: 1, host: "h1", life: 1 }, value: { owner: "h1", inc: 1, epoch: 1, runId: "" }, era: 0 };
+
+test("a restart under an older claim is a violation once every lease from before the stop has ended", () => {
+  const { world, stops, command, passTo } = setUp();
+  stops.chosen("web1", claim, undefined);
+  command(1_000, undefined, true);
+  const { fenceMs } = world.oracle.outages.profile;
+  passTo(1_050 + fenceMs);
+  stops.starting(world.machineAt(0), "web1", 2_000);
+  expect(world.oracle.violations).toEqual([]);
+  passTo(1_100 + fenceMs);
+  stops.starting(world.machineAt(0), "web1", 2_000);
+  expect(world.oracle.violations.map(({ code }) => code)).toEqual(["STOP_IGNORED"]);
+});
+
 test("a start is a violation only if it was decided after the stop's confirmation", () => {
   const { world, stops, command } = setUp();
   command(1_000, undefined, true);
+  stops.chosen("web1", claim, undefined);
   stops.starting(world.machineAt(0), "web1", 1_050);
   expect(world.oracle.violations).toEqual([]);
   stops.starting(world.machineAt(0), "web1", 1_100);
