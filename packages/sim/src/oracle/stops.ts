@@ -91,7 +91,8 @@ export class StopOracle {
    * A restart under an older claim reads no register. Its owner hears of the stop with the next lease that is granted.
    */
   starting(machine: Machine, guest: string, decidedMs: number): void {
-    const leasedMs = this.#fleet.queue.nowMs - this.#fleet.oracle.outages.profile.fenceMs;
+    const { queue, oracle } = this.#fleet;
+    const leasedMs = queue.nowMs - (oracle.claims.latestConfig()?.profile.fenceMs ?? 0);
     const knownMs = Math.min(decidedMs, Math.max(this.#claimedMs.get(guest) ?? 0, leasedMs));
     if (!this.isStopped(guest, knownMs)) return;
     this.#fleet.oracle.report("STOP_IGNORED", `${machine.name} starts ${guest}, although its stop was confirmed`);
