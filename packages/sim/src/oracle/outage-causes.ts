@@ -4,7 +4,7 @@ import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
-import { incarnationOf } from "./stored-identity.ts";
+import { identityOf, incarnationOf, knownHost } from "./stored-identity.ts";
 
 export interface Disruption {
   /** `long pause`: the guest is still paused, although its host has had a quorum and the time to resume it. */
@@ -72,7 +72,9 @@ const exceptions: Causes = {
   "lost identity": (disruption) => {
     const { machine, copy, oracle } = disruption;
     const isCloned = oracle.fleet.clones.some(({ identity }) => identity === machine.identity);
-    return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(disruption));
+    return (
+      machine.wipedAtMs > copy.resumedMs || ((isCloned || repeatsIncarnation(disruption)) && hasNoQuorum(disruption))
+    );
   },
   // The copy was started or resumed with virsh, or left paused by gossip mode or during its adoption, and has not been
   // resumed under a claim since.
@@ -151,6 +153,15 @@ function promises({ host, process, decidedMs }: Disruption): PromisedGuest[] {
 
 function hasNoQuorum({ oracle, machine, nowMs }: Disruption): boolean {
   return oracle.reach.of(machine).leaseDueMs <= nowMs;
+}
+
+/** A wiped host counts its incarnations anew. To a voter that knows the same number from before, it is a clone. */
+function repeatsIncarnation({ oracle, machine }: Disruption): boolean {
+  const own = identityOf(machine);
+  return oracle.fleet.machines.some((voter) => {
+    const known = knownHost(voter, machine.identity);
+    return Number.isFinite(machine.wipedAtMs) && known?.inc === own?.inc && known?.nonce !== own?.nonce;
+  });
 }
 
 function isRestarting({ host: { restart }, copy, nowMs, oracle }: Disruption): boolean {
