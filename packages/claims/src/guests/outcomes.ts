@@ -14,7 +14,7 @@ import { delayProposal, endClaimRequest } from "./state/candidacy.ts";
 import { free, ownedClaim, postponeRefresh, refreshAt, scheduleRefresh } from "./state/claim.ts";
 import { learnFromRegister, retrySilenceCheck, retryVerificationAt } from "./state/known-claim.ts";
 import { inheritCrashes, inheritRun } from "./state/runs.ts";
-import { forgetStartFailures, noteTakeover } from "./state/start.ts";
+import { noteTakeover } from "./state/start.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
 
@@ -104,7 +104,6 @@ function onChosen(
   if (arrival !== undefined && !isActive(g)) requireObservation(g);
   if (hasArrived) {
     inheritRun(g.runs);
-    forgetStartFailures(g);
     context.outbox.log({
       level: "info",
       code: "MOVED",

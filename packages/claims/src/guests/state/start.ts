@@ -28,7 +28,9 @@ export const initialStart: StartState = {
   fencedOwners: [],
 };
 
+/** Starts that failed under an earlier claim must not delay this one, or make it give the guest away. */
 export function noteTakeover(g: Fields, from: HostId | undefined, fencedOwners: readonly Unfenced[]): void {
+  g.startFailures = 0;
   g.awaits = undefined;
   g.takenFrom = from;
   g.fencedOwners = fencedOwners;
