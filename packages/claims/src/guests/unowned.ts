@@ -31,7 +31,7 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
     if (g.observed?.state !== "running") force(context, g, "destroy", whyDown(promise), now);
     return;
   }
-  setPhase(g, "suspended", "present without a claim; claim in progress");
+  setPhase(g, "suspended", `present without a claim; ${context.claimant.conflictOf(g.guest) ?? "claim in progress"}`);
   claimOrRead(context, g, promise, now);
 }
 

@@ -2,7 +2,7 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { aliasOf, isPausedManually, responsiveVoters } from "./liveness.ts";
+import { aliasOf, isLockedByManualCopy, isPausedManually, responsiveVoters } from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**
@@ -62,6 +62,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (able.length === 0) return undefined;
   const alias = aliasOf(fleet.spec.guests, index);
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
+  if (alias !== undefined && isLockedByManualCopy(fleet, [guest, alias])) return undefined;
   const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
   if (fleet.machines.some((machine) => isPausedManually(machine, guest.name) && mayKeep(machine))) return undefined;
   const stuck = fleet.machines.some(({ hypervisor }) =>

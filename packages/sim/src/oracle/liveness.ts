@@ -44,6 +44,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
   if (alias !== undefined && fleet.machines.some((machine) => hasReportedStuck(fleet, machine, alias.name)))
     return undefined;
+  if (alias !== undefined && isLockedByManualCopy(fleet, [guest, alias])) return undefined;
   const holders = fleet.machines.filter((machine) => machine.hypervisor.processes.has(guest.name));
   const stuck = holders.some((machine) => machine.hypervisor.processes.get(guest.name)?.unkillable === true);
   const executing = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node).name);
@@ -131,6 +132,20 @@ function hasReportedStuck(fleet: Fleet, machine: Machine, guest: string): boolea
   const unkillable = machine.hypervisor.processes.get(guest)?.unkillable === true;
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   return unkillable && owner === machine.name && machine.agent?.stuck.has(guest) === true;
+}
+
+/**
+ * An operator has started one name while the other is claimed, and that copy holds the lock on their disk. Berth
+ * suspends it and reports the conflict, but leaves the choice between the two to the operator.
+ */
+export function isLockedByManualCopy({ machines }: Fleet, names: readonly GuestSpec[]): boolean {
+  return machines.some(({ hypervisor, storage, agent }) =>
+    names.some(({ name }) => {
+      const process = hypervisor.processes.get(name);
+      const isReported = agent?.core.guest(name)?.reason.includes("is in use by") === true;
+      return process?.startedManually === true && storage.holdsLock(process) && isReported;
+    }),
+  );
 }
 
 /** An operator has started a second copy, which no signal stops. Its host can only raise an alarm. */
