@@ -119,6 +119,10 @@ export class Hypervisor {
     return this.#calls.has(guest);
   }
 
+  hangsOn(guest: string): boolean {
+    return this.#calls.hangs(guest);
+  }
+
   /** Requests a clean shutdown, which takes a while. A paused guest ignores the request. */
   shutdown(guest: string): void {
     const process = this.processes.get(guest);

@@ -79,6 +79,12 @@ export class LibvirtCalls {
     return this.#calls.has(guest);
   }
 
+  /** Whether the guest's calls wait for one that hangs. */
+  hangs(guest: string): boolean {
+    const [head] = this.#calls.get(guest) ?? [];
+    return head !== undefined && this.#hanging.has(head.operation);
+  }
+
   /** Fails every pending call. A call in progress may still take effect. */
   failAll(): void {
     for (const calls of [...this.#calls.values()]) {

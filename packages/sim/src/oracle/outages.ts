@@ -216,7 +216,7 @@ export class OutageOracle implements OutageEvidence {
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
-    if (order === "kill" && machine.storage.usesKernelClient(guest) && machine.hypervisor.isBusyWith(guest))
+    if (order === "kill" && machine.storage.usesKernelClient(guest) && machine.hypervisor.hangsOn(guest))
       this.host(machine).kernelWritesMs = this.fleet.queue.nowMs;
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
     const decidedMs = this.host(machine).startDecidedMs.get(guest);
