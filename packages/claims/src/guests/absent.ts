@@ -167,7 +167,7 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
   return Math.max(knownSinceMs, seenMs) + reservedMs;
 }
 
-/** A crash or a lost reply during a claim leaves the register naming this host, which neither owns the guest nor may run it. */
+/** After a crash or a lost reply, the register may name this host, which neither owns the guest nor may run it. */
 function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
   if (g.known?.owner !== context.self || g.claim.is === "released") return false;
   // Other hosts take over from an earlier incarnation by themselves, but would wait for this one forever.
