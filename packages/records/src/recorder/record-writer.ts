@@ -9,6 +9,7 @@ import {
 } from "@berth/claims";
 import type { BasePorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
+import { Refusal } from "../refusal.ts";
 import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
 import { isSameValue } from "../same-value.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
@@ -56,7 +57,7 @@ export class RecordWriter {
     if (this.isSuperseded(guest, epoch)) {
       if (!isStart) return;
       if (view.isInGossipMode !== true && ports.standing().leaseRemainingMs <= 0)
-        throw new Error("this host has no lease, and another host has recorded the guest under a later claim");
+        throw new Refusal("this host has no lease, and another host has recorded the guest under a later claim");
     }
     const held = ports.records.get(guest);
     const content =
