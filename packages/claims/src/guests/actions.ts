@@ -3,7 +3,7 @@
  * observations and not results. Only a forced suspend or destroy may overtake a hung action.
  */
 import type { HostEvent } from "../events.ts";
-import { after, type Now } from "../time.ts";
+import { after, holderRemainingMs, type Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
@@ -83,6 +83,12 @@ export function force(
     context.feedChanged();
     return;
   }
+  const waitMs = kind === "destroy" ? deadManTurnMs(context, g, now) : 0;
+  if (waitMs > 0) {
+    if (g.observed?.state === "running") force(context, g, "suspend", why, now);
+    context.wakeGuest(g, now.bootMs + waitMs);
+    return;
+  }
   const isAlreadyForced = forced?.kind === kind || (forced?.kind === "destroy" && kind === "suspend");
   if (forced !== undefined && isAlreadyForced && now.bootMs < forced.againMs) {
     context.wakeGuest(g, forced.againMs);
@@ -92,6 +98,16 @@ export function force(
   if (kind === "suspend") noteSuspended(g.runs, now);
   context.outbox.addAction({ kind, guest: g.guest, why });
   context.wakeGuest(g, now.bootMs + forceRetryMs);
+}
+
+/**
+ * Returns how much is left of the time K after the lease has expired, in which the agent destroys nothing. The
+ * dead-man's suspend would wait behind the destroy, and if it does not return, the watchdog device may reset the host.
+ */
+function deadManTurnMs({ holder, here }: ControllerContext, g: GuestState, now: Now): number {
+  const { validUntil } = holder;
+  if (validUntil === undefined || holder.isLeased(now) || effectivePromise(g)?.onIsolated.kind === "run") return 0;
+  return here.deadManTimes.stopMs + Math.min(0, holderRemainingMs(validUntil, now));
 }
 
 export function onActionDone(

@@ -32,6 +32,19 @@ test("on_isolated down: off when the lease ends, started again when it is back",
   fleet.advanceUntil(() => fleet.running("g").length === 1, 3_000);
 });
 
+test("on_isolated down: the agent only suspends the guest until the dead-man has had its time", () => {
+  const guests = [promised("g", { onIsolated: { kind: "down" } })];
+  const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests });
+  fleet.setPolicy([], "h1");
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.machine("h2").deadMan = undefined;
+  fleet.machine("h2").isPartitioned = true;
+  fleet.advanceUntil(() => fleet.state("h2", "g") === "paused", 4_500);
+  fleet.advance(800);
+  expect(fleet.state("h2", "g")).toBe("paused");
+  fleet.advanceUntil(() => fleet.state("h2", "g") === "off", 400);
+});
+
 test("on_isolated pause_then_down: paused first, off after the delay", () => {
   const fleet = partitioned({ kind: "pause-then-down", afterMs: 10_000 });
   expect(fleet.state("h2", "g")).toBe("paused");
