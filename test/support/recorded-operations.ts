@@ -26,7 +26,10 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
       hypervisors: { of: async () => ({}) },
       startCheck: { accept: () => {} },
       eventLog: { write: () => {} },
-      protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },
+      protocol: {
+        handle: (event) => event.kind === "operator" && operated.push(event.command),
+        stored: async () => true,
+      },
       moves: {
         rpc: { call: async (host, call, body) => migration.handle(host, call, body) as never, register: () => {} },
         departures: {

@@ -90,6 +90,12 @@ export class ProtocolLoop {
     this.#loop.handle(event);
   }
 
+  /** Waits for the records of all events so far. @returns false if they may not have reached the disk */
+  async stored(): Promise<boolean> {
+    await Promise.all(this.#writes);
+    return !this.ended;
+  }
+
   /**
    * Stops the loop between two batches. Nothing more is sent or started, as after a crash, which the protocol tolerates
    * at any time. Resolves when no write is in progress.

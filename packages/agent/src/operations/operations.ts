@@ -12,6 +12,7 @@ import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { awaitStored } from "./await-stored.ts";
 import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
@@ -24,7 +25,7 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly home: Pick<FleetHome, "self" | "stateDir">;
   readonly agent: Pick<AgentConfig, "remoteOrders">;
   readonly network: NoticeChannel;
-  readonly protocol: { handle(event: HostEvent): void };
+  readonly protocol: { handle(event: HostEvent): void; stored(): Promise<boolean> };
   readonly startCheck: Pick<StartCheck, "accept">;
   readonly moves: {
     readonly rpc: Pick<MigrationRpc, "call" | "register">;
@@ -99,6 +100,7 @@ export class Operations implements Service {
     // Not awaited: a failing disk must not block recovery, nor may the state change between validation and fencing.
     this.#recordInBackground(auditEntry(request, self));
     this.#run(request, plan, self);
+    await awaitStored(this.#deps.protocol, plan.steps);
     if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
     for (const step of plan.steps) if (step.kind === "stop") await awaitStopOrder(this.#deps, step.guest);
     return plan;
@@ -127,15 +129,15 @@ export class Operations implements Service {
 
   /** `RemoteCommands` has already audited the command. @returns the reason for a refusal, or undefined */
   async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
-    let plan: Plan;
     try {
-      plan = this.#check(request, from);
+      const plan = this.#check(request, from);
       if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
+      this.#run(request, plan, from);
+      await awaitStored(this.#deps.protocol, plan.steps);
+      return undefined;
     } catch (error) {
       return reasonOf(error);
     }
-    this.#run(request, plan, from);
-    return undefined;
   }
 
   /** Refused dry runs are audited too, because the CLI stops at its dry run. */

@@ -12,6 +12,8 @@ export class Instructions {
 
   delivered(event: HostEvent, nowMs: number): void {
     if (event.kind === "start") this.#switchingOff = false;
+    // An `undrain` that had not reached the disk was never confirmed.
+    if (event.kind === "start" && event.durable.some(({ kind }) => kind === "draining")) this.#drainUntilMs = inForce;
     if (event.kind === "policy") {
       const last = this.#policies.at(-1);
       if (last !== undefined) last.untilMs = nowMs;

@@ -37,11 +37,20 @@ export class Operator {
     const { draining, queue } = this.#fleet;
     queue.cancel(this.#undrains.get(machine));
     if (kind === "drain") draining.add(machine.node);
-    else
-      this.#undrains.set(
-        machine,
-        queue.after(drainAnswerMs, (node: number) => draining.delete(node), machine.node),
-      );
+    else this.#awaitUndrain(machine, machine.agent);
+  }
+
+  /** The command succeeds once the disk has it. The operator repeats it if the agent has ended before that. */
+  #awaitUndrain(machine: Machine, agent: Machine["agent"]): void {
+    const { draining, queue } = this.#fleet;
+    const check = () => {
+      const { disk } = machine;
+      if (!disk.records.has("draining") && disk.settledAtMs(queue.nowMs) <= queue.nowMs) draining.delete(machine.node);
+      else if (machine.agent !== agent && this.request(machine, { kind: "undrain" }))
+        this.#awaitUndrain(machine, machine.agent);
+      else this.#awaitUndrain(machine, agent);
+    };
+    this.#undrains.set(machine, queue.after(drainAnswerMs, check, undefined));
   }
 
   release(guest: string, to: Machine): void {
