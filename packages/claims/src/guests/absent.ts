@@ -63,7 +63,8 @@ function isOwnedElsewhere(
     return true;
   }
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
-    setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
+    const silence = silentMs > now.bootMs ? "" : `, which is silent; ${whyNot(context, g, promise, now.bootMs)}`;
+    setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}${silence}`);
     const verifyAtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
     if (verifyAtMs <= now.bootMs) verifyClaim(context, g, now);
     else context.wakeGuest(g, Math.min(verifyAtMs, silentMs > now.bootMs ? silentMs : now.bootMs + pollMs));
