@@ -89,6 +89,7 @@ export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderR
 /** Restarts under the new voter set whatever was in progress under the old one. */
 export function onConfigChange(agentRun: AgentRun, now: Now): void {
   agentRun.holder.onConfigChange();
+  agentRun.extendedLeases.onConfigChange(now);
   agentRun.change.watch(now);
   agentRun.claimant.onConfigChange(now);
   for (const host of agentRun.membership.config.reset?.deadHosts ?? []) agentRun.guests.onConfirmedOff(host);

@@ -42,8 +42,23 @@ export class ExtendedLeases {
   /** Records an extension that this host's voter granted at `atMs` (boot time). */
   onGranted(host: HostId, inc: number, atMs: number): void {
     const { voter, membership } = this.#deps;
-    voter?.state.extensions.set(host, { inc, untilMs: atMs + extensionRecentMs(membership.config.profile) });
+    const { profile } = membership.config;
+    const stoppedMs = atMs + profile.fenceMs + profile.stopMs;
+    voter?.state.extensions.set(host, { inc, untilMs: atMs + extensionRecentMs(profile), stoppedMs });
     this.#hasNews = true;
+  }
+
+  /**
+   * A new configuration ends all extensions, so their absence no longer shows that a host has failed. Its last one
+   * counts for as long as its guests may run.
+   */
+  onConfigChange(now: Now): void {
+    const extensions = this.#deps.voter?.state.extensions;
+    for (const [host, extension] of extensions ?? []) {
+      if (extension.untilMs <= now.bootMs || extension.stoppedMs === undefined) continue;
+      extensions?.set(host, { inc: extension.inc, untilMs: extension.stoppedMs });
+      this.#hasNews = true;
+    }
   }
 
   /** Every host hears an operator's FENCE, so a voter that disproves it tells them all, and at once. */

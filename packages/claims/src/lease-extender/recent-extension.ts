@@ -10,6 +10,8 @@ export interface RecentExtension {
   readonly inc: number;
   /** Boot time. */
   readonly untilMs: number;
+  /** When the host has stopped its guests if this extension is its last (boot time). Known only to the voter. */
+  readonly stoppedMs?: number;
 }
 
 /** Whether the extension is recent, and a fence of incarnation `inc` would end the lease that it extended. */
