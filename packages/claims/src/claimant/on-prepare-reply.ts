@@ -181,7 +181,7 @@ function decideRelease(
   intent: Extract<Intent, { kind: "release" }>,
   now: Now,
 ): void {
-  const { rules, self } = claimant.deps;
+  const { rules, self, holder } = claimant.deps;
   const current = proposal.best?.value;
   const isReleased = current?.owner === null && current.epoch === rules.nextEpoch(intent.epoch);
   if (current !== undefined && !isReleased && (current.owner !== self || current.epoch > intent.epoch)) {
@@ -202,5 +202,9 @@ function decideRelease(
         ),
         ...(next === undefined ? {} : { next }),
       };
-  accept(claimant, attempt, proposal, now);
+  // A host with a lease also releases claims that it merely found in its name, and whose guest may run on its clone.
+  // That lease proves nothing about the earlier incarnation if a new voter set has copied a minority's fence.
+  const isEarlier = current?.owner === self && current.inc < holder.identity.inc;
+  if (isEarlier && holder.isLeased(now)) fenceFirst(claimant, attempt, proposal, self, current, now);
+  else accept(claimant, attempt, proposal, now);
 }
