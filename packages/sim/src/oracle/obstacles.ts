@@ -35,7 +35,8 @@ export class ObstacleOracle {
 
   sent(from: Machine, message: Message): void {
     const { guests, report } = this.#deps;
-    if (message.kind === "fence" && message.confirmedBy === undefined) {
+    // A host fences its own earlier incarnation in order to release that incarnation's claims.
+    if (message.kind === "fence" && message.confirmedBy === undefined && message.host !== from.identity) {
       if (guests.every((guest) => this.#isObstructed(from, guest)))
         report("CLAIMED_UNREADY", `${from.name} can start no guest, and fences ${message.host}`);
     }
