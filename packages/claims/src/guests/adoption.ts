@@ -14,17 +14,20 @@ import type { ControllerContext } from "./context.ts";
 import { copiesOf } from "./copies.ts";
 import { delayProposal } from "./state/candidacy.ts";
 import { type Claim, free } from "./state/claim.ts";
+import { endCondition, noteCondition } from "./state/conditions.ts";
 import { cancelStopping } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
 import { type GuestState, ownerOf, whyDown } from "./state.ts";
 import { stop } from "./stopping.ts";
-import { survivor } from "./survivor-order.ts";
+import { type Copy, survivor } from "./survivor-order.ts";
 
 /** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
 export const bidMs = 3_000;
 const retryMs = 1_000;
+const rivalPollMs = 100;
 
 export function beginAdoption(context: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
+  endCondition(g, "outrankedSinceMs");
   setClaim(context, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
 }
 
@@ -41,9 +44,12 @@ export function adopt(
   now: Now,
 ): boolean {
   const winner = survivor(g.guest, promise.keep, copiesOf(context, g, promise, now));
-  if (winner !== undefined && winner.host !== context.self) {
+  const rival = winner?.host === context.self ? undefined : winner;
+  const isUnconfirmed = rival !== undefined && !isAlive(context, g, rival, now);
+  if (!isUnconfirmed) endCondition(g, "outrankedSinceMs");
+  if (rival !== undefined && !isUnconfirmed) {
     setClaim(context, g, free);
-    const text = `${g.guest} also runs on ${winner.host}, which keeps it`;
+    const text = `${g.guest} also runs on ${rival.host}, which keeps it`;
     context.outbox.log({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
     return false;
   }
@@ -56,6 +62,11 @@ export function adopt(
     return true;
   }
   cancelStopping(g);
+  if (isUnconfirmed) {
+    setPhase(g, "adopting", `found running; ${rival.host} has also reported a copy, but has been silent since`);
+    context.wakeGuest(g, now.bootMs + rivalPollMs);
+    return true;
+  }
   const atMs = Math.max(untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
     if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {
@@ -66,4 +77,10 @@ export function adopt(
   }
   context.wakeGuest(g, Math.max(atMs, g.nextTryMs));
   return true;
+}
+
+/** An unclaimed copy counts only if its host has been seen since the conflict was, because the host may have failed. */
+function isAlive({ gossip, rules }: ControllerContext, g: GuestState, { host, holdsClaim }: Copy, now: Now): boolean {
+  const sinceMs = noteCondition(g, "outrankedSinceMs", now);
+  return holdsClaim || rules.yieldsToReport((gossip.lastSeenMs(host) ?? 0) > sinceMs);
 }

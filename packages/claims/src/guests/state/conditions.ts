@@ -4,7 +4,7 @@ import type { Now } from "../../time.ts";
 interface Fields {
   /** Since when this host has had no lease for a guest that it owns. */
   isolatedSinceMs: number | undefined;
-  /** In gossip mode: when this host asked the hosts whose copies outrank its own. */
+  /** Since when this host has waited for a sign of life from the hosts whose copies outrank its own. */
   outrankedSinceMs: number | undefined;
   /** Since when the guest has had no promise, claim, process or pending work. */
   quietSinceMs: number | undefined;
