@@ -21,6 +21,8 @@ export class CollectionOracle {
   readonly #erased = new Map<string, Ballot>();
   /** For each register, the ballot of the last tombstone that a voter has dropped. */
   readonly #cleared = new Map<GuestId, Ballot>();
+  /** The voters and registers for which a claim or release has been stored. */
+  readonly #stored = new Set<string>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -43,10 +45,16 @@ export class CollectionOracle {
       );
     if (erased !== undefined && value === undefined && compareBallots(promised, erased) === 0)
       this.#cleared.set(guest, erased);
-    if (acceptedBallot === undefined || value === undefined || !isTombstone(value)) return;
+    if (acceptedBallot === undefined || value === undefined) return;
+    if (!isTombstone(value)) {
+      this.#stored.add(`${voter}\n${guest}`);
+      return;
+    }
     this.#erased.set(`${voter}\n${guest}`, acceptedBallot);
     const before = this.#deps.claims.owner(guest);
     if (before === undefined || compareBallots(before.ballot, acceptedBallot) >= 0) return;
+    // A reset keeps only the claims that its host had, and an operator's start may then write the empty value.
+    if (this.#deps.claims.wasReset && !this.#stored.has(`${voter}\n${guest}`)) return;
     // A stop or start of a guest that was never claimed writes an empty value too, and erases nothing.
     const why = isTombstone(before.value) ? undefined : this.#stillNeeded(guest, before.value);
     if (why !== undefined) this.#deps.report("COLLECTED_EARLY", `${voter} erases ${guest}, although ${why}`);
