@@ -98,8 +98,10 @@ const exceptions: Causes = {
     });
   },
   "interrupted voter change": (disruption) => {
-    const { kind, nowMs, oracle } = disruption;
-    const endsInstead = kind === "end" && promises(disruption).some(({ onIsolated }) => onIsolated.kind === "down");
+    const { kind, nowMs, oracle, process } = disruption;
+    const endsWithLease = ({ onIsolated }: PromisedGuest): boolean =>
+      onIsolated.kind === "down" || (onIsolated.kind === "pause-then-down" && process.paused);
+    const endsInstead = kind === "end" && promises(disruption).some(endsWithLease);
     const interruptedMs = Math.max(oracle.reach.interruptedMs, oracle.reach.of(disruption.machine).storingConfigMs);
     return (kind === "pause" || endsInstead) && nowMs - interruptedMs < completionMs;
   },
