@@ -40,7 +40,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     retainPromise(g, substitutePromise(g, isStray));
   const promise = effectivePromise(g);
   if (promise === undefined) {
-    setPhase(g, "idle", "not promised");
+    setPhase(g, "idle", unpromisedText(g, "not promised"));
     proposeRelease(context, g, now);
     return;
   }
@@ -57,7 +57,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     return;
   }
   if (g.promise === undefined && g.claim.is !== "released" && !isStray) {
-    setPhase(g, "idle", "no longer promised");
+    setPhase(g, "idle", unpromisedText(g, "no longer promised"));
     return;
   }
   if (isActive(g)) evaluateUnowned(context, g, promise, now);
@@ -66,6 +66,12 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     return;
   }
   if (!isActive(g)) evaluateAbsent(context, g, promise, now);
+}
+
+/** An agent that ends during an incoming migration leaves a paused copy, which may be outdated. */
+function unpromisedText(g: GuestState, text: string): string {
+  const isLeftOver = g.observed?.state === "paused" && g.earlierFeedEntry !== undefined;
+  return isLeftOver ? `${text}; it is paused here without a claim, so Berth will not resume it` : text;
 }
 
 /** Checked once, when both policy and observation are known. */

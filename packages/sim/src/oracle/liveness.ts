@@ -114,6 +114,9 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   const machine = fleet.machineNamed(owner);
   const process = machine?.hypervisor.processes.get(guest);
   if (machine === undefined || process === undefined || !isHealthy(fleet, machine)) return undefined;
+  // After an interrupted handover a promised guest would boot, but Berth starts no guest that has left policy.
+  const isUnconfirmed = process.executions === 0 && process.restoredFrom !== undefined;
+  if (isUnconfirmed && machine.agent?.core.guest(guest)?.reason.includes("without a claim") === true) return undefined;
   const isLeftPaused =
     process.paused && !process.pausedManually && !process.unkillable && !process.isDying && !process.startedManually;
   return isLeftPaused ? `${guest} was removed from policy, and stays paused on ${owner}` : undefined;
