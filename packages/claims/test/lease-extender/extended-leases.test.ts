@@ -48,6 +48,18 @@ test("every host learns which voters extend a lease, and forgets it 2.5 renewal 
   for (const host of ["h1", "h3", "h4"]) expect(fleet.view(host)?.extendedLeases).toBeUndefined();
 });
 
+test("after a change of profile, which ends the extensions, a host counts as alive until its guests have stopped", () => {
+  const fleet = disconnected();
+  extend(fleet, ["h1", "h2"], 1);
+  order(fleet, "h1", { kind: "change-profile", profile: profiles["lan-watchdog"] });
+  expect(fleet.view("h4")?.config.number).toBe(2);
+  fleet.advance(profile.fenceMs);
+  order(fleet, "h4", confirm("h5"));
+  expect(loggedBy(fleet, "CONFIRM_DEAD_REFUSED")).toEqual(["h4"]);
+  fleet.advance(profile.stopMs);
+  expect(fleet.view("h4")?.extendedLeases).toBeUndefined();
+});
+
 test("a voter does not announce a host whose renewals still arrive", () => {
   const fleet = disconnected();
   fleet.machine("h5").isPartitioned = false;

@@ -79,7 +79,8 @@ export function canDisproveDeath(fleet: Fleet, host: Machine, on: Machine): bool
   const config = claims.latestConfig();
   if (config === undefined || config.number !== claims.activeNumber()) return false;
   const extendedMs = leases.extendedAtMs(host.name);
-  if (fleet.queue.nowMs - extendedMs > 1.5 * config.profile.renewMs) return false;
+  const renewMs = Math.min(config.profile.renewMs, leases.extendedRenewMs(host.name));
+  if (fleet.queue.nowMs - extendedMs > 1.5 * renewMs) return false;
   outages.sample();
   const isPrompt = (machine: Machine): boolean =>
     Math.max(outages.reach.of(machine).downMs, outages.host(machine).stalledMs) < extendedMs;

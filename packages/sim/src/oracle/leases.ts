@@ -19,7 +19,7 @@ interface Attempt {
 export class LeaseOracle {
   #attempts = new Map<HostId, Attempt[]>();
   #validUntil = new Map<HostId, number>();
-  #extendedAt = new Map<HostId, number>();
+  #extended = new Map<HostId, { readonly atMs: number; readonly cfg: number }>();
   /** For each host: the end of its long lease, and its requests for one by attempt. */
   #held = new Map<
     HostId,
@@ -43,7 +43,12 @@ export class LeaseOracle {
 
   /** When the host sent its last request for an extension that a majority granted; negative infinity if never. */
   extendedAtMs(host: HostId): number {
-    return this.#extendedAt.get(host) ?? Number.NEGATIVE_INFINITY;
+    return this.#extended.get(host)?.atMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** The renewal period of the configuration that granted the host's last extension; 0 if there was none. */
+  extendedRenewMs(host: HostId): number {
+    return this.#claims.configNumbered(this.#extended.get(host)?.cfg ?? -1)?.profile.renewMs ?? 0;
   }
 
   validUntilMs(host: HostId): number {
@@ -92,7 +97,8 @@ export class LeaseOracle {
     if (attempt === undefined) return;
     attempt.acks.add(message.voter);
     if (this.#claims.majorityConfig(attempt.acks) === undefined) return;
-    if (attempt.attempt < 0) this.#extendedAt.set(to, Math.max(this.extendedAtMs(to), attempt.sentAtMs));
+    if (attempt.attempt < 0 && attempt.sentAtMs > this.extendedAtMs(to))
+      this.#extended.set(to, { atMs: attempt.sentAtMs, cfg: message.cfg });
     const untilMs = attempt.sentAtMs + this.#fenceMsOf(message.cfg);
     if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.renewedUntilMs(to), untilMs));
   }
