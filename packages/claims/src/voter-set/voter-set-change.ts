@@ -94,8 +94,21 @@ export class VoterSetChange {
   }
 
   #send(now: Now): void {
-    if (this.#change !== undefined) sendPhase(this.#deps, this.#change);
+    if (this.#change !== undefined && !this.#postponesSeal(this.#change, now)) sendPhase(this.#deps, this.#change);
     this.nextWakeMs = this.#change === undefined ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
+  }
+
+  /**
+   * A voter with a long lease outstanding refuses the seal. If others accepted it, neither set might grant leases until
+   * that lease ends. So the first seal waits while a long lease may exist.
+   */
+  #postponesSeal({ phase, responders, next }: Change, now: Now): boolean {
+    const { rules, membership, holds, voter, members } = this.#deps;
+    const hasBegun =
+      responders.length > 0 || membership.pendingChange !== undefined || next.number <= membership.config.number;
+    if (phase !== "sealing" || hasBegun) return false;
+    const held = members().filter((host) => holds.holdsHost(host) || holds.restartOf(host) !== undefined);
+    return !rules.maySeal(held.length + (voter?.state.long.holders(now).length ?? 0));
   }
 
   /** `completed`: the new configuration was adopted in this step. `not-mine`: another state machine's reply. */
