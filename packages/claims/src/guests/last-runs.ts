@@ -3,6 +3,9 @@ import type { DurableRecord } from "../records.ts";
 import type { GuestId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 
+/** A guest that has left policy may return, so this many of them are remembered. */
+const unknownMax = 64;
+
 export function storedLastRuns(durable: readonly DurableRecord[]): ReadonlyMap<GuestId, number> {
   return new Map(durable.find((r) => r.kind === "last-runs")?.value.guests);
 }
@@ -10,8 +13,10 @@ export function storedLastRuns(durable: readonly DurableRecord[]): ReadonlyMap<G
 /** @param ended each guest with the epoch of its claim, which this host releases or loses with its incarnation */
 export function noteLastRuns(context: ControllerContext, ended: readonly (readonly [GuestId, number])[]): void {
   if (ended.length === 0) return;
-  const { here, outbox } = context;
-  const kept = [...here.lastRuns].filter(([other]) => !here.policySeen || lastRanHere(context, other));
+  const { all, here, outbox } = context;
+  const unknown = here.policySeen ? [...here.lastRuns.keys()].filter((guest) => !all.has(guest)) : [];
+  const forgotten = new Set(unknown.slice(0, -unknownMax));
+  const kept = [...here.lastRuns].filter(([other]) => !forgotten.has(other) && lastRanHere(context, other));
   here.lastRuns = new Map([...kept, ...ended]);
   outbox.persist({ kind: "last-runs", value: { version: 1, guests: [...here.lastRuns] } });
 }
@@ -19,7 +24,5 @@ export function noteLastRuns(context: ControllerContext, ended: readonly (readon
 /** The release has the epoch after the claim's, so any higher one belongs to a later claim. */
 export function lastRanHere({ all, here, self }: ControllerContext, guest: GuestId): boolean {
   const [epoch, g] = [here.lastRuns.get(guest), all.get(guest)];
-  if (epoch === undefined) return false;
-  if (g === undefined) return !here.policySeen;
-  return (g.known?.owner ?? self) === self && (g.known?.epoch ?? 0) <= epoch + 1;
+  return epoch !== undefined && (g?.known?.owner ?? self) === self && (g?.known?.epoch ?? 0) <= epoch + 1;
 }
