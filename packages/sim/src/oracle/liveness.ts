@@ -169,7 +169,20 @@ function isHealthy(fleet: Fleet, machine: Machine): boolean {
 
 export function hasQuorum(fleet: Fleet): boolean {
   const config = fleet.oracle.claims.latestConfig();
-  return config !== undefined && responsiveVoters(fleet).length > config.voters.length / 2;
+  return config !== undefined && responsiveVoters(fleet).length > config.voters.length / 2 && !hasLostRegisters(fleet);
+}
+
+/** A new voter set cannot get its registers if a majority of the old one is gone before any new voter is active. */
+function hasLostRegisters(fleet: Fleet): boolean {
+  const { claims } = fleet.oracle;
+  const { number = 0, voters = [], previous, reset } = claims.latestConfig() ?? {};
+  if (previous === undefined || reset !== undefined || voters.some(({ voter }) => claims.activeOf(voter) >= number))
+    return false;
+  const left = previous.voters.filter(({ voter, host }) => {
+    const machine = fleet.machineNamed(host);
+    return machine?.isResponsive === true && voterOf(machine) === voter;
+  });
+  return left.length <= previous.voters.length / 2;
 }
 
 export function responsiveVoters(fleet: Fleet): Machine[] {
