@@ -7,7 +7,6 @@ export const catchingSeeds: Readonly<Record<string, number>> = {
   "acks-counted": 109,
   "connections-live-on": 70,
   "copies-count-in-step": 52,
-  "destroyed-and-writing": 226,
   "ended-hold-returns": 2,
   "failed-stop-returns": 28,
   "fence-in-quarantine": 8,

@@ -29,6 +29,16 @@ function suspendHangs(peersMs: number): FleetSpec {
   return directedFleet([anyHost, hang, { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs }]);
 }
 
+/** The guest cannot shut down without its storage, so h1 destroys it. The storage returns after h2 has started it. */
+const releasedWithoutStorage = onDisk(
+  directedFleet([
+    anyHost,
+    { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: 80_000 },
+    { atMs: 21_000, kind: "release", guest: 0, to: 1 },
+  ]),
+  { kind: "no locks", client: "process" },
+);
+
 const freezeMutants: readonly Mutant[] = [
   withRules(
     {
@@ -136,8 +146,8 @@ export const storageMutants: readonly Mutant[] = [
     {
       name: "destroyed-and-writing",
       weakens: "an agent reports a guest as destroyed while the kernel still has its writes in flight",
-      seeds: 400,
-      generatorOptions: { kinds: ["storage-cut", "release", "policy", "class", "drain"], storage: true },
+      seeds: 0,
+      directed: withVariedTimings(releasedWithoutStorage),
     },
     { loop: { leavesWrites: true } },
   ),
