@@ -109,7 +109,7 @@ export class DataOracle {
   offered(machine: Machine, record: StoredRecord): boolean {
     this.#given.received(machine, record);
     // A replica mark before a start is a new record that is not applied. So is a known one that a peer sends back.
-    const isKnown = (): boolean => this.#records.some((known) => compareStateVersions(known, record) === 0);
+    const isKnown = (): boolean => this.records.some((known) => compareStateVersions(known, record) === 0);
     const isNew = record.host === machine.identity && (record.applied || (record.replicas !== undefined && !isKnown()));
     if (!isNew) {
       this.#noteSurvivor(record);
