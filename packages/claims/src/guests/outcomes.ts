@@ -130,12 +130,11 @@ function onElsewhere(
   value: ClaimValue | undefined,
   now: Now,
 ): void {
+  // The release ends first: a host learns that its known claim is a leftover only while it has no claim.
+  if (intent === "release" && g.claim.is === "released") setClaim(context, g, free);
   if (value !== undefined) learn(context, g, value, now);
   context.advertChanged(g);
-  if (intent === "release") {
-    if (g.claim.is === "released") setClaim(context, g, free);
-    return;
-  }
+  if (intent === "release") return;
   // An incoming copy is expected to have another owner until its migration ends.
   if (g.arrival !== undefined) return;
   const other = value !== undefined && value.owner !== null && value.owner !== context.self;
