@@ -259,7 +259,7 @@ export class Gossip {
   #receive(entry: GossipEntry, now: Now): void {
     // Entries from this host's earlier runs are only a hint, and must not be stored next to its current ones.
     if (entry.origin !== this.#self && !this.store.apply(entry)) return;
-    if (entry.origin === this.#self && entry.life > this.#runNumber) this.#raiseRunNumber(entry.life);
+    if (entry.origin === this.#self && this.#hidesOwnEntry(entry)) this.#raiseRunNumber(entry.life);
     if (entry.origin === this.#self && entry.life >= this.#runNumber) {
       // A peer missed this withdrawal, and its tombstone has since been dropped.
       if (entry.body !== null && !this.#publishedJson.has(entry.key)) this.#publish(entry.key, null);
@@ -283,9 +283,14 @@ export class Gossip {
   }
 
   /**
-   * Peers hold entries of this host with a higher run number, because its disk was wiped and the first run number is
-   * random. They would ignore its new entries, so it switches to a higher number and republishes everything.
+   * Whether peers prefer this entry of another agent run to what this host publishes. The first run number after a
+   * wiped disk is random, and a clone can arrive at a higher run number than this host, or at the same one.
    */
+  #hidesOwnEntry(entry: GossipEntry): boolean {
+    const own = this.store.get(this.#self, entry.key);
+    return entry.life > this.#runNumber || (own !== undefined && isNewer(entry, own) && entry.life === this.#runNumber);
+  }
+
   #raiseRunNumber(life: number): void {
     const published = [...this.#publishedJson.keys()].map(
       (key) => [key, this.store.get(this.#self, key)?.body] as const,
