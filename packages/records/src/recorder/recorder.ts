@@ -122,6 +122,11 @@ export class Recorder {
    * the record's version. A failed recording is repeated at each poll.
    */
   *recordStart(guest: GuestId): Task {
+    this.#origins.set(guest, "start");
+    yield* this.#recordPaused(guest);
+  }
+
+  *#recordPaused(guest: GuestId): Task {
     if (!this.#isRecorded(guest)) return;
     this.#active.set(guest, this.#active.get(guest) === true);
     yield* this.#recordAwaited(guest, "start");
@@ -146,7 +151,7 @@ export class Recorder {
     }
     for (const { guest, isPaused } of active) {
       if (isPaused && this.#isRecorded(guest)) {
-        if (this.#needsStartRecord(guest)) run(this.recordStart(guest));
+        if (this.#needsStartRecord(guest)) run(this.#recordPaused(guest));
       } else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
     }
   }
@@ -253,7 +258,7 @@ export class Recorder {
     if (isKnown && occasion === "change") return;
     this.#inputs.set(guest, inputs);
     try {
-      const isSameRun = occasion === "change" && this.#continuesRecordedRun(guest, inputs.epoch);
+      const isSameRun = this.#continuesRecordedRun(guest, inputs.epoch, occasion);
       const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs, isSameRun);
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
@@ -265,9 +270,11 @@ export class Recorder {
     }
   }
 
-  #continuesRecordedRun(guest: GuestId, epoch: number): boolean {
+  #continuesRecordedRun(guest: GuestId, epoch: number, occasion: Occasion): boolean {
     const [origin, held] = [this.#origins.get(guest), this.#ports.records.get(guest)];
-    if (origin !== undefined) return origin === "migration";
+    // A poll that finds a migrated guest still paused records it like a start.
+    if (origin === "migration") return occasion === "change" || occasion === "start";
+    if (origin !== undefined || occasion !== "change") return false;
     return held?.host === versionHost(this.#ports.self) && held.epoch >= epoch;
   }
 
