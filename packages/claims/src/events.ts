@@ -165,6 +165,8 @@ export type HostEvent =
    * until the event is repeated without `awaits`, which says why it waits.
    */
   | { readonly kind: "recording"; readonly guest: GuestId; readonly awaits?: string }
+  /** A record that names only this host's replica as current is being written. The guest must not migrate meanwhile. */
+  | { readonly kind: "marking-replica"; readonly guest: GuestId }
   /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";

@@ -12,7 +12,7 @@ import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
 import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
-import { onRecorded, onRecording } from "./guests/state-record.ts";
+import { onMarkingReplica, onRecorded, onRecording } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
 import { fenceRefusal } from "./lease-extender/fence-refusal.ts";
@@ -116,6 +116,9 @@ export class HostMachine implements Host {
         return;
       case "recording":
         onRecording(guests.context, event);
+        return;
+      case "marking-replica":
+        onMarkingReplica(guests.context, event);
         return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);

@@ -46,6 +46,16 @@ export function onRecording(context: ControllerContext, event: Extract<HostEvent
   if (event.awaits === undefined) context.touch(g);
 }
 
+export function onMarkingReplica(
+  context: ControllerContext,
+  event: Extract<HostEvent, { kind: "marking-replica" }>,
+): void {
+  const g = context.all.get(event.guest);
+  if (g === undefined || ownedClaim(g)?.by !== "quorum") return;
+  noteReplicas(g, true);
+  context.touch(g);
+}
+
 /** Called once a majority has the claim with its current state version. */
 export function onVersionConfirmed(context: ControllerContext, g: GuestState): void {
   confirmVersion(g);

@@ -110,6 +110,7 @@ export class RecordWriter {
     const next = nextStateVersion(ports.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
     const record = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
     this.#recorder.onAmending(guest);
+    if (hasSoleReplica(replicas)) ports.handle({ kind: "marking-replica", guest });
     yield* this.#store(record);
     this.#announce(record, false);
     this.#logReplicas(guest, held?.replicas ?? [], replicas);
