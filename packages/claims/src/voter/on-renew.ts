@@ -21,8 +21,9 @@ export function onRenew(
   const { state, rules, outbox } = deps;
   noteRenewal(state, deps, config, from, now);
   const known = state.hosts.get(from);
+  // A host that is behind has lost its disk. It must also skip the known incarnation, whose nonce it no longer has.
   if (known !== undefined && rules.refusesRenewal(known, renew.inc))
-    return { kind: "fenced", fenced: Math.max(known.fenced, known.inc - 1) };
+    return { kind: "fenced", fenced: Math.max(known.fenced, known.inc) };
   if (known !== undefined && rules.isClone(known, renew.inc, renew.nonce)) {
     outbox.log({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
     return { kind: "clone" };
