@@ -44,7 +44,7 @@ export interface Change {
 
 /** Resend periods without a page until the change skips the baseline: releases up to 0.2.0+500fbbe serve none. */
 const baselinePeriods = 6;
-/** Resend periods without a page until a change that has sealed nobody is abandoned. */
+/** Resend periods without progress until a change that has sealed nobody is abandoned. */
 const abandonPeriods = 20;
 
 export function newChange(
@@ -90,7 +90,9 @@ export function onResendPeriod({ rules }: ChangeContext, change: Change): boolea
   // A majority suffices, but wait while the others make progress, so the new set tolerates a failure at once.
   if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.responders))
     enter(change, "writing");
-  return (phase !== "precopying" && phase !== "preinstalling") || change.idlePeriods <= abandonPeriods;
+  // A minority's rejection is final for this ballot, and the voters that could outweigh it may be gone for good.
+  const mayBeFutile = phase === "precopying" || phase === "preinstalling" || change.rejections.length > 0;
+  return !mayBeFutile || change.idlePeriods <= abandonPeriods;
 }
 
 function ids(voters: readonly Voter[]): readonly VoterId[] {

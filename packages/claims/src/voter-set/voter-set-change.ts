@@ -170,8 +170,10 @@ export class VoterSetChange {
   }
 
   #abandon(): void {
+    const text = this.#change?.rejections.length
+      ? "the voter change was rejected: a competing change came first, and too few other voters answered"
+      : "too few voters answered while the registers were copied; the configuration is unchanged";
     this.#change = undefined;
-    const text = "too few voters answered while the registers were copied; the configuration is unchanged";
     this.#deps.outbox.log({ level: "warning", code: "CHANGE_REFUSED", text });
   }
 
