@@ -283,7 +283,10 @@ export class Oracle {
     }
     for (const copy of [...this.executions.copiesOf(guest)]) {
       const machine = this.#machines[copy.node];
-      if (copy.exemption !== undefined && copy.exemption !== "wake-up" && machine && this.#owns(machine, guest)) {
+      // A stop rewrites the claim of an earlier incarnation, which does not make a manual copy the host's own.
+      const isLeftOver = copy.exemption === "hand" && machine && now.value.inc !== incarnationOf(machine);
+      const isExempt = copy.exemption !== undefined && copy.exemption !== "wake-up";
+      if (isExempt && !isLeftOver && machine && this.#owns(machine, guest)) {
         this.#endExemption(copy);
       }
       this.#checkCopy(copy);
