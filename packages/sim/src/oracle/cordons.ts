@@ -32,6 +32,11 @@ export class CordonOracle {
     this.#lastRanOn.set(guest, { machine, atMs: this.#fleet.queue.nowMs });
   }
 
+  /** No register shows that another host has taken the guest over. */
+  ranInGossipMode(guest: string, machine: Machine): void {
+    if (this.#lastRanOn.get(guest)?.machine !== machine) this.#lastRanOn.delete(guest);
+  }
+
   chosen(guest: string, { value: { owner } }: ChosenClaim): void {
     if (owner !== null && owner !== this.#lastRanOn.get(guest)?.machine.identity) this.#lastRanOn.delete(guest);
   }

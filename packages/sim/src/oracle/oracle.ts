@@ -186,6 +186,7 @@ export class Oracle {
     else if (exemption !== "wake-up") this.#unclaimed.delete(process);
     this.#mayWrite(copy);
     if (this.#owns(machine, process.guest)) this.cordons.ran(process.guest, machine);
+    else if (exemption === "gossip") this.cordons.ranInGossipMode(process.guest, machine);
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
