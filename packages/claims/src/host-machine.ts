@@ -23,7 +23,7 @@ import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import { Random } from "./random.ts";
 import type { LogEvent, Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
-import { type AgentRunDependencies, startAgentRun } from "./start-agent-run.ts";
+import { type AgentRunDependencies, noBoot, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
 import type { GuestId, HostId } from "./types.ts";
 import { guestView, hostSummary, hostView } from "./view.ts";
@@ -302,7 +302,9 @@ export class HostMachine implements Host {
     const reason = agentRun.rebootPending ? "reboot" : "fenced";
     if (!guests.clearOldIncarnation(now)) return reason;
     const inc = holder.identity.inc + 1;
-    holder.reincarnate({ nonce: `${agentRun.nonce}.${inc}`, bootId: agentRun.bootId });
+    // After a wiped disk only the voters know which numbers are free, and they say so when they refuse the first.
+    const keepsNumber = holder.identity.bootId === noBoot;
+    holder.reincarnate({ nonce: `${agentRun.nonce}.${keepsNumber ? 1 : inc}`, bootId: agentRun.bootId, keepsNumber });
     agentRun.rebootPending = false;
     guests.hostDirty = true;
     guests.touchAll();

@@ -129,7 +129,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
  * Placeholder boot id for the first incarnation after a wiped disk. It matches no boot, so the guests are stopped as
  * after a reboot, even if the agent restarts before that is done.
  */
-const noBoot = "none: the disk was empty";
+export const noBoot = "none: the disk was empty";
 
 function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootId }: StartEvent): Identity {
   if (before === undefined) return { inc: 1, nonce, bootId, life: firstRunNumber(nonce) };

@@ -349,8 +349,8 @@ export class Holder {
   }
 
   /** The new incarnation has its own nonce and is persisted before use. Call only once all guests are confirmed off. */
-  reincarnate(init: { readonly nonce: string; readonly bootId: string }): Identity {
-    const inc = Math.max(this.#identity.inc, this.#fencedInc) + 1;
+  reincarnate(init: { readonly nonce: string; readonly bootId: string; readonly keepsNumber?: boolean }): Identity {
+    const inc = init.keepsNumber === true ? this.#identity.inc : Math.max(this.#identity.inc, this.#fencedInc) + 1;
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };
     this.#deps.outbox.persist({ kind: "identity", value: this.#identity });
     this.#validUntil = undefined;

@@ -129,7 +129,8 @@ test("a newer incarnation waits while the old one's lease is live here, and then
   expect(v.renew("h1", 2, "m")?.verdict.kind).toBe("wait");
   v.advance(lan + 1);
   expect(v.renew("h1", 2, "m")?.verdict).toEqual({ kind: "ack" });
-  expect(v.renew("h1", 1)?.verdict).toEqual({ kind: "fenced", fenced: 1 });
+  // A host that is still at 1 has lost the nonce of 2, so its next incarnation must be 3.
+  expect(v.renew("h1", 1)?.verdict).toEqual({ kind: "fenced", fenced: 2 });
 });
 
 test("a newer incarnation waits while the voter is in quarantine, because the voter has forgotten its grants", () => {
