@@ -102,6 +102,23 @@ test("a host whose run number is lower after a disk wipe raises it, so that its 
   expect(other.gossip.store.guest("a").size).toBe(0);
 });
 
+test("a host whose clone has published more under the same run number raises it", () => {
+  const [original, clone, other] = [new Peer("h1", 5), new Peer("h1", 5), new Peer("h2")];
+  for (const epoch of [1, 2, 3]) clone.gossip.advertise("guest/a", advert("a", epoch), start);
+  clone.gossip.flush();
+  for (const message of clone.take()) other.gossip.onMessage("h1", message, start);
+  original.gossip.advertise("guest/a", advert("a", 7), start);
+  original.gossip.flush();
+  original.gossip.onConnected("h2", start);
+  other.gossip.onConnected("h1", start);
+  for (let round = 0; round < 4; round += 1) {
+    for (const message of original.take()) other.gossip.onMessage("h1", message, start);
+    for (const message of other.take()) original.gossip.onMessage("h2", message, start);
+    original.gossip.flush();
+  }
+  expect(other.gossip.store.guest("a").get("h1")?.epoch).toBe(7);
+});
+
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 
 /** Returns a peer that has published its host advert, and received another host's over a direct link. */
