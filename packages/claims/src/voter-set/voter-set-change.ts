@@ -23,12 +23,20 @@ const resendMs = 500;
 
 const stragglersMs = 5_000;
 
+/** The syncs, one after another, between the seal and the first lease of the new set. */
+const syncsWithoutLeases = 5;
+/** How long a change waits for slow voters. It cannot wait forever, because it may be the remedy for a slow disk. */
+const slowVotersMs = 30_000;
+
 export class VoterSetChange {
   readonly #deps: ChangeContext;
   #change: Change | undefined;
   #stragglers: Stragglers | undefined;
   #highestSeen = 0;
   #copies = 0;
+  /** When the operator requested the change, and when its current ballot began (boot time). */
+  #requestedMs = 0;
+  #ballotMs = 0;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: ChangeContext, now: Now) {
@@ -61,6 +69,7 @@ export class VoterSetChange {
       quarantineMs: grantMs(config.profile),
       previous: { number: config.number, voters: config.voters },
     };
+    this.#requestedMs = now.bootMs;
     this.#run(config, next, "choosing", now);
   }
 
@@ -87,6 +96,7 @@ export class VoterSetChange {
   #run(old: Pick<Configuration, "number" | "voters">, next: Configuration, phase: Change["phase"], now: Now): void {
     const { self, holder } = this.#deps;
     this.#copies += 1;
+    this.#ballotMs = now.bootMs;
     const { life } = holder.identity;
     const copy = `${self}/${life}/${this.#copies}`;
     this.#change = newChange(old, next, phase, ballotAbove(this.#highestSeen, self, life), copy);
@@ -130,11 +140,34 @@ export class VoterSetChange {
       return "handled";
     }
     if (change.phase === before) return "handled";
+    if (before === "choosing" && this.#awaitsSlowVoters(now)) {
+      this.#highestSeen = Math.max(this.#highestSeen, change.ballot.n);
+      this.#run(change.old, change.wanted, "choosing", now);
+      return "handled";
+    }
     if (change.phase !== "complete") {
       this.#send(now);
       return "handled";
     }
     return this.#complete(change, now);
+  }
+
+  /**
+   * The first round of a ballot takes one sync at a majority. If that was too slow for leases to outlast the change,
+   * the round is repeated until the voters are fast again.
+   */
+  #awaitsSlowVoters(now: Now): boolean {
+    const { membership, outbox } = this.#deps;
+    const { fenceMs, renewMs } = membership.config.profile;
+    const roundMs = Math.round(now.bootMs - this.#ballotMs);
+    if (roundMs * syncsWithoutLeases <= fenceMs - renewMs) return false;
+    const waits = now.bootMs - this.#requestedMs < slowVotersMs;
+    const next = waits
+      ? `the voter change waits for up to ${slowVotersMs / 1_000} s, because it could pause guests`
+      : "the voter change continues nevertheless, and may pause guests";
+    if (!waits || this.#ballotMs === this.#requestedMs)
+      outbox.log({ level: "warning", code: "VOTERS_SLOW", text: `the voters took ${roundMs} ms to answer; ${next}` });
+    return waits;
   }
 
   #complete(change: Change, now: Now): "completed" | "handled" {

@@ -49,6 +49,39 @@ test.each(pairs)(
   },
 );
 
+/** Lets only every fourth request of each ballot reach a voter, so that its first round takes 1.5 s. */
+function slowDownVoters(fleet: SmallFleet): void {
+  const requests = new Map<string, number>();
+  fleet.drop = (_from, to, message) => {
+    if (message.kind !== "propose-config" || message.phase !== "prepare") return false;
+    const key = `${to}/${message.ballot.n}`;
+    requests.set(key, (requests.get(key) ?? 0) + 1);
+    return (requests.get(key) ?? 0) < 4;
+  };
+}
+
+test("a change seals no voter while the voters answer too slowly for leases to outlast it", () => {
+  const fleet = running(lan);
+  slowDownVoters(fleet);
+  requestChange(fleet, wan);
+  fleet.advance(10_000);
+  expect(fleet.messages.filter(({ message }) => message.kind === "seal")).toEqual([]);
+  fleet.drop = () => false;
+  fleet.advanceUntil(() => profileOn(fleet, "h4") === "wan", 2_000);
+});
+
+test("a change that slow voters have delayed for 30 s continues with a warning", () => {
+  const fleet = running(lan);
+  slowDownVoters(fleet);
+  requestChange(fleet, wan);
+  fleet.advanceUntil(() => profileOn(fleet, "h4") === "wan", 35_000);
+  const warnings = fleet.machine("h1").logs.filter(({ code }) => code === "VOTERS_SLOW");
+  expect(warnings.map(({ text }) => text)).toEqual([
+    expect.stringContaining("waits for up to 30 s"),
+    expect.stringContaining("may pause guests"),
+  ]);
+});
+
 test("a host whose first renewal under a longer profile precedes the activation retries within its old lease", () => {
   const fleet = running(fast);
   fleet.drop = (_from, _to, { kind }) => kind === "activate";
