@@ -75,7 +75,7 @@ test("a change that slow voters have delayed for 30 s continues with a warning",
   slowDownVoters(fleet);
   requestChange(fleet, wan);
   fleet.advanceUntil(() => profileOn(fleet, "h4") === "wan", 35_000);
-  const warnings = fleet.machine("h1").logs.filter(({ code }) => code === "VOTERS_SLOW");
+  const warnings = fleet.machine("h1").notes.filter(({ code }) => code === "VOTERS_SLOW");
   expect(warnings.map(({ text }) => text)).toEqual([
     expect.stringContaining("waits for up to 30 s"),
     expect.stringContaining("may pause guests"),

@@ -324,6 +324,15 @@ describe("a local file at the path of a shared disk", () => {
     expect(host.records.get("db1")).toMatchObject({ xml: host.world.inactive, disks: [{ ids: [id] }] });
   });
 
+  it("is ignored after a live migration while the guest is still paused", () => {
+    const { world, recorder, records, advance } = restarted(fromH2);
+    recorder.onArrived("db1");
+    Object.assign(world, { disk: local, view: { ...world.view, needsRecord: true } });
+    recorder.beforePoll([{ guest: "db1", isPaused: true }]);
+    advance(1_000);
+    expect(records.get("db1")).toMatchObject({ host: "h1", disks: [{ ids: ["disk"] }] });
+  });
+
   it("is recorded when Berth starts the guest on it", () => {
     const { world, start, records } = restarted();
     world.disk = local;
@@ -470,7 +479,7 @@ describe("a change of replicas", () => {
   it("is recorded, announced and logged, and survives the next recording", () => {
     const host = running();
     amend(host, { only: "h1" });
-    expect(host.seen.steps).toEqual(["written", "published", "changed", "announced"]);
+    expect(host.seen.steps).toEqual(["marking", "written", "published", "changed", "announced"]);
     host.world.variables = "second";
     host.change();
     expect(host.seen.recorded.slice(-2)).toMatchObject(Array(2).fill({ hasSoleReplica: true, blocksResume: false }));

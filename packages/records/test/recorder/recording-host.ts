@@ -65,7 +65,8 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
         seen.recorded.push(event);
         world.view = { ...world.view, record: { version: event.version, isPending: false } };
       }
-      seen.steps.push(event.kind === "recorded" ? "announced" : seen.awaits === undefined ? "free" : "held");
+      if (event.kind === "marking-replica") seen.steps.push("marking");
+      else seen.steps.push(event.kind === "recorded" ? "announced" : seen.awaits === undefined ? "free" : "held");
     },
     log: (entry) => seen.logged.push(entry),
     isHosted: () => world.isHosted,
