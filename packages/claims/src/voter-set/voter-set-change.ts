@@ -34,9 +34,10 @@ export class VoterSetChange {
   #stragglers: Stragglers | undefined;
   #highestSeen = 0;
   #copies = 0;
-  /** When the operator requested the change, and when its current ballot began (boot time). */
-  #requestedMs = 0;
+  /** When the current ballot began (boot time). */
   #ballotMs = 0;
+  /** When the first slow round of the requested change ended (boot time). */
+  #slowSinceMs: number | undefined;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: ChangeContext, now: Now) {
@@ -69,7 +70,7 @@ export class VoterSetChange {
       quarantineMs: grantMs(config.profile),
       previous: { number: config.number, voters: config.voters },
     };
-    this.#requestedMs = now.bootMs;
+    this.#slowSinceMs = undefined;
     this.#run(config, next, "choosing", now);
   }
 
@@ -161,11 +162,13 @@ export class VoterSetChange {
     const { fenceMs, renewMs } = membership.config.profile;
     const roundMs = Math.round(now.bootMs - this.#ballotMs);
     if (roundMs * syncsWithoutLeases <= fenceMs - renewMs) return false;
-    const waits = now.bootMs - this.#requestedMs < slowVotersMs;
+    // One slow round may only have waited for a hold or a lost message.
+    this.#slowSinceMs ??= now.bootMs;
+    const waits = now.bootMs - this.#slowSinceMs < slowVotersMs;
     const next = waits
       ? `the voter change waits for up to ${slowVotersMs / 1_000} s, because it could pause guests`
       : "the voter change continues nevertheless, and may pause guests";
-    if (!waits || this.#ballotMs === this.#requestedMs)
+    if (!waits || this.#ballotMs === this.#slowSinceMs)
       outbox.log({ level: "warning", code: "VOTERS_SLOW", text: `the voters took ${roundMs} ms to answer; ${next}` });
     return waits;
   }

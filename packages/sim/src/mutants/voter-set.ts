@@ -82,7 +82,7 @@ const outageAfterChange: FleetSpec = {
 const changedByLaggard: FleetSpec = {
   ...directedFleet([
     { atMs: 0, kind: "partition", side: [0], forMs: 15_000 },
-    ...[1, 2].map((host) => ({ atMs: 15_500, kind: "delay", host, outMs: 1_300, inMs: 0, forMs: 8_000 }) as const),
+    ...[1, 2].map((host) => ({ atMs: 15_500, kind: "delay", host, outMs: 500, inMs: 0, forMs: 8_000 }) as const),
     { atMs: 16_000, kind: "replace-voter", out: 1, by: 4 },
     { atMs: 22_000, kind: "host-lost", host: 2 },
     { atMs: 22_000, kind: "host-lost", host: 3 },
