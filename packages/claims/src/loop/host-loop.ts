@@ -38,9 +38,9 @@ export interface LoopPorts {
 /** An agent that has executed no batch for this long is stuck. It gives up its lease, so that its guests fail over. */
 export const stuckMs = 60_000;
 
-/** Whose leases wait until a record of this kind is durable: those of all hosts, of the host it names, or of none. */
-const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none">> = {
-  identity: "all",
+/** Whose leases wait until a record of this kind is durable: all, this host's own, those of the host it names, or none. */
+const dependents: Readonly<Record<DurableRecord["kind"], "all" | "own" | "host" | "none">> = {
+  identity: "own",
   config: "all",
   "voter-disk": "all",
   "voter-active": "all",
@@ -62,7 +62,9 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none"
   "voter-quarantine-served": "none",
 } as const;
 
+/** Neither is a valid host name. */
 const everyone = "*";
+const itself = "";
 
 interface Batch {
   ready: Ready;
@@ -162,15 +164,17 @@ export class HostLoop {
     const blocked = this.#blockedUpTo;
     if (blocked.has(everyone) || batch.takenMs - oldestMs > stuckMs) return;
     const { send, feed, keeper: extenderCommands = [] } = batch.ready;
+    const ownPasses = !blocked.has(itself);
     const sendPasses = ({ to, message: { kind } }: Send) =>
-      kind === "renew" || (kind === "renew-reply" && !blocked.has(to));
-    const commandPasses = (command: ExtenderCommand) => command.kind !== "grant" || !blocked.has(command.grant.host);
+      (kind === "renew" && ownPasses) || (kind === "renew-reply" && !blocked.has(to));
+    const commandPasses = (command: ExtenderCommand) =>
+      command.kind === "grant" ? !blocked.has(command.grant.host) : command.kind === "revoke" || ownPasses;
     batch.ready = {
       ...batch.ready,
       send: send.filter((each) => !sendPasses(each)),
       keeper: extenderCommands.filter((each) => !commandPasses(each)),
     };
-    if (feed !== undefined && this.#fed !== undefined) {
+    if (feed !== undefined && this.#fed !== undefined && ownPasses) {
       const { deadline } = feed;
       this.#overtaken = { upTo: batch.number, deadline };
       if (deadline.bootMs !== this.#fed.deadline.bootMs) this.#feed({ ...this.#fed, deadline });
@@ -219,5 +223,6 @@ export class HostLoop {
 
 function blockedBy(record: DurableRecord): readonly string[] {
   if (dependents[record.kind] === "none") return [];
+  if (dependents[record.kind] === "own") return [itself];
   return [dependents[record.kind] === "host" && "host" in record ? record.host : everyone];
 }

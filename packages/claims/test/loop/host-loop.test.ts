@@ -87,7 +87,17 @@ test("a host whose disk is stuck stops renewing after a minute", () => {
   expect(done).toEqual(["renew"]);
 });
 
-test.each(["voter-host", "voter-active", "config", "identity"])(
+test("a new identity delays this host's renewals, but not its voter's replies", () => {
+  const { done, writes, answer: emitMessage } = busyVoter();
+  emitMessage("renew", "identity");
+  emitMessage("renew");
+  emitMessage("renew-reply");
+  expect(done).toEqual(["renew-reply"]);
+  for (const written of writes) written();
+  expect(done.filter((each) => each === "renew")).toHaveLength(2);
+});
+
+test.each(["voter-host", "voter-active", "config"])(
   "a renewal reply waits for a pending write of %s in its own or an earlier batch",
   (record) => {
     const { done, writes, answer: emitMessage } = busyVoter();
@@ -105,7 +115,7 @@ test.each([
   [{ kind: "voter-sealed" }, ["revoke all", "prepare-reply"]],
 ])("%o revokes the lease extender's grants before it is durable, including queued grants", (record, expected) => {
   const { done, writes, emit } = busyVoter();
-  emit({ persist: [{ kind: "identity" }], keeper: [grantTo("h2"), grantTo("h3")] });
+  emit({ persist: [{ kind: "voter-disk" }], keeper: [grantTo("h2"), grantTo("h3")] });
   emit({ persist: [record] });
   expect(done).toEqual(expected.slice(0, 1));
   for (const written of writes) written();
