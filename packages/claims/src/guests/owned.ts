@@ -22,7 +22,7 @@ import { endCondition } from "./state/conditions.ts";
 import { explainDrainWait } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
 import { type GuestState, isActive, isUnknown } from "./state.ts";
-import { claimedVersion } from "./state-record.ts";
+import { claimedVersion, unblockResume } from "./state-record.ts";
 
 const ineligiblePollMs = 500;
 /**
@@ -72,6 +72,8 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
     setPhase(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
     noteDiskRecovered(context, g, now);
+    // A migrated guest runs before its first record is confirmed. It has written since, so a later pause need not wait.
+    unblockResume(context, g);
     if (!promise.eligible) context.wakeGuest(g, now.bootMs + ineligiblePollMs);
     return;
   }

@@ -59,8 +59,12 @@ export function onMarkingReplica(
 /** Called once a majority has the claim with its current state version. */
 export function onVersionConfirmed(context: ControllerContext, g: GuestState): void {
   confirmVersion(g);
+  unblockResume(context, g);
+}
+
+export function unblockResume(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.blocksResume !== true) return;
-  const { blocksResume: _confirmed, ...rest } = claim;
+  const { blocksResume: _ended, ...rest } = claim;
   setClaim(context, g, { is: "owned", claim: rest });
 }
