@@ -38,6 +38,7 @@ export class VoterSetChange {
   #ballotMs = 0;
   /** When the first slow round of the requested change ended (boot time). */
   #slowSinceMs: number | undefined;
+  #mayOutbid = false;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: ChangeContext, now: Now) {
@@ -71,6 +72,7 @@ export class VoterSetChange {
       previous: { number: config.number, voters: config.voters },
     };
     this.#slowSinceMs = undefined;
+    this.#mayOutbid = true;
     this.#run(config, next, "choosing", now);
   }
 
@@ -131,6 +133,12 @@ export class VoterSetChange {
     if ("rejectedBy" in reply && reply.rejectedBy !== undefined)
       this.#highestSeen = Math.max(this.#highestSeen, reply.rejectedBy.n);
     onChangeReply(this.#deps, change, from, reply);
+    // The higher ballot may remain from a coordinator that has given up or crashed, so it is outbid once.
+    if (change.phase === "rejected" && before === "choosing" && this.#mayOutbid) {
+      this.#mayOutbid = false;
+      this.#run(change.old, change.wanted, "choosing", now);
+      return "handled";
+    }
     if (change.phase === "rejected") {
       this.#change = undefined;
       this.#deps.outbox.log({
