@@ -95,6 +95,8 @@ export class QuorumReach {
       const isNew = reach.agent !== machine.agent || machine.agent?.hasStarted === false;
       if (!machine.isResponsive || isNew) reach.downMs = nowMs;
       if (machine.agent?.stopped !== false || isNew) reach.stoppedMs = nowMs;
+      // A new agent cannot tell the rest of a longer profile's lease from a hold's, so it keeps only T_fence of either.
+      if (isNew) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs + profile.fenceMs - profile.renewMs);
       reach.agent = machine.agent;
       const identity = identityOf(machine);
       const inc = identity?.inc ?? 0;
