@@ -104,7 +104,8 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
 
 /** Without the ticket the guest must boot here, so a host that cannot start it needs the ticket and fences nobody. */
 function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): void {
-  const needsTicket = !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
+  const needsTicket =
+    g.promise?.eligible !== true || !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
   context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
 }
