@@ -32,10 +32,17 @@ function timeoutMsOf(g: GuestState): number {
 }
 
 export function canBeginAction(context: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) abandonAction(g);
+  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g) && abandonAction(g))
+    alarmStuck(context, g, `resume did not return within ${actionTimeoutMs / 1_000} s`);
   const retryAtMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
   if (now.bootMs < retryAtMs) context.wakeGuest(g, retryAtMs);
   return g.action === undefined && !g.awaitsObservation && now.bootMs >= retryAtMs && !isFrozen(context, g);
+}
+
+/** No other host may have the guest while its process exists. Only an operator or a host reset can resolve that. */
+export function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, symptom: string): void {
+  const text = `${guest} is not responding: ${symptom}; its process may be stuck in the kernel`;
+  outbox.log({ level: "alarm", code: "GUEST_STUCK", guest, text });
 }
 
 /** Begins an action that is not forced. The caller has checked {@link canBeginAction}. */

@@ -1,9 +1,8 @@
 import type { HostEvent } from "../events.ts";
 import { onMoveDone } from "../move/departure.ts";
-import type { Action } from "../ready.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation } from "../types.ts";
-import { onActionDone } from "./actions.ts";
+import { alarmStuck, onActionDone } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { onDiskFenced } from "./disk-fence.ts";
@@ -89,14 +88,9 @@ export function applyActionResult(
     return;
   }
   if (inFlight !== g.resumeInFlight) context.feedChanged();
-  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(context, g, action);
+  if (outcome === "failed" && g.failures === failuresBeforeAlarm)
+    alarmStuck(context, g, `${action.kind} failed ${failuresBeforeAlarm} times`);
   if (outcome === "done") return;
   const text = `${action.kind} failed${reason === undefined ? "" : `: ${reason}`}`;
   context.outbox.log({ level: "warning", code: "ACT_FAILED", guest: action.guest, text });
-}
-
-/** No other host may have the guest while its process exists. Only an operator or a host reset can resolve that. */
-function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, { kind }: Action): void {
-  const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
-  outbox.log({ level: "alarm", code: "GUEST_STUCK", guest, text });
 }

@@ -257,6 +257,19 @@ test("an unresponsive guest is resumed with backoff, and raises one GUEST_STUCK 
   expect(notes.filter(({ code }) => code === "GUEST_STUCK")).toHaveLength(1);
 });
 
+test("resumes that hang raise one GUEST_STUCK alarm, and never end the guest", () => {
+  const { fleet, owner } = settled({ hosts: ["h1"] });
+  const { actions, notes, hanging } = fleet.machine(owner);
+  const alarms = () => notes.filter(({ code }) => code === "GUEST_STUCK");
+  hanging.add("resume");
+  fleet.pauseByDeadMan(owner, "g");
+  fleet.advance(55_000);
+  expect(alarms()).toEqual([]);
+  fleet.advance(35 * 60_000);
+  expect(alarms()).toMatchObject([{ text: expect.stringContaining("resume did not return within 60 s") }]);
+  expect(actions).not.toContain("destroy g");
+});
+
 test("resumes that never began raise no alarm and clear the resume-in-flight flag", () => {
   const { fleet, owner } = settled();
   const { hanging, notes } = fleet.machine(owner);

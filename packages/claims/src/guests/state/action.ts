@@ -52,8 +52,15 @@ export function trackAction(g: Fields, action: Action, now: Now): void {
   g.resumeInFlight = true;
 }
 
-export function abandonAction(g: Fields): void {
+/**
+ * Returns true if the process counts as stuck from now on. Resumes that hang count no further, because they may only be
+ * waiting for the storage, and many failures end the guest.
+ */
+export function abandonAction(g: Fields): boolean {
+  const isStuck = g.action?.kind === "resume" && g.failures < failuresBeforeAlarm;
+  if (isStuck) g.failures = failuresBeforeAlarm;
   g.action = undefined;
+  return isStuck;
 }
 
 export function trackForced(g: Fields, kind: "suspend" | "destroy", againMs: number): void {
