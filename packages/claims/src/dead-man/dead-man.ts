@@ -221,10 +221,13 @@ export class DeadMan {
     this.#sever(guest);
   }
 
-  /** The freeze gets half of the time between K1 and K; the rest is reserved for a kill. */
+  /**
+   * The freeze gets half of the time between K1 and K; the rest is reserved for a kill. It gets at most half of K1,
+   * because on a host that wakes without its lease, the guest must stop within K1.
+   */
   #trackFrozen(frozen: FrozenGuest, now: Now): void {
     const { killMs, stopMs, pollMs } = this.#feed ?? bootTimes;
-    const confirmByMs = now.bootMs + (stopMs - killMs) / 2 - pollMs;
+    const confirmByMs = now.bootMs + Math.min(stopMs - killMs, killMs) / 2 - pollMs;
     const waitedMs = now.bootMs;
     this.#frozen.set(frozen.guest, { ...frozen, isConfirmed: false, confirmByMs, nextInspectionMs: 0, waitedMs });
   }
