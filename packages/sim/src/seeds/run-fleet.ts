@@ -23,14 +23,17 @@ const sliceMs = 10_000;
 const lockedOutMs = 120_000;
 /** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
+/** A script that stops and then starts every guest needs this many further ACCEPTs for each guest and voter. */
+const acceptsPerRegister = 2;
 
 /** Runs in slices to detect livelock: a loop of claims breaks no guarantee, but would keep the run from ending. */
 function runUntil(world: World, untilMs: number): void {
   const accepts = () => world.sentByKind.get("accept") ?? 0;
+  const limit = acceptsMax + acceptsPerRegister * world.spec.guests.length * world.spec.voters.length;
   while (world.queue.nowMs < untilMs && world.oracle.violations.length === 0) {
     const before = accepts();
     world.runUntil(Math.min(untilMs, world.queue.nowMs + sliceMs));
-    if (accepts() - before > acceptsMax) world.oracle.report("LIVELOCK", `${accepts() - before} ACCEPTs within 10 s`);
+    if (accepts() - before > limit) world.oracle.report("LIVELOCK", `${accepts() - before} ACCEPTs within 10 s`);
   }
 }
 
