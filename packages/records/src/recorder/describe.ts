@@ -1,6 +1,14 @@
 /** Builds the content of a state record from a guest's definitions and from what this host finds on its storage. */
 import type { GuestId } from "@berth/claims";
-import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import {
+  firmwareLocations,
+  onOverlays,
+  parseXml,
+  type WrittenDisk,
+  writeXml,
+  writtenDisks,
+  type XmlElement,
+} from "@berth/domain-xml";
 import { type DiskFingerprint, type FoundDisk, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
 import type { DiskPorts } from "../ports.ts";
@@ -9,6 +17,7 @@ import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
 
 export interface DescribePorts extends Pick<DiskPorts, "inspectDisks" | "readFirmware"> {
   readonly records: Pick<RecordStore, "get">;
@@ -25,6 +34,8 @@ export interface Definitions {
   readonly inactive: string;
   /** The definition whose disks are inspected. Undefined if the guest is off and its disks are already recorded. */
   readonly active: string | undefined;
+  /** Set if the guest has just stopped, so that it may have written to disks that its last record does not name. */
+  readonly hasJustRun?: boolean;
 }
 
 export type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
@@ -41,7 +52,7 @@ export interface Description {
 export function* describe(
   ports: DescribePorts,
   guest: GuestId,
-  { inactive, active }: Definitions,
+  { inactive, active, hasJustRun }: Definitions,
   isSameRun = false,
 ): Task<Description> {
   const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
@@ -58,8 +69,11 @@ export function* describe(
   const held = ports.records.get(guest);
   const { disks, isIncomplete } =
     live === undefined
-      ? { disks: held?.disks ?? [], isIncomplete: false }
-      : yield* inspect(ports, live, held?.applied ? held.disks : [], (isSameRun && held?.disks) || []);
+      ? {
+          disks: held && hasJustRun ? yield* withLateDisks(ports, defined, held) : (held?.disks ?? []),
+          isIncomplete: false,
+        }
+      : yield* inspect(ports, writtenDisks(live), held?.applied ? held.disks : [], (isSameRun && held?.disks) || []);
   const before = held?.firmware ?? [];
   const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
   const read = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
@@ -85,11 +99,10 @@ export function* describe(
  */
 function* inspect(
   ports: DescribePorts,
-  live: XmlElement,
+  written: readonly WrittenDisk[],
   before: readonly RecordedDisk[],
   open: readonly RecordedDisk[],
 ): Task<{ readonly disks: readonly RecordedDisk[]; readonly isIncomplete: boolean }> {
-  const written = writtenDisks(live);
   const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
   const disks = written.map((disk, index) => {
     const { status, ...found } = inspected[index] as FoundDisk;
@@ -103,6 +116,18 @@ function* inspect(
   });
   const lacksIds = (index: number) => inspected[index]?.status.is === "missing" && disks[index]?.ids.length === 0;
   return { disks, isIncomplete: inspected.some(({ status }, index) => status.is === "unknown" || lacksIds(index)) };
+}
+
+/**
+ * Adds the disks that a snapshot or block copy put into the definition after the guest's last record. The recorded disks
+ * are kept, because the change may also have been an edit for the next start.
+ */
+function* withLateDisks(ports: DescribePorts, defined: XmlElement, held: StateRecord): Task<readonly RecordedDisk[]> {
+  const known = new Set([...held.disks, ...disksOf(held.xml)].flatMap((disk) => [disk.source.place, ...disk.backing]));
+  const late = writtenDisks(defined).filter(({ source }) => !known.has(source.place));
+  if (late.length === 0) return held.disks;
+  const { disks } = yield* inspect(ports, late, [], []);
+  return [...held.disks, ...disks.filter(({ ids }) => ids.length > 0)];
 }
 
 function locationOf({ kind, path, isDirectory }: RecordedFirmware) {

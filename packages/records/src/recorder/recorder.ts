@@ -302,7 +302,8 @@ export class Recorder {
       const read = yield* attempt(ports.definition(guest, "inactive"));
       // The last firmware state is worth recording even if the hypervisor has stopped responding.
       const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);
-      return inactive === undefined ? undefined : { epoch, isLive, inactive, active: isSettled ? undefined : inactive };
+      if (inactive === undefined) return undefined;
+      return { epoch, isLive, inactive, active: isSettled ? undefined : inactive, ...(hasRun && { hasJustRun: true }) };
     }
     const [inactive, active] = yield* all([ports.definition(guest, "inactive"), ports.definition(guest, "active")]);
     // For a domain that has just stopped, libvirt returns the inactive definition, which has no `id`.

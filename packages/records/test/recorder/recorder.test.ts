@@ -177,6 +177,24 @@ describe("a stop", () => {
     },
   );
 
+  it.each([
+    ["present", ["/vm/db", "/vm/late"]],
+    ["missing", ["/vm/db"]],
+  ] as const)("after an unrecorded change to a disk that is %s records the disks %j", (is, places) => {
+    const { poll, world, records } = running();
+    Object.assign(world, { inactive: domainXml({ disk: "/vm/late" }), disk: { ...world.disk, status: { is } } });
+    poll("off");
+    expect(records.get("db1")?.disks.map(({ source }) => source.place)).toEqual(places);
+  });
+
+  it("does not record a disk that was defined earlier for the next start", () => {
+    const { poll, change, world, records } = running();
+    world.inactive = domainXml({ disk: "/vm/next" });
+    change();
+    poll("off");
+    expect(records.get("db1")?.disks).toMatchObject([{ source: { place: "/vm/db" } }]);
+  });
+
   it("keeps firmware state that libvirt has removed after a migration", () => {
     const { poll, world, variables, seen } = running();
     world.variables = undefined;
