@@ -167,6 +167,8 @@ export type HostEvent =
   | { readonly kind: "recording"; readonly guest: GuestId; readonly awaits?: string }
   /** A record that names only this host's replica as current is being written. The guest must not migrate meanwhile. */
   | { readonly kind: "marking-replica"; readonly guest: GuestId }
+  /** A record that names other disks than the last one is being written. The guest must not migrate meanwhile. */
+  | { readonly kind: "recording-disks"; readonly guest: GuestId }
   /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";

@@ -12,7 +12,7 @@ import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
 import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
-import { onMarkingReplica, onRecorded, onRecording } from "./guests/state-record.ts";
+import { onRecorded, onRecording, onWritingRecord } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
 import { fenceRefusal } from "./lease-extender/fence-refusal.ts";
@@ -118,7 +118,8 @@ export class HostMachine implements Host {
         onRecording(guests.context, event);
         return;
       case "marking-replica":
-        onMarkingReplica(guests.context, event);
+      case "recording-disks":
+        onWritingRecord(guests.context, event);
         return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);

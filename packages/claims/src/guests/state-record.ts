@@ -4,7 +4,14 @@ import { compareStateVersions, type StateVersion, stateVersionOf, withStateVersi
 import type { Now } from "../time.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { awaitRecord, confirmVersion, noteReplicas, ownedClaim, publishVersion } from "./state/claim.ts";
+import {
+  awaitRecord,
+  confirmVersion,
+  noteReplicas,
+  noteUnsentDisks,
+  ownedClaim,
+  publishVersion,
+} from "./state/claim.ts";
 import type { GuestState } from "./state.ts";
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
@@ -28,6 +35,7 @@ export function onRecorded(
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;
   noteReplicas(g, event.hasSoleReplica === true);
+  noteUnsentDisks(g, false);
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
   const runId = withStateVersion(claim.runId, event.version);
@@ -46,13 +54,14 @@ export function onRecording(context: ControllerContext, event: Extract<HostEvent
   if (event.awaits === undefined) context.touch(g);
 }
 
-export function onMarkingReplica(
+export function onWritingRecord(
   context: ControllerContext,
-  event: Extract<HostEvent, { kind: "marking-replica" }>,
+  event: Extract<HostEvent, { kind: "marking-replica" | "recording-disks" }>,
 ): void {
   const g = context.all.get(event.guest);
   if (g === undefined || ownedClaim(g)?.by !== "quorum") return;
-  noteReplicas(g, true);
+  if (event.kind === "marking-replica") noteReplicas(g, true);
+  else noteUnsentDisks(g, true);
   context.touch(g);
 }
 

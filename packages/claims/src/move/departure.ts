@@ -28,6 +28,7 @@ const movesMax = 2;
 /** Interval at which the cancellation of a migration that continues is repeated. */
 const againMs = 1_000;
 const soleReplica = "the other replica of its disk is out of date";
+const changedDisks = "its disks have changed";
 
 /**
  * Monitors a migration in progress; returns false if there is none. It is canceled before the lease ends, because a
@@ -39,14 +40,16 @@ export function watchMove(context: ControllerContext, g: GuestState, isWanted: b
   setPhase(g, "moving", `migrating to ${action.to}: ${action.why}`);
   const spareMs = spareLeaseMs(context, now);
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
-  if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && context.rules.goesOnMoving(spareMs)) {
+  // The destination has checked the earlier disks, and needs the record to recognize the new ones.
+  const obstacle = isReplicated ? (g.hasUnsentDisks ? changedDisks : undefined) : soleReplica;
+  if (isWanted && obstacle === undefined && ownedClaim(g)?.by === "quorum" && context.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) context.wakeGuest(g, now.bootMs + spareMs);
     return true;
   }
   if (departure.canceledMs === undefined || now.bootMs >= departure.canceledMs + againMs) {
     noteCancellation(departure, now);
-    const unwanted = isReplicated ? "the migration is no longer needed" : soleReplica;
-    const why = spareMs > 0 ? unwanted : "this host's lease is about to expire";
+    const why =
+      spareMs > 0 ? (obstacle ?? "the migration is no longer needed") : "this host's lease is about to expire";
     context.outbox.addAction({ kind: "cancel-move", guest: g.guest, why });
   }
   context.wakeGuest(g, (departure.canceledMs ?? now.bootMs) + againMs);
@@ -79,7 +82,7 @@ export function depart(context: ControllerContext, g: GuestState, to: HostId, wh
     noteFailure(context, g, to, soleReplica, now);
   const { failed } = departure;
   const isTurn = moving.size < movesMax && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
-  if (!isTurn || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
+  if (!isTurn || g.hasUnsentDisks || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
     if (context.here.draining && failed !== undefined) explainDrainWait(g, `its last migration failed: ${failed.why}`);
     setPhase(
       g,

@@ -67,6 +67,7 @@ export class RecordWriter {
     const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
     const isCurrent = isSame && isRecordCurrent(held, view.record?.version);
     const record = isCurrent ? held : { ...content, ...next, applied: true };
+    if (!isStart && !isSameValue(placesOf(held), placesOf(content))) ports.handle({ kind: "recording-disks", guest });
     if (!isCurrent) yield* this.#store(record);
     const hasState = content.disks.length + content.firmware.length > 0;
     const isOtherData =
@@ -132,4 +133,8 @@ export class RecordWriter {
     if (inactive === undefined) return undefined;
     return (yield* describe(this.#ports, guest, { inactive, active: undefined })).content;
   }
+}
+
+function placesOf(content: Content | undefined): readonly string[] {
+  return content?.disks.map(({ source }) => source.place) ?? [];
 }

@@ -215,6 +215,13 @@ describe("a running guest", () => {
     expect(records.get("db1")?.disks).toMatchObject([{ shared: true, ids: ["disk"] }]);
   });
 
+  it("is barred from migration while a record with other disks is being written", () => {
+    const { world, change, seen } = running();
+    world.inactive = world.active = domainXml({ disk: "/vm/moved" });
+    change();
+    expect(seen.steps).toEqual(["new disks", "written", "published", "changed", "announced"]);
+  });
+
   it("is still recorded after it has left policy", () => {
     const { world, poll, variables } = running();
     Object.assign(world, { isHosted: false, variables: "last" });

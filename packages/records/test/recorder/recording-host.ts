@@ -66,6 +66,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
         world.view = { ...world.view, record: { version: event.version, isPending: false } };
       }
       if (event.kind === "marking-replica") seen.steps.push("marking");
+      else if (event.kind === "recording-disks") seen.steps.push("new disks");
       else seen.steps.push(event.kind === "recorded" ? "announced" : seen.awaits === undefined ? "free" : "held");
     },
     log: (entry) => seen.logged.push(entry),

@@ -34,6 +34,8 @@ interface Fields {
   isVersionPending: boolean;
   /** According to the last state record under this claim, no other host has a current replica. */
   hasSoleReplica: boolean;
+  /** The guest's disks have changed, and the record that names them has not been sent yet. */
+  hasUnsentDisks: boolean;
   /** Why the guest waits for its state record before it is resumed or released. */
   recordAwaited: string | undefined;
   nextRefreshMs: number;
@@ -45,6 +47,7 @@ export const initialClaim: ClaimState = {
   claim: free,
   isVersionPending: false,
   hasSoleReplica: false,
+  hasUnsentDisks: false,
   recordAwaited: undefined,
   nextRefreshMs: 0,
 };
@@ -59,6 +62,7 @@ export function replaceClaim(g: Fields, claim: Claim): void {
   if (claim.is === "owned") return;
   g.isVersionPending = false;
   g.hasSoleReplica = false;
+  g.hasUnsentDisks = false;
   g.recordAwaited = undefined;
 }
 
@@ -70,6 +74,10 @@ export function restoreOwnedClaim(g: Fields, claim: OwnedClaim): void {
 
 export function noteReplicas(g: Fields, hasSoleReplica: boolean): void {
   g.hasSoleReplica = hasSoleReplica;
+}
+
+export function noteUnsentDisks(g: Fields, hasUnsentDisks: boolean): void {
+  g.hasUnsentDisks = hasUnsentDisks;
 }
 
 export function awaitRecord(g: Fields, why: string | undefined): void {
