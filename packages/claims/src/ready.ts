@@ -4,8 +4,8 @@
  * persist (write to disk) -> feed (replace the dead-man's file) -> send -> act
  *
  * No message of a batch is sent before all its records are durable, and no guest is started or resumed before the
- * dead-man knows of it. Batches are executed in the order in which they were taken; only lease traffic may overtake
- * unrelated writes (`loop/host-loop.ts`).
+ * dead-man knows of it. Batches are executed in the order in which they were taken; only lease traffic and suspends may
+ * overtake unrelated writes (`loop/host-loop.ts`).
  */
 
 import type { ExtenderCommand } from "./lease-extender/types.ts";

@@ -4,7 +4,7 @@
  *
  * Each event is handled with one reading of the clocks. Its output waits until its own records and all earlier ones are
  * durable; then the dead-man's file is replaced, messages are sent and actions begin. Lease traffic waits only for the
- * records that it depends on.
+ * records that it depends on, and a suspend only for the guest's earlier actions.
  */
 import type { HostEvent } from "../events.ts";
 import type { Host } from "../host.ts";
@@ -134,7 +134,10 @@ export class HostLoop {
     if (persist.length > 0) this.#revokeGrants(persist);
     for (const host of blocks) this.#blockedUpTo.set(host, batch.number);
     this.#batches.push(batch);
-    if (this.#batches.length > 1 || !batch.written) this.#letLeasesPass(batch);
+    if (this.#batches.length > 1 || !batch.written) {
+      this.#letLeasesPass(batch);
+      this.#letSuspendsPass(batch);
+    }
     if (!batch.written)
       this.#ports.persist(persist, () => {
         batch.written = true;
@@ -181,6 +184,16 @@ export class HostLoop {
     }
     this.#commandExtender(extenderCommands.filter(commandPasses), oldestMs);
     for (const each of send) if (sendPasses(each)) this.#ports.send(each);
+  }
+
+  /** A copy that must not run is suspended even while the disk hangs. No record has to precede that. */
+  #letSuspendsPass(batch: Batch): void {
+    const isOnlyAction = (suspend: Action) =>
+      this.#batches.every(({ ready }) => ready.act.every((each) => each === suspend || each.guest !== suspend.guest));
+    const passing = batch.ready.act.filter((each) => each.kind === "suspend" && isOnlyAction(each));
+    if (passing.length === 0) return;
+    batch.ready = { ...batch.ready, act: batch.ready.act.filter((each) => !passing.includes(each)) };
+    for (const each of passing) this.#ports.beginAction(each);
   }
 
   #executeWritten(): void {

@@ -29,7 +29,7 @@ function busyVoter() {
       stored: () => {},
       wakeAt: () => {},
       feed: ({ deadline, guests }) => done.push(`feed ${deadline.bootMs} [${guests}]`),
-      beginAction: () => {},
+      beginAction: ({ kind, guest }) => done.push(`${kind} ${guest}`),
       log: () => {},
       commandExtender: (command) =>
         done.push(
@@ -59,6 +59,15 @@ test("renewals and their replies overtake pending claim writes, exactly once, an
   expect(done).toEqual(["renew-reply", "renew"]);
   for (const written of writes) written();
   expect(done).toEqual(["renew-reply", "renew", "prepare-reply", "accept-reply"]);
+});
+
+test("a suspend overtakes pending writes, but not an earlier action on its guest", () => {
+  const { done, writes, emit } = busyVoter();
+  emit({ act: [{ kind: "resume", guest: "web1" }] });
+  emit({ act: ["web1", "web2"].map((guest) => ({ kind: "suspend", guest })) });
+  expect(done).toEqual(["suspend web2"]);
+  for (const written of writes) written();
+  expect(done).toEqual(["suspend web2", "prepare-reply", "resume web1", "suspend web1"]);
 });
 
 test("a new deadline overtakes pending writes with the old guest list, and no overtaken batch reverts it", () => {
