@@ -34,8 +34,8 @@ export interface Definitions {
   readonly inactive: string;
   /** The definition whose disks are inspected. Undefined if the guest is off and its disks are already recorded. */
   readonly active: string | undefined;
-  /** Set if the guest has just stopped, so that it may have written to disks that its last record does not name. */
-  readonly hasJustRun?: boolean;
+  /** Whether the guest may have run since its last record, and thus written to disks that the record does not name. */
+  readonly hasRunSince?: boolean;
 }
 
 export type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
@@ -52,7 +52,7 @@ export interface Description {
 export function* describe(
   ports: DescribePorts,
   guest: GuestId,
-  { inactive, active, hasJustRun }: Definitions,
+  { inactive, active, hasRunSince }: Definitions,
   isSameRun = false,
 ): Task<Description> {
   const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
@@ -70,7 +70,7 @@ export function* describe(
   const { disks, isIncomplete } =
     live === undefined
       ? {
-          disks: held && hasJustRun ? yield* withLateDisks(ports, defined, held) : (held?.disks ?? []),
+          disks: held && hasRunSince ? yield* withLateDisks(ports, defined, held) : (held?.disks ?? []),
           isIncomplete: false,
         }
       : yield* inspect(ports, writtenDisks(live), held?.applied ? held.disks : [], (isSameRun && held?.disks) || []);

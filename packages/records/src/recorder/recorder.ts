@@ -303,13 +303,15 @@ export class Recorder {
       // The last firmware state is worth recording even if the hypervisor has stopped responding.
       const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);
       if (inactive === undefined) return undefined;
-      return { epoch, isLive, inactive, active: isSettled ? undefined : inactive, ...(hasRun && { hasJustRun: true }) };
+      // A change that was queued while the guest ran is recorded before its stop.
+      const hasRunSince = hasRun || this.#awaited.get(guest)?.occasion === "end of run";
+      return { epoch, isLive, inactive, active: isSettled ? undefined : inactive, hasRunSince };
     }
     const [inactive, active] = yield* all([ports.definition(guest, "inactive"), ports.definition(guest, "active")]);
     // For a domain that has just stopped, libvirt returns the inactive definition, which has no `id`.
     const running = /^<domain\b[^>]*\sid=/.test(active ?? "") ? active : undefined;
     if (running === undefined && !isOwn && ports.hasMemory(guest)) return undefined;
-    return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
+    return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running, hasRunSince: true };
   }
 
   /** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */

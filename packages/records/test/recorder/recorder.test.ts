@@ -299,7 +299,7 @@ describe("a running guest", () => {
     const { poll, seen, world } = recordingHost();
     world.failing.add("write");
     poll();
-    expect(seen.steps.slice(0, 3)).toEqual(["published", "changed", "announced"]);
+    expect(seen.steps.slice(0, 4)).toEqual(["new disks", "published", "changed", "announced"]);
     expect(seen.logged).toMatchObject([{ text: "the state of db1 could not be recorded: write fails" }]);
   });
 
