@@ -120,6 +120,8 @@ export class StartCheck {
     const waiver = this.waiver(guest);
     if (waiver === undefined) {
       if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + overlayWatchMs);
+      // A peer may have a newer record, which the previous owner sent but never got into the register.
+      this.#ports.recordExchange.request([guest]);
       const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
       const remedy = `\`${command}\` on ${self} starts it with the data there`;
       throw new Refusal(`${obstacle}; ${remedy}`);

@@ -21,6 +21,12 @@ it("awaits a restore until the required record is here and applied", () => {
   expect([check.awaitsRestore("db1", onDisk()), check.awaitsRestore("db1", newer)]).toEqual([false, true]);
 });
 
+it("asks the peers for a newer record when it refuses a start", () => {
+  const { check, seen } = startingHost();
+  expect(() => check.enforce("db1", { obstacle: "gone" })).toThrow(Refusal);
+  expect(seen.requests).toEqual(["db1"]);
+});
+
 describe("a waiver", () => {
   it("lasts ten minutes, and only for its guest", () => {
     const { check, advance, seen } = startingHost();
