@@ -80,8 +80,10 @@ export class StopOracle {
         request.overtakenMs = Math.min(request.overtakenMs, nowMs);
   }
 
+  /** The remaining voter may have an unconfirmed stop, and may have missed the claim that overtook it. */
   quorumReset(): void {
     this.#resetMs = this.#fleet.queue.nowMs;
+    for (const request of [...this.#requests.values()].flat()) request.overtakenMs = notYet;
   }
 
   /**
