@@ -208,12 +208,12 @@ export class DataOracle {
     if (this.#last !== undefined && !this.#describesLast(newest)) return false;
     const image = this.#last?.image ?? this.data.at(node, newest.disks[0]?.source.place ?? "");
     if (image === undefined || !hasFingerprintOf(newest, image) || !this.#hasImage(node, image)) return false;
-    return peers.some((peer) => this.#firmwareGivenTo(peer) === firmwareIn(newest));
+    return newest.firmware.length === 0 || peers.some((peer) => this.#firmwareGivenTo(peer) === firmwareIn(newest));
   }
 
   /** A host keeps one firmware state per guest, that of the newest record that had one. */
   #firmwareGivenTo(machine: Machine): number | undefined {
-    const complete = this.#given.of(machine).filter((record) => firmwareIn(record) !== undefined);
+    const complete = this.#given.of(machine).filter(({ firmware }) => firmware[0]?.files !== undefined);
     const newest = complete.sort(compareStateVersions).at(-1);
     return newest && firmwareIn(newest);
   }
