@@ -2,7 +2,7 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { aliasOf, isLockedByManualCopy, isPausedManually, responsiveVoters } from "./liveness.ts";
+import { aliasOf, hasQuorum, isLockedByManualCopy, isPausedManually, responsiveVoters } from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**
@@ -14,7 +14,7 @@ import { incarnationOf } from "./stored-identity.ts";
  */
 export function lateFailovers(fleet: Fleet): string[] {
   const config = fleet.oracle.claims.latestConfig();
-  if (config === undefined) return [];
+  if (config === undefined || !hasQuorum(fleet)) return [];
   const voters = responsiveVoters(fleet);
   const onGoodSide = (machine: Machine): boolean => {
     const reachable = voters.filter((voter) => canTalk(fleet, machine, voter));
