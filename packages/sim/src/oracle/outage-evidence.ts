@@ -19,7 +19,10 @@ export interface HostHistory {
   /** The latest incarnation that was fenced by an operator, a clone, or a host that may run one of its guests. */
   contestedInc: number;
   readonly claimed: Set<string>;
-  /** When a guest on kernel storage was last seen frozen, or was killed during a hung call. Its requests may outlive its process. */
+  /**
+   * When a guest on kernel storage was last seen frozen, or was killed during a hung call or after a missed freeze. Its
+   * requests may outlive its process.
+   */
   kernelWritesMs: number;
   /** When Berth last requested the start of each guest. */
   readonly startedMs: Map<string, number>;

@@ -216,7 +216,8 @@ export class OutageOracle implements OutageEvidence {
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
-    if (order === "kill" && machine.storage.usesKernelClient(guest) && machine.hypervisor.hangsOn(guest))
+    const isInKernel = process.missedFreeze === true || machine.hypervisor.hangsOn(guest);
+    if (order === "kill" && isInKernel && machine.storage.usesKernelClient(guest))
       this.host(machine).kernelWritesMs = this.fleet.queue.nowMs;
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
     const decidedMs = this.host(machine).startDecidedMs.get(guest);
