@@ -5,7 +5,7 @@ import { hostContext } from "./host-context.ts";
 
 const record = (guest: string): DurableRecord => ({ kind: "adopting", guest, value: true });
 const message = (life: number) => ({ kind: "prepare", life }) as unknown as Message;
-const action = (guest: string): Action => ({ id: 1, guest, kind: "suspend", why: "test" });
+const action = (guest: string): Action => ({ id: 1, guest, kind: "destroy", why: "test" });
 const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
 
@@ -66,7 +66,7 @@ describe("the protocol loop", () => {
     expect(done).toEqual(["write 1"]);
     writes[0]?.resolve();
     await settled();
-    expect(done).toEqual(["write 1", "stored 1", "feed", "send h2", "suspend a"]);
+    expect(done).toEqual(["write 1", "stored 1", "feed", "send h2", "destroy a"]);
     await loop.freeze();
   });
 
