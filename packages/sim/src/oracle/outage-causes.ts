@@ -32,7 +32,7 @@ const completionMs = 5_000;
 /** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
   "no quorum": (disruption) => disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption),
-  // Renewals overtake a slow disk, but a suspend that was decided without a lease waits behind it.
+  // Renewals overtake a slow disk, but a suspend waits for it if an earlier action on its guest does.
   "no quorum when it was decided": ({ kind, machine, host, decidedMs, oracle }) => {
     const { lapsedMs } = oracle.reach.of(machine);
     return kind === "pause" && lapsedMs >= decidedMs && host.stalledMs >= lapsedMs && host.restart === undefined;
