@@ -70,6 +70,13 @@ export class Disk {
     return this.#inFlight.size === 0 ? nowMs : this.#busyUntilMs;
   }
 
+  /** Returns the value that a record will have once the pending batches are durable. */
+  eventual(key: string): unknown {
+    let value = this.records.get(key);
+    for (const { writes } of this.#inFlight) for (const write of writes) if (write.key === key) value = write.value;
+    return value;
+  }
+
   /** Writes a batch; `synced` is called when it is durable, and never if the host loses power first. */
   write(writes: readonly DiskWrite[], synced: () => void): void {
     const batch: Batch = { writes, synced, settled: false };

@@ -4,9 +4,8 @@
  */
 import type { Configuration, Profile, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
-import { fencedBy } from "./claims.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
-import { identityOf, knownHost, storedConfigNumber, voterOf } from "./stored-identity.ts";
+import { identityOf, knownHost, refusedIncarnation, storedConfigNumber, voterOf } from "./stored-identity.ts";
 
 /** Time for a round trip, including the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
@@ -205,11 +204,11 @@ export class QuorumReach {
     return areUp && network.isClear(a.node, b.node) && network.isClear(b.node, a.node);
   }
 
-  /** Whether the voter's disk has this machine's incarnation and has not fenced it. */
+  /** Whether the voter's disk has this machine's incarnation, and the voter has not fenced it. */
   #admits(voter: Machine, host: Machine): boolean {
     const known = knownHost(voter, host.identity);
     const { nonce, inc } = this.of(host);
-    return known !== undefined && known.nonce === nonce && fencedBy(known) < inc;
+    return known !== undefined && known.nonce === nonce && refusedIncarnation(voter, host.identity) < inc;
   }
 }
 

@@ -1,6 +1,7 @@
-import type { DurableRecord, HostId, VoterId } from "@berth/claims";
+import { type DurableRecord, type HostId, recordKey, type VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { memoized } from "../time/map-entry.ts";
+import { fencedBy } from "./claims.ts";
 
 /** A key that is built anew must be hashed anew, which costs more than the lookup. */
 const knownHostKey = memoized((host: HostId) => `voter-host/${host}`);
@@ -20,6 +21,16 @@ export function incarnationOf(machine: Machine): number {
 export function knownHost(voter: Machine, host: HostId): Stored<"voter-host"> | undefined {
   const record = voter.disk.records.get(knownHostKey(host)) as DurableRecord | undefined;
   return record?.kind === "voter-host" ? record.value : undefined;
+}
+
+/** A voter refuses an incarnation as soon as it begins to write its fence. */
+export function refusedIncarnation(voter: Machine, host: HostId): number {
+  const record = voter.disk.eventual(knownHostKey(host)) as DurableRecord | undefined;
+  return record?.kind === "voter-host" ? fencedBy(record.value) : 0;
+}
+
+export function isReleasing(machine: Machine, guest: string): boolean {
+  return machine.disk.eventual(recordKey({ kind: "released", guest, value: null })) !== undefined;
 }
 
 export function voterOf(machine: Machine): VoterId | undefined {
