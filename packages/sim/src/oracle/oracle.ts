@@ -15,7 +15,7 @@ import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
 import type { ReplicaOracle } from "./replicas.ts";
 import { StopOracle } from "./stops.ts";
-import { incarnationOf, knownHost, voterOf } from "./stored-identity.ts";
+import { incarnationOf, isReleasing, knownHost, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -214,7 +214,9 @@ export class Oracle {
     if (isPreexisting) return "before-the-fleet";
     // A host that wakes within its lease needs no excuse.
     if ((machine.waking || process.resumedAtWake) && !this.#rightful(machine, process.guest)) return "wake-up";
-    if (process.isManual && !this.#rightful(machine, process.guest)) return "hand";
+    // A release cannot be withdrawn, so a copy that an operator starts while it is in flight has no claim either.
+    const { isManual, guest } = process;
+    if (isManual && (!this.#rightful(machine, guest) || isReleasing(machine, guest))) return "hand";
     return this.#isGossipOn(machine, process.guest) ? "gossip" : undefined;
   }
 
