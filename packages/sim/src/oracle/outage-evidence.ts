@@ -51,6 +51,8 @@ export interface CopyHistory {
   isEnding: boolean;
   /** Whether, when the copy was frozen, its host had long been without storage that another host could reach. */
   hasLostStore?: boolean;
+  /** Whether the dead-man had frozen the copy permanently at the latest sample. */
+  isSurrendered?: boolean;
   /** Whether policy required a shutdown while the copy was frozen. The kill then waits for the storage. */
   isEndDeferred?: boolean;
 }

@@ -264,6 +264,10 @@ export class OutageOracle implements OutageEvidence {
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(ownedKey(guest))));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
     if (process.isFrozen === true && machine.storage.usesKernelClient(guest)) this.host(machine).kernelWritesMs = nowMs;
+    // A guest that was frozen when its lease expired is surrendered without another request to the hypervisor.
+    const isSurrendered = machine.surrenderedGuests.includes(guest);
+    if (isSurrendered && copy.isSurrendered !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
+    copy.isSurrendered = isSurrendered;
     if (process.isFrozen === true)
       copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
