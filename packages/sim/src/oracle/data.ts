@@ -18,6 +18,7 @@ import {
   stateVersionOf,
 } from "@berth/claims";
 import type { StateRecord, StoredRecord } from "@berth/records/state-record";
+import { definitionIn } from "../data/domain-text.ts";
 import { chainOf, type GuestData, type Image } from "../data/guest-data.ts";
 import { firmwareIn, hasFingerprintOf } from "../data/host-files.ts";
 import { storedRecord } from "../data/record-files.ts";
@@ -47,6 +48,8 @@ interface Write {
   readonly agent: object | undefined;
   /** The epoch of the claim under which it was made. */
   readonly epoch: number | undefined;
+  /** The number of quorum resets before it. */
+  readonly era: number;
   readonly image: Image;
   readonly firmware: number;
 }
@@ -242,7 +245,8 @@ export class DataOracle {
     this.#generation += 1;
     image.generation = this.#generation;
     const epoch = this.#deps.claims.owner(this.data.name)?.value.epoch;
-    this.#last = { machine, agent: machine.agent, epoch, image, firmware: this.data.firmwareOn(machine.node) };
+    const firmware = this.data.firmwareOn(machine.node);
+    this.#last = { machine, agent: machine.agent, epoch, era: this.#era, image, firmware };
     return this.#last;
   }
 
@@ -259,10 +263,20 @@ export class DataOracle {
   /** Closes the window if all records from this version on describe the last write, since a start may use any. */
   #confirm(version: ReturnType<typeof stateVersionOf>): void {
     if (version === undefined || !this.isInWindow) return;
-    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
+    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#knowsLast(record))) return;
     for (const atMs of this.#changedMs)
       if (atMs !== undefined) this.#figures.windowsMs.push(this.#deps.queue.nowMs - atMs);
     this.#changedMs = [];
+  }
+
+  /**
+   * After `reset-quorum`, a host that never learned of the last run may repeat an old fingerprint that happens to match,
+   * beside a definition that names the disk of its own last run.
+   */
+  #knowsLast(record: StateRecord): boolean {
+    const last = this.#last;
+    const isUninformed = last?.era !== this.#era && record.host !== last?.machine.identity;
+    return this.#describesLast(record) && (!isUninformed || definitionIn(record.xml).path === last?.image.path);
   }
 
   #describesLast(record: StateRecord): boolean {
