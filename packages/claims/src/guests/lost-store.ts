@@ -7,7 +7,7 @@ import { withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
 import { isHeld } from "../hold/held-guests.ts";
 import { planLeaving } from "../placement/plan.ts";
-import type { LateWrites, StoreUser } from "../store-report.ts";
+import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
@@ -25,10 +25,11 @@ const decisionValidMs = 3_000;
 
 export function onStores(context: ControllerContext, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
   const { stores } = context.here;
-  const spans = event.stores.map((report): [string, Span] => {
-    const toMs = now.bootMs - report.ageMs;
-    return [report.store, { ...report, fromMs: toMs - report.forMs, toMs }];
-  });
+  const earlier = stores.byHost.get(event.host);
+  const { rho } = context.membership.config.profile;
+  const spans = event.stores.map(
+    (report) => [report.store, spanOf(report, earlier?.get(report.store), rho, now)] as const,
+  );
   if (spans.length === 0) stores.byHost.delete(event.host);
   else stores.byHost.set(event.host, new Map(spans));
   const before = stores.users;
@@ -38,6 +39,18 @@ export function onStores(context: ControllerContext, event: Extract<HostEvent, {
     const g = context.all.get(guest);
     if (g !== undefined && !context.here.surrendered.has(guest)) setLoss(context, g, losses.get(guest));
   }
+}
+
+/**
+ * A report that was delayed in transit would date its span too late, perhaps into an outage that all hosts share. So a
+ * span keeps the earliest start that any of its reports gave, apart from the drift between the two clocks.
+ */
+function spanOf(report: StoreReport, earlier: Span | undefined, rho: number, now: Now): Span {
+  const { is, forMs, ageMs } = report;
+  const reportedMs = now.bootMs - ageMs - forMs;
+  const continues = earlier?.is === is && forMs >= earlier.forMs && reportedMs < earlier.toMs;
+  const fromMs = continues ? Math.min(reportedMs, earlier.fromMs + 2 * rho * (forMs - earlier.forMs)) : reportedMs;
+  return { ...report, fromMs, toMs: fromMs + forMs };
 }
 
 export function lossText({ problem, outlook }: StoreLoss): string {
