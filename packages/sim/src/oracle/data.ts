@@ -18,7 +18,6 @@ import {
   stateVersionOf,
 } from "@berth/claims";
 import type { StateRecord, StoredRecord } from "@berth/records/state-record";
-import { definitionIn } from "../data/domain-text.ts";
 import { chainOf, type GuestData, type Image } from "../data/guest-data.ts";
 import { firmwareIn, hasFingerprintOf } from "../data/host-files.ts";
 import { storedRecord } from "../data/record-files.ts";
@@ -262,21 +261,21 @@ export class DataOracle {
 
   /** Closes the window if all records from this version on describe the last write, since a start may use any. */
   #confirm(version: ReturnType<typeof stateVersionOf>): void {
-    if (version === undefined || !this.isInWindow) return;
-    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#knowsLast(record))) return;
+    if (version === undefined || !this.isInWindow || this.#isUninformed(version)) return;
+    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
     for (const atMs of this.#changedMs)
       if (atMs !== undefined) this.#figures.windowsMs.push(this.#deps.queue.nowMs - atMs);
     this.#changedMs = [];
   }
 
   /**
-   * After `reset-quorum`, a host that never learned of the last run may repeat an old fingerprint that happens to match,
-   * beside a definition that names the disk of its own last run.
+   * After `reset-quorum`, the register may name a host that never learned of the last run. That host trusts its own
+   * definition, which may name a disk that it moved to without a record.
    */
-  #knowsLast(record: StateRecord): boolean {
-    const last = this.#last;
-    const isUninformed = last?.era !== this.#era && record.host !== last?.machine.identity;
-    return this.#describesLast(record) && (!isUninformed || definitionIn(record.xml).path === last?.image.path);
+  #isUninformed({ host }: StateVersion): boolean {
+    const [last, author] = [this.#last, this.#deps.machines.find(({ identity }) => identity === host)];
+    if (last === undefined || author === undefined || last.era === this.#era || author === last.machine) return false;
+    return this.data.on(author.node).definitions.get(this.data.name)?.path !== last.image.path;
   }
 
   #describesLast(record: StateRecord): boolean {
