@@ -4,8 +4,12 @@ import type { RecordNotice } from "@berth/records/record-exchange";
 /** Messages between simulated agents outside the ownership protocol that rely on a connection. */
 export type Notice = RecordNotice | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] };
 
-/** Repeated with every probe, so it travels like a message of the protocol. */
+/**
+ * Repeated with every probe, so it travels like a message of the protocol. The agent sends it over a connection, so one
+ * that has been overtaken is dropped.
+ */
 export interface StoresNotice {
   readonly kind: "stores";
   readonly stores: readonly StoreReport[];
+  readonly sentMs: number;
 }

@@ -28,7 +28,8 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     if (hasResult) history.add(responds ? { is: "responds" } : { is: "hangs", why: "no response" }, bootMs);
     probe = { beganMs: isDue ? bootMs : probe.beganMs, isPending: !responds && (isDue || probe.isPending) };
     const report = history.report(store, bootMs);
-    if (report !== undefined && hasResult) reportStores(machine.node, { kind: "stores", stores: [report] });
+    if (report !== undefined && hasResult)
+      reportStores(machine.node, { kind: "stores", stores: [report], sentMs: queue.nowMs });
     if (report !== undefined && (hasResult || report.is === "hangs")) {
       const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
         guest,

@@ -76,6 +76,8 @@ export class World implements Fleet {
   /** Set only in fleets whose guests have data. */
   readonly #links: PeerLinks<Notice> | undefined;
   #disks = new Map<string, GuestDisk>();
+  /** By link: when the newest storage report that has arrived was sent. */
+  readonly #storesSentMs = new Map<number, number>();
   #byName = new Map<string, Machine>();
   readonly #announcing: Prng;
   #isBootstrapping = false;
@@ -230,7 +232,11 @@ export class World implements Fleet {
     if (to.agent === undefined) return;
     this.#hashArrival(from, to, envelope.message.kind);
     if (envelope.message.kind === "stores") {
-      to.agent.handle({ ...envelope.message, host: from.identity });
+      const { stores, sentMs } = envelope.message;
+      const link = from.node * this.machines.length + to.node;
+      if (sentMs < (this.#storesSentMs.get(link) ?? 0)) return;
+      this.#storesSentMs.set(link, sentMs);
+      to.agent.handle({ kind: "stores", host: from.identity, stores });
       return;
     }
     if (isExtension(envelope.message)) {
