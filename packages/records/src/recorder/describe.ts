@@ -48,6 +48,12 @@ export interface Description {
   readonly isIncomplete: boolean;
 }
 
+interface Inspection {
+  readonly disks: readonly RecordedDisk[];
+  readonly inspected: readonly FoundDisk[];
+  readonly isIncomplete: boolean;
+}
+
 /** @param isSameRun whether the guest has been running since its last record, perhaps across a live migration */
 export function* describe(
   ports: DescribePorts,
@@ -102,7 +108,7 @@ function* inspect(
   written: readonly WrittenDisk[],
   before: readonly RecordedDisk[],
   open: readonly RecordedDisk[],
-): Task<{ readonly disks: readonly RecordedDisk[]; readonly isIncomplete: boolean }> {
+): Task<Inspection> {
   const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
   const disks = written.map((disk, index) => {
     const { status, ...found } = inspected[index] as FoundDisk;
@@ -115,19 +121,24 @@ function* inspect(
     return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
   });
   const lacksIds = (index: number) => inspected[index]?.status.is === "missing" && disks[index]?.ids.length === 0;
-  return { disks, isIncomplete: inspected.some(({ status }, index) => status.is === "unknown" || lacksIds(index)) };
+  const isIncomplete = inspected.some(({ status }, index) => status.is === "unknown" || lacksIds(index));
+  return { disks, inspected, isIncomplete };
 }
 
 /**
  * Adds the disks that a snapshot or block copy put into the definition after the guest's last record. The recorded disks
- * are kept, because the change may also have been an edit for the next start.
+ * are kept, because the change may also have been an edit for the next start, whose disk need not exist yet. A disk
+ * that cannot be inspected is added without a fingerprint, so that no other host starts from a local file of that name.
  */
 function* withLateDisks(ports: DescribePorts, defined: XmlElement, held: StateRecord): Task<readonly RecordedDisk[]> {
   const known = new Set([...held.disks, ...disksOf(held.xml)].flatMap((disk) => [disk.source.place, ...disk.backing]));
   const late = writtenDisks(defined).filter(({ source }) => !known.has(source.place));
   if (late.length === 0) return held.disks;
-  const { disks } = yield* inspect(ports, late, [], []);
-  return [...held.disks, ...disks.filter(({ ids }) => ids.length > 0)];
+  const { disks, inspected } = yield* inspect(ports, late, [], []);
+  return [
+    ...held.disks,
+    ...disks.filter(({ ids }, index) => ids.length > 0 || inspected[index]?.status.is === "unknown"),
+  ];
 }
 
 function locationOf({ kind, path, isDirectory }: RecordedFirmware) {

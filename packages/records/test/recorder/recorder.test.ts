@@ -179,6 +179,7 @@ describe("a stop", () => {
 
   it.each([
     ["present", ["/vm/db", "/vm/late"]],
+    ["unknown", ["/vm/db", "/vm/late"]],
     ["missing", ["/vm/db"]],
   ] as const)("after an unrecorded change to a disk that is %s records the disks %j", (is, places) => {
     const { poll, world, records } = running();
