@@ -10,7 +10,7 @@ import { shrink } from "./shrink.ts";
 export interface SeedFailure {
   readonly seed: number;
   readonly violation: Violation;
-  /** The smallest plan that still fails with the same code. */
+  /** The smallest plan that still fails in the same way. */
   readonly shortest: FleetSpec;
 }
 
@@ -25,10 +25,15 @@ export function runSeed(
 }
 
 export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFailure {
-  const { code } = failure.violation;
+  const kind = kindOf(failure.violation);
   const { log: _, ...quiet } = world;
-  const shortest = shrink(failure.shortest, (candidate) => runFleet(candidate, quiet).violation?.code === code);
+  const shortest = shrink(failure.shortest, (candidate) => kindOf(runFleet(candidate, quiet).violation) === kind);
   return { ...failure, shortest };
+}
+
+/** Unrelated faults can share a code, so the first words of the text count too, without the numbers in names. */
+function kindOf(violation: Violation | undefined): string | undefined {
+  return violation && `${violation.code} ${violation.text.replace(/\d+/g, "").split(" ", 3).join(" ")}`;
 }
 
 export function describeFailure(failure: SeedFailure, command: string, world: WorldOptions = {}): string {
