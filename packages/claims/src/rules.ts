@@ -197,6 +197,8 @@ export const productionRules = Object.freeze({
   awaitsFirstRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
   /** A guest is released or restarted only after the state in which it stopped has been recorded, however long that takes. */
   awaitsLastRecord: (isUnrecorded: boolean): boolean => isUnrecorded,
+  /** A guest migrates only after the record of its changed disks has been written and sent. */
+  awaitsDiskRecord: (isUnsent: boolean): boolean => isUnsent,
   /** A guest started on other data than its record describes stays paused until a majority has the new version. */
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */

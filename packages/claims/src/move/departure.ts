@@ -29,6 +29,7 @@ const movesMax = 2;
 const againMs = 1_000;
 const soleReplica = "the other replica of its disk is out of date";
 const changedDisks = "its disks have changed";
+const unrecordedDisks = "the record of its changed disks is still being written";
 
 /**
  * Monitors a migration in progress; returns false if there is none. It is canceled before the lease ends, because a
@@ -41,7 +42,7 @@ export function watchMove(context: ControllerContext, g: GuestState, isWanted: b
   const spareMs = spareLeaseMs(context, now);
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
   // The destination has checked the earlier disks, and needs the record to recognize the new ones.
-  const obstacle = isReplicated ? (g.hasUnsentDisks ? changedDisks : undefined) : soleReplica;
+  const obstacle = isReplicated ? (awaitsDiskRecord(context, g) ? changedDisks : undefined) : soleReplica;
   if (isWanted && obstacle === undefined && ownedClaim(g)?.by === "quorum" && context.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) context.wakeGuest(g, now.bootMs + spareMs);
     return true;
@@ -54,6 +55,10 @@ export function watchMove(context: ControllerContext, g: GuestState, isWanted: b
   }
   context.wakeGuest(g, (departure.canceledMs ?? now.bootMs) + againMs);
   return true;
+}
+
+function awaitsDiskRecord({ rules }: ControllerContext, g: GuestState): boolean {
+  return rules.awaitsDiskRecord(g.hasUnsentDisks);
 }
 
 function spareLeaseMs({ holder, membership }: ControllerContext, now: Now): number {
@@ -82,13 +87,12 @@ export function depart(context: ControllerContext, g: GuestState, to: HostId, wh
     noteFailure(context, g, to, soleReplica, now);
   const { failed } = departure;
   const isTurn = moving.size < movesMax && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
-  if (!isTurn || g.hasUnsentDisks || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
+  const isUnrecorded = awaitsDiskRecord(context, g);
+  if (!isTurn || isUnrecorded || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
     if (context.here.draining && failed !== undefined) explainDrainWait(g, `its last migration failed: ${failed.why}`);
-    setPhase(
-      g,
-      "moving",
-      `waiting to migrate to ${to}: ${why}${failed === undefined ? "" : `; the last attempt failed: ${failed.why}`}`,
-    );
+    else if (context.here.draining && isUnrecorded) explainDrainWait(g, unrecordedDisks);
+    const failure = failed === undefined ? "" : `; the last attempt failed: ${failed.why}`;
+    setPhase(g, "moving", `waiting to migrate to ${to}: ${why}${failure}${isUnrecorded ? `; ${unrecordedDisks}` : ""}`);
     context.wakeGuest(g, now.bootMs + againMs);
     return true;
   }

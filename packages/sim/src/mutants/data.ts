@@ -2,7 +2,7 @@ import { productionRules } from "@berth/claims/testing";
 import type { DataSpec } from "../data/guest-data.ts";
 import { type Fault, forEverMs } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import { anyHost, directedFleet } from "./directed-fleet.ts";
+import { anyHost, directedFleet, withVariedTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
 const { placement } = productionRules;
@@ -11,6 +11,10 @@ function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs
   const fleet = directedFleet(faults);
   const firmware = faults.some(({ kind }) => kind === "firmware-write");
   return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware } })), tailMs };
+}
+
+function movable(fleet: FleetSpec): FleetSpec {
+  return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, promise: { movable: true } })) };
 }
 
 /** The disk is moved and a majority has the new version, but only h1 keeps the record, and is lost after a release. */
@@ -118,6 +122,30 @@ export const dataMutants: readonly Mutant[] = [
       ],
     },
     { awaitsLastRecord: () => false },
+  ),
+  withRules(
+    {
+      name: "migrates-before-record",
+      weakens: "a guest migrates while the record of its moved disk is still being written",
+      seeds: 0,
+      // The disk moves after h2 has checked it, and h2 gets a copy of the new one before the migration ends.
+      directed: withVariedTimings(
+        movable(
+          withData(
+            "shared",
+            [
+              anyHost,
+              { atMs: 19_000, kind: "slow-records", hosts: [0], slowMs: 15_000, forMs: 10_000 },
+              { atMs: 20_000, kind: "move", guest: 0, to: 1 },
+              { atMs: 20_170, kind: "disk-move", guest: 0, to: "shared" },
+              { atMs: 21_000, kind: "stale-copy", guest: 0, host: 1, forMs: forEverMs },
+            ],
+            60_000,
+          ),
+        ),
+      ),
+    },
+    { awaitsDiskRecord: () => false },
   ),
   withRules(
     {
