@@ -43,6 +43,8 @@ interface Dependencies {
 
 interface Write {
   readonly machine: Machine;
+  /** Undefined for a change to a guest that is off. */
+  readonly process: GuestProcess | undefined;
   /** The agent run on that machine that saw the write. */
   readonly agent: object | undefined;
   /** The epoch of the claim under which it was made. */
@@ -152,7 +154,7 @@ export class DataOracle {
   }
 
   wrote(machine: Machine, process: GuestProcess): void {
-    this.#write(machine, this.data.imageOf(machine.node, process));
+    this.#write(machine, this.data.imageOf(machine.node, process), process);
   }
 
   /** No claim carries a record of this change, so its window closes if the host's agent stays up for a while. */
@@ -187,9 +189,12 @@ export class DataOracle {
     this.#confirm(released.value?.version);
     const last = this.#last;
     const isByWriter = owner === last?.machine && owner?.agent !== undefined && owner.agent === last?.agent;
-    const hasMigrated = this.#deps.machines.some(
-      ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
-    );
+    // The destination may have given up its copy before the release is chosen.
+    const hasMigrated =
+      last?.process?.isMoving === true ||
+      this.#deps.machines.some(
+        ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
+      );
     const isSameClaim = [released.value?.epoch, last?.epoch].every((epoch) => epoch === before?.value.epoch);
     if (isByWriter && isSameClaim && !hasMigrated) this.#released = last;
   }
@@ -240,12 +245,12 @@ export class DataOracle {
     return this.data.at(node, image.path) === image && this.data.hasBackingOf(node, image);
   }
 
-  #write(machine: Machine, image: Image): Write {
+  #write(machine: Machine, image: Image, process?: GuestProcess): Write {
     this.#generation += 1;
     image.generation = this.#generation;
     const epoch = this.#deps.claims.owner(this.data.name)?.value.epoch;
     const firmware = this.data.firmwareOn(machine.node);
-    this.#last = { machine, agent: machine.agent, epoch, era: this.#era, image, firmware };
+    this.#last = { machine, process, agent: machine.agent, epoch, era: this.#era, image, firmware };
     return this.#last;
   }
 
