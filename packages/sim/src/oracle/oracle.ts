@@ -185,7 +185,8 @@ export class Oracle {
     if (exemption === "gossip" || exemption === "before-the-fleet") this.#unclaimed.set(process, exemption);
     else if (exemption !== "wake-up") this.#unclaimed.delete(process);
     this.#mayWrite(copy);
-    if (this.#owns(machine, process.guest)) this.cordons.ran(process.guest, machine);
+    // A copy that wakes with its host continues an earlier run, which a gossip copy elsewhere may have succeeded.
+    if (this.#owns(machine, process.guest) && !machine.waking) this.cordons.ran(process.guest, machine);
     else if (exemption === "gossip") this.cordons.ranInGossipMode(process.guest, machine);
     if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
