@@ -154,6 +154,7 @@ const table = {
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  virtinst: { packages: { virtinst: "/usr/bin/virt-install" } },
   moto: {
     obstacle: () => namespaceProblem() ?? motoProblem(),
     packages: { iproute2: "/usr/sbin/ip", tini: "/usr/bin/tini" },

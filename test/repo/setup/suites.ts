@@ -91,8 +91,8 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
-    files: ["test/manual/{maintenance,operations}.system.test.ts"],
-    needs: ["libvirt", "systemd-host"],
+    files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "virtinst"],
   },
   monitoring: {
     description: "the status page in Chromium, alerts and dashboard in promtool",
