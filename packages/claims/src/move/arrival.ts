@@ -16,7 +16,7 @@ import {
 } from "../guests/state/arrival.ts";
 import { allowProposal } from "../guests/state/candidacy.ts";
 import { setPhase } from "../guests/state/phase.ts";
-import { type GuestState, guestKey, isActive, ownerOf } from "../guests/state.ts";
+import { effectivePromise, type GuestState, guestKey, isActive, ownerOf } from "../guests/state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
@@ -104,8 +104,8 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
 
 /** Without the ticket the guest must boot here, so a host that cannot start it needs the ticket and fences nobody. */
 function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): void {
-  const needsTicket =
-    g.promise?.eligible !== true || !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
+  const mayBoot = g.promise?.eligible === true && g.promise.mode === "quorum";
+  const needsTicket = !mayBoot || !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
   context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
 }
@@ -115,7 +115,8 @@ function isConfirmed({ known }: GuestState, { ticket }: Arrival): boolean {
 }
 
 function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {
-  if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
+  // A guest that leaves policy or changes its mode keeps running, and this copy may already be its only one.
+  if ((effectivePromise(g)?.wanted ?? "down") === "down") return "its promise has changed";
   // After a `reset-quorum` the register may no longer show whether another host ran the guest since the confirmation.
   if (context.here.clearing || arrival.inc !== context.holder.identity.inc) return "this host was fenced";
   const taken = context.claimant.conflictOf(g.guest);
