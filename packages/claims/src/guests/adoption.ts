@@ -45,7 +45,7 @@ export function adopt(
 ): boolean {
   const winner = survivor(g.guest, promise.keep, copiesOf(context, g, promise, now));
   const rival = winner?.host === context.self ? undefined : winner;
-  const isUnconfirmed = rival !== undefined && !isAlive(context, g, rival, now);
+  const isUnconfirmed = rival !== undefined && !isAlive(context, g, rival, ours, now);
   if (!isUnconfirmed) endCondition(g, "outrankedSinceMs");
   if (rival !== undefined && !isUnconfirmed) {
     setClaim(context, g, free);
@@ -62,12 +62,13 @@ export function adopt(
     return true;
   }
   cancelStopping(g);
-  if (isUnconfirmed) {
+  if (isUnconfirmed && !rival.holdsClaim) {
     setPhase(g, "adopting", `found running; ${rival.host} has also reported a copy, but has been silent since`);
     context.wakeGuest(g, now.bootMs + rivalPollMs);
     return true;
   }
-  const atMs = Math.max(untilMs, g.nextTryMs);
+  // The voters know whether a rival's claim still holds, so they are asked at once.
+  const atMs = Math.max(isUnconfirmed ? 0 : untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
     if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {
       if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
@@ -79,8 +80,17 @@ export function adopt(
   return true;
 }
 
-/** An unclaimed copy counts only if its host has been seen since the conflict was, because the host may have failed. */
-function isAlive({ gossip, rules }: ControllerContext, g: GuestState, { host, holdsClaim }: Copy, now: Now): boolean {
+/**
+ * A rival counts only if its host has been seen since the conflict was, because the host may have failed. Only a copy
+ * that no lease protects yields to an advertised claim without that proof.
+ */
+function isAlive(
+  { gossip, rules }: ControllerContext,
+  g: GuestState,
+  { host, holdsClaim }: Copy,
+  isProtected: boolean,
+  now: Now,
+): boolean {
   const sinceMs = noteCondition(g, "outrankedSinceMs", now);
-  return holdsClaim || rules.yieldsToReport((gossip.lastSeenMs(host) ?? 0) > sinceMs);
+  return (holdsClaim && !isProtected) || rules.yieldsToReport((gossip.lastSeenMs(host) ?? 0) > sinceMs);
 }
