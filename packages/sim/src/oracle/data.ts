@@ -206,7 +206,7 @@ export class DataOracle {
   canStartOn(machine: Machine, peers: readonly Machine[]): boolean {
     const { node } = machine;
     if (this.data.on(node).lacks > 0) return false;
-    if (this.#records.length === 0) return !this.isInWindow;
+    if (this.#records.length === 0) return !this.isInWindow && this.#required === undefined;
     const given = peers.flatMap((peer) => this.#given.of(peer));
     const newest = this.#records.findLast((record) => given.some((each) => compareStateVersions(each, record) === 0));
     // A register that survived `reset-quorum` may name a record that did not.
