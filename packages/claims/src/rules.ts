@@ -309,6 +309,8 @@ export const productionRules = Object.freeze({
    */
   dropsUnknownStop: (found: StopOrder, known: StopOrder | undefined): boolean =>
     (found.remainingMs ?? 0) > 0 && found.serial > (known?.serial ?? -1),
+  /** An owner that has been without a lease reads the register before it starts the guest again. */
+  rereadsRegister: (mayHaveMissedStop: boolean): boolean => mayHaveMissedStop,
   /** A new order outranks the one that it replaces in the register, whatever the clocks say. */
   nextStopSerial: (wanted: number, current: number): number => Math.max(wanted, current + 1),
   /** A stop overrides policy. */

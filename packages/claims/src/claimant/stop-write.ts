@@ -15,7 +15,9 @@ export function stopToWrite(
 ): StopOrder | undefined {
   const found = rules.inheritedStop(best?.stop);
   const known = stops.latest(guest, undefined, now);
-  const isDropped = intent.kind === "refresh" && found !== undefined && rules.dropsUnknownStop(found, known);
+  // Before a start there is no run that an outdated stop could end, so the refresh keeps it, as a claim does.
+  const mayDrop = intent.kind === "refresh" && intent.precedesStart !== true;
+  const isDropped = mayDrop && found !== undefined && rules.dropsUnknownStop(found, known);
   const current = isDropped ? known : stops.latest(guest, found, now);
   const above = (serial: number) => rules.nextStopSerial(serial, current?.serial ?? 0);
   if (intent.kind === "stop") return { ...intent.order, serial: above(intent.order.serial) };

@@ -7,6 +7,7 @@ import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
+import { noteMayHaveMissedStop } from "./state/claim.ts";
 import { noteCondition } from "./state/conditions.ts";
 import { setPhase } from "./state/phase.ts";
 import { type GuestState, isActive } from "./state.ts";
@@ -14,6 +15,7 @@ import { type GuestState, isActive } from "./state.ts";
 export function isolate(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const sinceMs = noteCondition(g, "isolatedSinceMs", now);
   if (!isActive(g)) {
+    noteMayHaveMissedStop(g, true);
     setPhase(g, "isolated", "off: this host has no lease");
     return;
   }

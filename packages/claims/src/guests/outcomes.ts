@@ -11,7 +11,7 @@ import { crashNote } from "./runs.ts";
 import { requireObservation } from "./state/action.ts";
 import { endArrival } from "./state/arrival.ts";
 import { delayProposal, endClaimRequest } from "./state/candidacy.ts";
-import { free, ownedClaim, postponeRefresh, refreshAt, scheduleRefresh } from "./state/claim.ts";
+import { free, noteMayHaveMissedStop, ownedClaim, postponeRefresh, refreshAt, scheduleRefresh } from "./state/claim.ts";
 import { learnFromRegister, retrySilenceCheck, retryVerificationAt } from "./state/known-claim.ts";
 import { inheritCrashes, inheritRun } from "./state/runs.ts";
 import { noteTakeover } from "./state/start.ts";
@@ -73,6 +73,7 @@ function onChosen(
     return;
   }
   if (intent === "refresh") {
+    noteMayHaveMissedStop(g, false);
     const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
     if (isCurrent) onVersionConfirmed(context, g);
     if (!isCurrent) refreshAt(g, now.bootMs);

@@ -17,7 +17,7 @@ import { noteDiskRecovered, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
 import { failuresBeforeAlarm } from "./state/action.ts";
-import { ownedClaim, scheduleRefresh } from "./state/claim.ts";
+import { ownedClaim, refreshAt, scheduleRefresh } from "./state/claim.ts";
 import { endCondition } from "./state/conditions.ts";
 import { explainDrainWait } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
@@ -105,8 +105,14 @@ function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.nextRefreshMs <= now.bootMs) {
     scheduleRefresh(g, now);
     const runId = ownedClaim(g)?.runId;
-    const isUrgent = g.isVersionPending;
-    context.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });
+    const precedesStart = g.mayHaveMissedStop && !isActive(g);
+    const isUrgent = g.isVersionPending || precedesStart;
+    context.claimant.propose(g.guest, {
+      kind: "refresh",
+      isUrgent,
+      precedesStart,
+      ...(runId !== undefined && { runId }),
+    });
   }
   context.wakeGuest(g, g.nextRefreshMs);
 }
@@ -128,6 +134,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     setPhase(g, "starting", `off: ${g.recordAwaited}`);
     return;
   }
+  if (awaitsRegister(context, g, now)) return;
   if (g.startFailures > 0) {
     const againMs = g.actionSinceMs + Math.min(30_000, 500 * 2 ** g.startFailures);
     if (now.bootMs < againMs) {
@@ -161,6 +168,18 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) },
     now,
   );
+}
+
+/** The message with a stop may be lost although the next lease arrives, so a restart after a gap reads the register. */
+function awaitsRegister(context: ControllerContext, g: GuestState, now: Now): boolean {
+  if (isInGossipMode(g) || !context.rules.rereadsRegister(g.mayHaveMissedStop)) return false;
+  if (g.nextTryMs <= now.bootMs && !context.claimant.isProposing(g.guest)) {
+    refreshAt(g, now.bootMs);
+    refresh(context, g, now);
+  }
+  setPhase(g, "starting", "off: asking the voters whether it was stopped while this host had no lease");
+  context.wakeGuest(g, now.bootMs + 500);
+  return true;
 }
 
 function startWait(

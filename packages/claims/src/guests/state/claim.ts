@@ -36,6 +36,8 @@ interface Fields {
   hasSoleReplica: boolean;
   /** The guest's disks have changed, and the record that names them has not been sent yet. */
   hasUnsentDisks: boolean;
+  /** The guest was off while this host had no lease, and its register has not been read since. */
+  mayHaveMissedStop: boolean;
   /** Why the guest waits for its state record before it is resumed or released. */
   recordAwaited: string | undefined;
   nextRefreshMs: number;
@@ -48,6 +50,7 @@ export const initialClaim: ClaimState = {
   isVersionPending: false,
   hasSoleReplica: false,
   hasUnsentDisks: false,
+  mayHaveMissedStop: false,
   recordAwaited: undefined,
   nextRefreshMs: 0,
 };
@@ -63,6 +66,7 @@ export function replaceClaim(g: Fields, claim: Claim): void {
   g.isVersionPending = false;
   g.hasSoleReplica = false;
   g.hasUnsentDisks = false;
+  g.mayHaveMissedStop = false;
   g.recordAwaited = undefined;
 }
 
@@ -78,6 +82,10 @@ export function noteReplicas(g: Fields, hasSoleReplica: boolean): void {
 
 export function noteUnsentDisks(g: Fields, hasUnsentDisks: boolean): void {
   g.hasUnsentDisks = hasUnsentDisks;
+}
+
+export function noteMayHaveMissedStop(g: Fields, mayHaveMissedStop: boolean): void {
+  g.mayHaveMissedStop = mayHaveMissedStop;
 }
 
 export function awaitRecord(g: Fields, why: string | undefined): void {
