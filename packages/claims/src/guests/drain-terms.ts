@@ -7,7 +7,7 @@ import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import type { ControllerContext, LocalState } from "./context.ts";
-import { lastRanHere } from "./last-runs.ts";
+import { isClaimLostByReset, lastRanHere } from "./last-runs.ts";
 import type { GuestState } from "./state.ts";
 
 /** The terms of a drain that an older release stored. */
@@ -105,11 +105,10 @@ export function setCordon(context: ControllerContext, isOn: boolean): void {
  * Whether the cordon keeps this host from claiming the guest. Exempt are a takeover by an operator, a handover that was
  * in progress, and a guest that last ran here, which may have no other host after a reboot or a stop.
  */
-export function cordonBlocksClaim(
-  { here, self }: ControllerContext,
-  { guest, known, claimRequested }: GuestState,
-): boolean {
+export function cordonBlocksClaim(context: ControllerContext, { guest, known, claimRequested }: GuestState): boolean {
+  const { here, self } = context;
   if (here.cordon === undefined || claimRequested || known?.owner === self) return false;
+  if (isClaimLostByReset(context, guest)) return false;
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }
 

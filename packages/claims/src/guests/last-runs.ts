@@ -22,7 +22,15 @@ export function noteLastRuns(context: ControllerContext, ended: readonly (readon
 }
 
 /** The release has the epoch after the claim's, so any higher one belongs to a later claim. */
-export function lastRanHere({ all, here, self }: ControllerContext, guest: GuestId): boolean {
+export function lastRanHere(context: ControllerContext, guest: GuestId): boolean {
+  if (isClaimLostByReset(context, guest)) return true;
+  const { all, here, self } = context;
   const [epoch, g] = [here.lastRuns.get(guest), all.get(guest)];
   return epoch !== undefined && (g?.known?.owner ?? self) === self && (g?.known?.epoch ?? 0) <= epoch + 1;
+}
+
+/** After `reset-quorum`, the register may show a claim from before the guest's last run on this host. */
+export function isClaimLostByReset({ all, here, membership }: ControllerContext, guest: GuestId): boolean {
+  const [epoch = 0, known] = [here.lastRuns.get(guest), all.get(guest)?.known];
+  return membership.config.reset !== undefined && known !== undefined && known.epoch < epoch;
 }
