@@ -268,6 +268,8 @@ export class OutageOracle implements OutageEvidence {
     const isSurrendered = machine.surrenderedGuests.includes(guest);
     if (isSurrendered && copy.isSurrendered !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
     copy.isSurrendered = isSurrendered;
+    // Such a guest cannot be resumed, and its release waits for its last record, however slow the disk.
+    if (isSurrendered && machine.disk.recordSlowMs > 0) copy.justifiedMs = nowMs + machine.disk.recordSlowMs;
     if (process.isFrozen === true)
       copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
