@@ -23,8 +23,8 @@ export type Intent =
   /**
    * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or
    * when a majority has it and the others have had time to reply. `runId`: the owner's current run id, including the
-   * hosts that are still to be fenced. `isUrgent`: ends as soon as a majority has it. `precedesStart`: the guest is off and
-   * waits for the result.
+   * hosts that are still to be fenced. `isUrgent`: ends as soon as a majority has it. `precedesStart`: the guest is
+   * off and waits for the result.
    */
   | { readonly kind: "refresh"; readonly runId?: string; readonly isUrgent?: boolean; readonly precedesStart?: boolean }
   /** Releases a claim that this host has already dropped locally (protocol, step 10). */
