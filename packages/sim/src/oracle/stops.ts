@@ -90,7 +90,8 @@ export class StopOracle {
    * Checks the first resume after a start on which Berth decided at `decidedMs` or later. The paused start itself is no
    * run: a voter sends the stop just before the lease, and unlike TCP the simulated network may swap the two.
    *
-   * A restart under an older claim reads no register. Its owner hears of the stop with the next lease that is granted.
+   * A restart under an older claim reads the register only after a gap in the lease. Otherwise its owner hears of the
+   * stop with the next lease that is granted.
    */
   starting(machine: Machine, guest: string, decidedMs: number): void {
     const { queue, oracle } = this.#fleet;
