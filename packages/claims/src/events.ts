@@ -183,6 +183,8 @@ export type HostEvent =
       readonly kind: "stores";
       readonly host: HostId;
       readonly stores: readonly StoreReport[];
+      /** The longest time that a peer's report can have been in transit (`store-stamps.ts`). */
+      readonly delayMs?: number;
       readonly users?: readonly StoreUser[];
     }
   /** All promised guests. Replaces the previous set; a guest that is no longer listed is left alone. */

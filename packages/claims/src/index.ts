@@ -38,5 +38,6 @@ export * from "./records.ts";
 export * from "./replicas.ts";
 export * from "./state-version.ts";
 export * from "./store-report.ts";
+export * from "./store-stamps.ts";
 export * from "./time.ts";
 export type * from "./types.ts";

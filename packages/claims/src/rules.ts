@@ -365,6 +365,8 @@ export const productionRules = Object.freeze({
    */
   leavesLostStore: (overlapMs: number | undefined, afterMs: number): boolean =>
     overlapMs !== undefined && overlapMs >= afterMs,
+  /** A peer's report of working storage is taken to be as old as it can be, because it may predate a shared outage. */
+  storeReportDelayMs: (longestMs: number): number => longestMs,
   /**
    * A guest is released only if its writes in flight end with the connections, or are refused by storage locks or a
    * fence. `disk_fence: wait` does not qualify, because it would keep the guest off while this host is alive.

@@ -9,6 +9,10 @@ export interface ProbeResult {
   readonly why?: string;
 }
 
+export function isFailing(result: ProbeResult | undefined): boolean {
+  return result?.is === "hangs" || result?.is === "lacks";
+}
+
 export interface StoreReport extends ProbeResult {
   readonly store: string;
   /** Time from the first to the last of the consecutive probes with this result. */

@@ -8,6 +8,7 @@ import type {
   StartObstacle,
   StateVersion,
   StoreReport,
+  StoreStamp,
   VoterId,
 } from "@berth/claims";
 import type { StateRecord } from "@berth/records/state-record";
@@ -151,6 +152,7 @@ export type AgentNotice =
   | {
       readonly kind: "stores";
       readonly stores: readonly StoreReport[];
+      readonly stamp?: StoreStamp;
       readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
     }
   | { readonly kind: "replication"; readonly replicas: readonly ReplicaReport[] }

@@ -28,7 +28,7 @@ import { isAllowed, isKnownTo, priorityOf, readableBy, splitMessage } from "./sc
 import { encodeFrame, frameBytesMax } from "./schemas/wire-codec.ts";
 import { Inbox } from "./transport/inbox.ts";
 import { createPeerNode, type PeerNode } from "./transport/libp2p-node.ts";
-import { featureOfNotice, isNoticeAllowed, nameOfNotice } from "./transport/notice-parts.ts";
+import { featureOfNotice, isNoticeAllowed, nameOfNotice, noticeFor } from "./transport/notice-parts.ts";
 import type { PeerLinks } from "./transport/peer-links.ts";
 import { ProtocolNames } from "./transport/protocol-names.ts";
 
@@ -332,7 +332,9 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
     if (!link.can("notices") || !link.can(featureOfNotice(notice))) return { kind: "dropped", reason: "unsupported" };
-    return link.sendNotice(text) ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
+    const known = noticeFor(link, notice);
+    const isQueued = link.sendNotice(known === notice ? text : JSON.stringify(known));
+    return isQueued ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
   }
 
   /** Returns the member's role in the current list. A link still has the entry from when it was opened. */

@@ -51,6 +51,17 @@ describe("notices", () => {
     expect(received).toEqual([]);
   });
 
+  it("about stores lose their stamp only on the way to a release that would reject it", async () => {
+    const features = ["gap-pull", "notices", "probe", "stores"];
+    await using fleet = await startFleet(3, { internals: (index) => (index === 1 ? { features } : {}) });
+    const [older, current] = [noticesOf(fleet.host(1)), noticesOf(fleet.host(2))];
+    const notice = { kind: "stores", stores: [], guests: [] } as const;
+    const stamp = { version: 1, sentMs: 7.5, echoes: [{ host: "h2", sentMs: 3, agoMs: 0.5 }] } as const;
+    fleet.host(0).network.broadcastNotice({ ...notice, stamp });
+    await expect.poll(() => older, soon).toEqual([{ from: "h0", notice }]);
+    await expect.poll(() => current, soon).toEqual([{ from: "h0", notice: { ...notice, stamp } }]);
+  });
+
   it("with remote commands are not sent to a release that does not support them", async () => {
     const features = ["gap-pull", "notices", "probe"];
     await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features } : {}) });

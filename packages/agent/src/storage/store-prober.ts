@@ -1,10 +1,13 @@
 import {
   type GuestId,
   type HostId,
+  isFailing,
   probePeriodMs,
   type StartObstacle,
   StoreHistory,
   type StoreReport,
+  type StoreStamp,
+  StoreStamps,
   type StoreUser,
 } from "@berth/claims";
 import { type GuestPromise, isActive } from "@berth/model";
@@ -51,6 +54,7 @@ export class StoreProber implements Service {
   readonly #applies: (promise: GuestPromise) => boolean;
   readonly #periodMs: number;
   readonly #replicated: ReplicatedValue<"stores">;
+  readonly #stamps: StoreStamps;
   #guests = new Map<GuestId, { readonly basis: StoreBasis; readonly disks: readonly StoredDisk[] }>();
   #stores = new Map<string, Probed>();
   /** The stores that each peer has lost. */
@@ -70,6 +74,7 @@ export class StoreProber implements Service {
     this.#deps = dependencies;
     this.#applies = applies;
     this.#periodMs = probePeriodMs(dependencies.agent.storageFailoverSeconds * 1_000 || undefined);
+    this.#stamps = new StoreStamps(dependencies.home.self);
     this.#replicated = new ReplicatedValue(
       dependencies,
       "stores",
@@ -79,7 +84,7 @@ export class StoreProber implements Service {
     this.handlers = {
       stores: (from, notice) => {
         this.#replicated.handlers.stores?.(from, notice);
-        this.#onPeerReport(from, notice.stores);
+        this.#onPeerReport(from, notice.stores, notice.stamp);
       },
     };
   }
@@ -118,10 +123,11 @@ export class StoreProber implements Service {
     for (const host of this.#lostBy.keys()) if (!members.has(host)) this.#onPeerReport(host, []);
   }
 
-  #onPeerReport(host: HostId, stores: readonly StoreReport[]): void {
+  #onPeerReport(host: HostId, stores: readonly StoreReport[], stamp?: StoreStamp): void {
+    const delayMs = this.#stamps.receive(host, stores, stamp, this.#deps.clock.now().bootMs);
     if (stores.length === 0 && !this.#lostBy.delete(host)) return;
     if (stores.length > 0) this.#lostBy.set(host, new Set(stores.filter(isFailing).map(({ store }) => store)));
-    this.#deps.protocol.handle({ kind: "stores", host, stores });
+    this.#deps.protocol.handle({ kind: "stores", host, stores, delayMs });
   }
 
   #runsHere(guest: GuestId): boolean {
@@ -223,7 +229,8 @@ export class StoreProber implements Service {
     if (stores.length === 0 && !this.#hasPublished) return undefined;
     this.#hasPublished = true;
     const failingFirst = stores.sort((a, b) => Number(isFailing(b)) - Number(isFailing(a)));
-    return { kind: "stores", stores: failingFirst.slice(0, listedMax), guests: this.#lostGuests };
+    const stamp = this.#stamps.stamp(this.#deps.clock.now().bootMs);
+    return { kind: "stores", stores: failingFirst.slice(0, listedMax), guests: this.#lostGuests, stamp };
   }
 
   /** @param isAwaited sends even an unchanged result, because a peer decides based on how long the result has lasted */
@@ -269,8 +276,4 @@ export class StoreProber implements Service {
     this.#severs ??= "asked";
     return this.#severs === true;
   }
-}
-
-function isFailing(result: { readonly is: string } | undefined): boolean {
-  return result?.is === "hangs" || result?.is === "lacks";
 }

@@ -25,11 +25,8 @@ const decisionValidMs = 3_000;
 
 export function onStores(context: ControllerContext, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
   const { stores } = context.here;
-  const earlier = stores.byHost.get(event.host);
-  const { rho } = context.membership.config.profile;
-  const spans = event.stores.map(
-    (report) => [report.store, spanOf(report, earlier?.get(report.store), rho, now)] as const,
-  );
+  const delayMs = context.rules.storeReportDelayMs(event.delayMs ?? 0);
+  const spans = event.stores.map((report) => [report.store, spanOf(report, delayMs, now)] as const);
   if (spans.length === 0) stores.byHost.delete(event.host);
   else stores.byHost.set(event.host, new Map(spans));
   const before = stores.users;
@@ -41,16 +38,10 @@ export function onStores(context: ControllerContext, event: Extract<HostEvent, {
   }
 }
 
-/**
- * A report that was delayed in transit would date its span too late, perhaps into an outage that all hosts share. So a
- * span keeps the earliest start that any of its reports gave, apart from the drift between the two clocks.
- */
-function spanOf(report: StoreReport, earlier: Span | undefined, rho: number, now: Now): Span {
-  const { is, forMs, ageMs } = report;
-  const reportedMs = now.bootMs - ageMs - forMs;
-  const continues = earlier?.is === is && forMs >= earlier.forMs && reportedMs < earlier.toMs;
-  const fromMs = continues ? Math.min(reportedMs, earlier.fromMs + 2 * rho * (forMs - earlier.forMs)) : reportedMs;
-  return { ...report, fromMs, toMs: fromMs + forMs };
+/** Returns the interval that the report covers whether it arrived at once or after `delayMs`. It can be empty. */
+function spanOf(report: StoreReport, delayMs: number, now: Now): Span {
+  const latestMs = now.bootMs - report.ageMs;
+  return { ...report, fromMs: latestMs - report.forMs, toMs: latestMs - delayMs };
 }
 
 export function lossText({ problem, outlook }: StoreLoss): string {

@@ -45,6 +45,11 @@ const storeReport = z.strictObject({
   forMs: z.number().nonnegative(),
   ageMs: z.number().nonnegative(),
 });
+const storeStamp = z.strictObject({
+  version: z.literal(1),
+  sentMs: z.number(),
+  echoes: z.array(z.strictObject({ host: hostId, sentMs: z.number(), agoMs: z.number().nonnegative() })).max(count),
+});
 const guestNetwork = z.strictObject({
   guest: guestId,
   addresses: z.array(z.string().regex(/^[\d.:a-f]{2,45}$/)).max(64),
@@ -99,6 +104,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
   z.strictObject({
     kind: z.literal("stores"),
     stores: z.array(storeReport).max(count),
+    stamp: storeStamp.exactOptional(),
     guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
   z.strictObject({ kind: z.literal("replication"), replicas: z.array(replica).max(count) }),

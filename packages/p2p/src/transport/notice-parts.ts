@@ -113,6 +113,13 @@ export function featureOfNotice(notice: AgentNotice): string {
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";
 }
 
+/** Removes the fields that a peer would reject. Returns the same object if the peer knows them all. */
+export function noticeFor(peer: { can(feature: string): boolean }, notice: AgentNotice): AgentNotice {
+  if (notice.kind !== "stores" || peer.can("store-stamps")) return notice;
+  const { stamp: _, ...known } = notice;
+  return known;
+}
+
 export function nameOfNotice(notice: AgentNotice, to?: HostId): string {
   const what = notice.kind === "definition" ? `the definition of guest ${notice.guest}` : `a notice (${notice.kind})`;
   return to === undefined ? what : `${what} for ${to}`;

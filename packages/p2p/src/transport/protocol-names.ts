@@ -44,6 +44,8 @@ export const protocolFeatures: readonly string[] = [
   "guest-power",
   // Reads stop orders in registers and adverts, and so learns of any number of them.
   "stop-registers",
+  // Accepts the field `stamp` in the notice `stores`.
+  "store-stamps",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

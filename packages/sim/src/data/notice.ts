@@ -1,4 +1,4 @@
-import type { StartObstacle, StoreReport } from "@berth/claims";
+import type { StartObstacle, StoreReport, StoreStamp } from "@berth/claims";
 import type { RecordNotice } from "@berth/records/record-exchange";
 
 /** Messages between simulated agents outside the ownership protocol that rely on a connection. */
@@ -11,5 +11,7 @@ export type Notice = RecordNotice | { readonly kind: "readiness"; readonly obsta
 export interface StoresNotice {
   readonly kind: "stores";
   readonly stores: readonly StoreReport[];
+  readonly stamp: StoreStamp;
+  /** True time, which only the network reads. */
   readonly sentMs: number;
 }

@@ -17,7 +17,7 @@ import {
 import { RecordDriver } from "../data/record-driver.ts";
 import { isRecordKey, storedRecord } from "../data/record-files.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
-import { startProbing } from "../storage/store-probing.ts";
+import { type StoresListener, startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActionExecutor } from "./action-executor.ts";
 import { createOldHost } from "./builds.ts";
@@ -44,6 +44,7 @@ export class AgentProcess {
   readonly stuck = new Set<string>();
   /** Set only in fleets whose guests have data. */
   readonly records: RecordDriver | undefined;
+  onStores: StoresListener | undefined;
   readonly leaseThread: LeaseThread;
   /** Whether the agent's run number is durable, so that it may send messages. */
   hasStarted = false;
@@ -129,7 +130,8 @@ export class AgentProcess {
     this.handle(feed === undefined ? base : { ...base, feed });
     this.handle({ kind: "members", hosts: this.#ports.members() });
     this.records?.start();
-    if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined) startProbing(this, this.#ports);
+    if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined)
+      this.onStores = startProbing(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
     this.#scheduleAlignedWake();

@@ -32,6 +32,20 @@ export const lostStoreMutants: readonly Mutant[] = [
   ),
   withRules(
     directed(
+      "late-report-is-fresh",
+      "a delayed report of working storage moves a guest during an outage of all hosts",
+      {
+        ...fleetWithStoreProbes(
+          { atMs: 60_000, kind: "delay", host: 1, outMs: 25_000, inMs: 0, forMs: 100_000 },
+          { ...storageCut([0, ...others], 40_000), atMs: 100_000 },
+        ),
+        profile: "wan",
+      },
+    ),
+    { storeReportDelayMs: () => 0 },
+  ),
+  withRules(
+    directed(
       "leaves-for-no-host",
       "a guest is released although no host reaches its storage",
       fleetWithStoreProbes(ownerCut, storageCut(others, 60_000)),

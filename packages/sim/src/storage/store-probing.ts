@@ -1,4 +1,5 @@
-import { type HostEvent, probePeriodMs, StoreHistory } from "@berth/claims";
+import { type HostEvent, probePeriodMs, StoreHistory, StoreStamps } from "@berth/claims";
+import type { StoresNotice } from "../data/notice.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 
 interface Agent {
@@ -7,15 +8,18 @@ interface Agent {
   whenAwake(work: () => void): void;
 }
 
+export type StoresListener = (host: string, notice: StoresNotice) => void;
+
 /** All simulated disks are on one store. */
 const store = "storage";
 const tickMs = 1_000;
 
 /** Starts one agent's storage probes. A probe waits for the storage until the next one is due. */
-export function startProbing(agent: Agent, { queue, settings, reportStores }: HostPorts): void {
+export function startProbing(agent: Agent, { queue, settings, reportStores }: HostPorts): StoresListener {
   const { machine } = agent;
   const periodMs = probePeriodMs(settings.storeFailoverMs);
   const history = new StoreHistory();
+  const stamps = new StoreStamps(machine.identity);
   let probe = { beganMs: Number.NEGATIVE_INFINITY, isPending: false };
   const hasFence = (name: string) =>
     machine.policy.some(({ guest, diskFence }) => guest === name && diskFence !== undefined);
@@ -29,7 +33,12 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     probe = { beganMs: isDue ? bootMs : probe.beganMs, isPending: !responds && (isDue || probe.isPending) };
     const report = history.report(store, bootMs);
     if (report !== undefined && hasResult)
-      reportStores(machine.node, { kind: "stores", stores: [report], sentMs: queue.nowMs });
+      reportStores(machine.node, {
+        kind: "stores",
+        stores: [report],
+        stamp: stamps.stamp(bootMs),
+        sentMs: queue.nowMs,
+      });
     if (report !== undefined && (hasResult || report.is === "hangs")) {
       const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
         guest,
@@ -40,4 +49,9 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     queue.after(tickMs, () => agent.whenAwake(tick), undefined);
   };
   tick();
+  return (host, { stores, stamp }) =>
+    agent.whenAwake(() => {
+      const delayMs = stamps.receive(host, stores, stamp, machine.now().bootMs);
+      agent.handle({ kind: "stores", host, stores, delayMs });
+    });
 }

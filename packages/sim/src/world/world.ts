@@ -232,11 +232,11 @@ export class World implements Fleet {
     if (to.agent === undefined) return;
     this.#hashArrival(from, to, envelope.message.kind);
     if (envelope.message.kind === "stores") {
-      const { stores, sentMs } = envelope.message;
+      const { sentMs } = envelope.message;
       const link = from.node * this.machines.length + to.node;
       if (sentMs < (this.#storesSentMs.get(link) ?? 0)) return;
       this.#storesSentMs.set(link, sentMs);
-      to.agent.handle({ kind: "stores", host: from.identity, stores });
+      to.agent.onStores?.(from.identity, envelope.message);
       return;
     }
     if (isExtension(envelope.message)) {
