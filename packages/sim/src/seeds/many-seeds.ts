@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import type { GeneratorOptions } from "./generate-fleet.ts";
+import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { addTotals, emptyTotals, type SeedTotals, totalsOf } from "./seed-worker.ts";
 
 /** Totals of a run over many seeds. Failures are sorted by seed. */
@@ -23,16 +23,29 @@ export interface ManySeedsInit {
 /** Below this number of seeds, a second thread costs more to warm up than it saves. */
 const parallelMin = 40;
 
+/**
+ * Orders the seeds so that a long run reports its violations early. Small fleets run fastest, and those with many kinds
+ * of faults fail most often.
+ */
+export function seedsInOrder(first: number, count: number, options: GeneratorOptions): number[] {
+  const seeds = Array.from({ length: count }, (_, index) => {
+    const { seed, faults, hosts } = generateFleet(first + index, options);
+    return { seed, priority: new Set(faults.map(({ kind }) => kind)).size ** 2 / hosts };
+  });
+  return seeds.sort((a, b) => b.priority - a.priority).map(({ seed }) => seed);
+}
+
 /** Runs seeds `first` to `first + count - 1`, on all cores when there are many. */
 export async function runManySeeds(init: ManySeedsInit): Promise<ManySeeds> {
   const { first, count, generatorOptions, keepGoing } = init;
   const jobs = init.jobs ?? (count < parallelMin ? 1 : availableParallelism());
   const startedMs = performance.now();
   const total = { ...emptyTotals(), realMs: 0 };
-  let next = first;
+  const remaining = seedsInOrder(first, count, generatorOptions).values();
   const work = async (run: (seed: number) => SeedTotals | Promise<SeedTotals>): Promise<void> => {
-    while (next < first + count && (keepGoing || total.failures.length === 0)) {
-      const totals = await run(next++);
+    for (const seed of remaining) {
+      if (!keepGoing && total.failures.length > 0) return;
+      const totals = await run(seed);
       addTotals(total, totals);
       total.realMs = performance.now() - startedMs;
       init.onProgress?.(total, totals);
