@@ -8,6 +8,7 @@ import { attemptKey } from "../claimant/attempt.ts";
 import type { Claimant } from "../claimant/claimant.ts";
 import { resourceHolder } from "../claimant/resource-claims.ts";
 import type { ControllerContext } from "../guests/context.ts";
+import { forgetLastRuns } from "../guests/last-runs.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
@@ -118,7 +119,10 @@ export class Collection {
     if (from !== self && this.#round === undefined) this.#nextMs = Math.max(this.#nextMs, now.bootMs + 10 * pauseMs);
     const asked = request.registers.filter(({ guest }) => !isForMembers(step) || this.#hasForgotten(guest));
     // Every member has passed the check by now. All forget together, so that none tells another of the order again.
-    if (step === "confirm") holds.stops.forget(asked, now);
+    if (step === "confirm") {
+      holds.stops.forget(asked, now);
+      forgetLastRuns(this.#deps, asked);
+    }
     const done =
       isVoter && voter !== undefined
         ? onCollect({ state: voter.state, rules, outbox }, { ...request, registers: asked }, now)

@@ -13,11 +13,28 @@ export function storedLastRuns(durable: readonly DurableRecord[]): ReadonlyMap<G
 /** @param ended each guest with the epoch of its claim, which this host releases or loses with its incarnation */
 export function noteLastRuns(context: ControllerContext, ended: readonly (readonly [GuestId, number])[]): void {
   if (ended.length === 0) return;
-  const { all, here, outbox } = context;
+  const { all, here } = context;
   const unknown = here.policySeen ? [...here.lastRuns.keys()].filter((guest) => !all.has(guest)) : [];
   const forgotten = new Set(unknown.slice(0, -unknownMax));
   const kept = [...here.lastRuns].filter(([other]) => !forgotten.has(other) && lastRanHere(context, other));
-  here.lastRuns = new Map([...kept, ...ended]);
+  storeLastRuns(context, [...kept, ...ended]);
+}
+
+/** A guest whose register is deleted returns as a new one, whose epochs begin again. */
+export function forgetLastRuns(
+  context: Pick<ControllerContext, "here" | "outbox">,
+  guests: readonly { readonly guest: GuestId }[],
+): void {
+  const kept = new Map(context.here.lastRuns);
+  for (const { guest } of guests) kept.delete(guest);
+  if (kept.size < context.here.lastRuns.size) storeLastRuns(context, kept);
+}
+
+function storeLastRuns(
+  { here, outbox }: Pick<ControllerContext, "here" | "outbox">,
+  runs: Iterable<readonly [GuestId, number]>,
+): void {
+  here.lastRuns = new Map(runs);
   outbox.persist({ kind: "last-runs", value: { version: 1, guests: [...here.lastRuns] } });
 }
 

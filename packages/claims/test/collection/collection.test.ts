@@ -69,6 +69,19 @@ test("a stop is deleted on every host with the register of its guest, and no oth
   expect(epochOnReturn(fleet)).toBe(1);
 });
 
+test.each([
+  ["starts a returning guest that it ran last", false, ["h4"]],
+  ["does not start a new guest with the name of a deleted one", true, []],
+])("a cordoned host %s", (_, isDeleted, running) => {
+  const fleet = retired();
+  if (isDeleted) reportRemains(fleet);
+  expectRegisters(fleet, isDeleted ? collected : all);
+  for (const host of hosts) fleet.deliver(host, { kind: "operator", command: { kind: "cordon" } });
+  fleet.setPolicy([stays, g]);
+  fleet.advance(ampleMs);
+  expect(fleet.running("g")).toEqual(running);
+});
+
 test("register deletion does not wait for an observer", () => {
   const members = [...hosts, "laptop"].map((host) => ({
     host,
