@@ -212,11 +212,9 @@ export function noteSurrendered(context: ControllerContext, guests: readonly Gue
 export function evaluateSurrendered(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is !== "owned") proposeRelease(context, g, now);
   else if (!context.rules.awaitsLastRecord(g.recordAwaited !== undefined)) release(context, g, now);
-  setPhase(
-    g,
-    "stopping",
-    "failing over because its storage is lost: its frozen copy is killed when the storage responds",
-  );
+  const awaited = g.claim.is === "owned" ? g.recordAwaited : undefined;
+  const next = awaited ?? "its frozen copy is killed when the storage responds";
+  setPhase(g, "stopping", `failing over because its storage is lost: ${next}`);
 }
 
 function release(context: ControllerContext, g: GuestState, now: Now): void {
