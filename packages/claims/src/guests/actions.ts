@@ -7,7 +7,7 @@ import { after, holderRemainingMs, type Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
-import { abandonAction, endAction, forceRetryMs, trackAction, trackForced } from "./state/action.ts";
+import { abandonAction, endAction, forceRetryMs, timeForced, trackAction, trackForced } from "./state/action.ts";
 import { noteSuspended } from "./state/runs.ts";
 import { noteStartResult } from "./state/start.ts";
 import { effectivePromise, type GuestState } from "./state.ts";
@@ -102,6 +102,8 @@ export function force(
     return;
   }
   trackForced(g, kind, now.bootMs + forceRetryMs);
+  if (timeForced(g, context.here.hypervisorUp, actionTimeoutMs, now))
+    alarmStuck(context, g, `${kind} had no effect within ${actionTimeoutMs / 1_000} s`);
   if (kind === "suspend") noteSuspended(g.runs, now);
   context.outbox.addAction({ kind, guest: g.guest, why });
   context.wakeGuest(g, now.bootMs + forceRetryMs);

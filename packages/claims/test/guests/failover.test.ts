@@ -270,6 +270,22 @@ test("resumes that hang raise one GUEST_STUCK alarm, and never end the guest", (
   expect(actions).not.toContain("destroy g");
 });
 
+test.each([
+  ["destroy", "down"],
+  ["suspend", "suspended"],
+] as const)("a %s that hangs for a minute raises one GUEST_STUCK alarm", (kind, wanted) => {
+  const { fleet, owner } = settled({ hosts: ["h1"] });
+  const { actions, notes, hanging } = fleet.machine(owner);
+  const alarms = () => notes.filter(({ code }) => code === "GUEST_STUCK");
+  hanging.add("shutdown").add(kind);
+  fleet.setPolicy([promised("g", { wanted })]);
+  fleet.advanceUntil(() => actions.includes(`${kind} g`), 90_000);
+  fleet.advance(55_000);
+  expect(alarms()).toEqual([]);
+  fleet.advance(5 * 60_000);
+  expect(alarms()).toMatchObject([{ text: expect.stringContaining(`${kind} had no effect within 60 s`) }]);
+});
+
 test("resumes that never began raise no alarm and clear the resume-in-flight flag", () => {
   const { fleet, owner } = settled();
   const { hanging, notes } = fleet.machine(owner);

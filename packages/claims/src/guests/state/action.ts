@@ -18,6 +18,8 @@ interface Fields {
   awaitsObservation: boolean;
   /** The forced action that was issued, and when (boot time) to repeat it. */
   forced: { readonly kind: "suspend" | "destroy"; readonly againMs: number } | undefined;
+  /** When (boot time) the forced action was first issued to a hypervisor that has been up since. */
+  forcedSinceMs: number;
   resumeInFlight: boolean;
   /** The id of the resume in flight, if no other can be. If that resume never began, none is in flight. */
   onlyResume: number | undefined;
@@ -36,6 +38,7 @@ export const initialAction: ActionState = {
   actionSinceMs: 0,
   awaitsObservation: false,
   forced: undefined,
+  forcedSinceMs: Number.POSITIVE_INFINITY,
   resumeInFlight: false,
   onlyResume: undefined,
   hasRun: false,
@@ -64,7 +67,17 @@ export function abandonAction(g: Fields): boolean {
 }
 
 export function trackForced(g: Fields, kind: "suspend" | "destroy", againMs: number): void {
+  if (g.forced?.kind !== kind) g.forcedSinceMs = Number.POSITIVE_INFINITY;
   g.forced = { kind, againMs };
+}
+
+/** Called whenever a forced action is issued. Returns true if the process counts as stuck from now on. */
+export function timeForced(g: Fields, hypervisorUp: boolean, timeoutMs: number, now: Now): boolean {
+  g.forcedSinceMs = hypervisorUp ? Math.min(g.forcedSinceMs, now.bootMs) : Number.POSITIVE_INFINITY;
+  if (now.bootMs - g.forcedSinceMs < timeoutMs || g.failures >= failuresBeforeAlarm) return false;
+  g.failures = failuresBeforeAlarm;
+  g.forcedSinceMs = now.bootMs;
+  return true;
 }
 
 export function abandonForced(g: Fields): void {
