@@ -109,7 +109,7 @@ warn_of_downgrade() {
   is_safe=yes
   case $1 in 0.[01].*) warn_of_pushed_policy "$1" ;; esac
   # Of the two releases numbered 0.2.0, only e1c7737 knows stops and cordons.
-  case $1 in 0.2.0+*e1c7737*) ;; 0.[012].*) warn_of_stops "$1" ;; esac
+  case $1 in 0.2.0+*e1c7737*) warn_of_many_stops "$1" ;; 0.[012].*) warn_of_stops "$1" ;; esac
   [ $is_safe = yes ]
 }
 
@@ -121,10 +121,23 @@ warn_of_pushed_policy() {
   is_safe=no
 }
 
+agent_status() {
+  is_live_host && "$berth/packages/cli/bin/berth.js" status -o json 2> /dev/null < /dev/null
+}
+
+# The stops stay in force, but that release sends all of them in each message about a hold, whose size is limited.
+warn_of_many_stops() {
+  stopped=$(agent_status | grep -o '"by":' | wc -l)
+  [ "$stopped" -gt 200 ] || return 0
+  print_line "warning: $stopped guests are stopped, and release $1 supports about 200: holds, planned agent restarts and berth start may fail." >&2
+  print_line "  Set the stopped guests down in policy, and lift their stops with berth start first." >&2
+  is_safe=no
+}
+
 # Only a running agent can rule out stops and cordons. Without its answer, the warning is printed.
 warn_of_stops() {
   [ -e "$state/fleet.json" ] || return 0
-  if is_live_host && status=$("$berth/packages/cli/bin/berth.js" status -o json 2> /dev/null < /dev/null); then
+  if status=$(agent_status); then
     case $status in *'"GUEST_STOPPED"'* | *'"CORDONED"'*) ;; *) return 0 ;; esac
   fi
   print_line "warning: release $1 ignores stops and cordons: it may start stopped guests, and place guests on a cordoned host." >&2

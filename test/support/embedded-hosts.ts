@@ -102,5 +102,5 @@ export function embeddedHosts(guests: readonly string[]) {
     }
   }
 
-  return { found, start, stop, berth, guestHosts, allRun, releases, stateDir };
+  return { found, start, stop, berth, guestHosts, allRun, releases, stateDir, configFile };
 }
