@@ -21,6 +21,7 @@ import { ownedClaim, refreshAt, scheduleRefresh } from "./state/claim.ts";
 import { endCondition } from "./state/conditions.ts";
 import { explainDrainWait } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
+import { noteExecuted } from "./state/runs.ts";
 import { type GuestState, isActive, isUnknown } from "./state.ts";
 import { claimedVersion, unblockResume } from "./state-record.ts";
 
@@ -72,8 +73,9 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
     setPhase(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
     noteDiskRecovered(context, g, now);
-    // A migrated guest runs before its first record is confirmed. It has written since, so a later pause need not wait.
+    // A migrated guest runs before its first record is confirmed, and the stored wait would outlast this agent run.
     unblockResume(context, g);
+    noteExecuted(g.runs, true);
     if (!promise.eligible) context.wakeGuest(g, now.bootMs + ineligiblePollMs);
     return;
   }
@@ -161,6 +163,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
   const restores = context.rules.restoresSaved(ownedClaim(g)?.saved === true);
   const why = restores ? "claimed by this host; resuming from its saved memory" : "claimed by this host";
   if (!restores) forgetPause(context, g);
+  noteExecuted(g.runs, false);
   const requires = context.rules.requiredVersion(claimedVersion(g));
   beginAction(
     context,
@@ -215,11 +218,13 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
-  if (context.rules.awaitsFirstRecord(g.recordAwaited !== undefined)) {
+  // Only a start waits for its record. A migrated or adopted guest has written already, so a longer pause saves nothing.
+  const isStart = !g.runs.hasExecuted;
+  if (isStart && context.rules.awaitsFirstRecord(g.recordAwaited !== undefined)) {
     setPhase(g, "starting", `paused: ${g.recordAwaited}`);
     return;
   }
-  if (promise.mode === "quorum" && context.rules.awaitsRecord(claim?.blocksResume === true)) {
+  if (isStart && promise.mode === "quorum" && context.rules.awaitsRecord(claim?.blocksResume === true)) {
     setPhase(g, "starting", "paused until a quorum has recorded its disks");
     return;
   }

@@ -29,6 +29,8 @@ interface Runs {
   askedUntilMs: number;
   /** This run is up, as defined by the guest's promise. */
   isUp: boolean;
+  /** This run has executed under a claim, here or on the source of its migration. */
+  hasExecuted: boolean;
   endedMs: number;
   ended: string;
   /** The number of consecutive resumes after an I/O error. */
@@ -50,6 +52,7 @@ export function noRuns(): RunHistory {
     endedManually: false,
     failure: undefined,
     isUp: false,
+    hasExecuted: false,
     short: 0,
     askedUntilMs: 0,
     endedMs: 0,
@@ -71,6 +74,11 @@ export function continueRun(runs: Runs, state: GuestObservation["state"], hasCha
 export function inheritRun(runs: Runs): void {
   runs.runningMs = undefined;
   runs.isUp = true;
+  runs.hasExecuted = true;
+}
+
+export function noteExecuted(runs: Runs, hasExecuted: boolean): void {
+  runs.hasExecuted = hasExecuted;
 }
 
 export function noteUp(runs: Runs): void {
@@ -104,6 +112,7 @@ export function endRun(runs: Runs): void {
   runs.sinceMs = undefined;
   runs.runningMs = undefined;
   runs.isUp = false;
+  runs.hasExecuted = false;
 }
 
 /** Counts a run of `forMs` that Berth did not end. */
