@@ -89,10 +89,14 @@ const exceptions: Causes = {
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
     return isUnclaimed && (process.startedManually || process.isManual || (isAdopted && process.paused));
   },
-  // A migrated copy has not yet run, and its source or destination has stalled or lost the quorum since it was created.
+  // A migrated copy has not yet run, unless virsh resumed it without a claim. Its source or destination has stalled or
+  // lost the quorum since it was created.
   "interrupted handover": ({ kind, machine, process, copy, oracle }) => {
     const source = oracle.seen(process.restoredFrom)?.machine;
-    if (kind !== "end" || process.executions > 0 || source === undefined) return false;
+    const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
+    const isClaimed = owned?.kind === "owned" && owned.value?.staleCopy !== true;
+    const hasRun = process.executions > 0 && (isClaimed || Number.isFinite(copy.resumedMs));
+    if (kind !== "end" || hasRun || source === undefined) return false;
     return [source, machine].some((each) => {
       return Math.max(oracle.reach.of(each).lostMs, oracle.host(each).stalledMs) >= copy.seenMs;
     });
