@@ -1,6 +1,7 @@
 import type { Action } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
-import { type Outcome, run } from "@berth/records/task";
+import type { Acquire } from "@berth/records/start/start-check";
+import { type Outcome, response, run, type Task } from "@berth/records/task";
 import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -53,6 +54,8 @@ export class Migration {
   /** Of the guest's replicated disk, at the destination. */
   #acquisition: Outcome<void> | undefined;
   #isAcquiring = false;
+  #isPreparing = true;
+  #onPrepared: (() => void) | undefined;
 
   constructor(
     fleet: Fleet,
@@ -90,12 +93,27 @@ export class Migration {
     if (keeper === undefined || !this.#fleet.oracle.replicas.has(guest)) return;
     this.#isAcquiring = true;
     run(
-      keeper.use(guest, "migration", (acquire) => acquire(drbdDevice(guest))),
+      keeper.use(guest, "migration", (acquire) => this.#prepare(acquire)),
       (outcome) => {
         this.#isAcquiring = false;
         this.#acquisition = outcome;
       },
     );
+  }
+
+  /** As in the agent, the disks count as being prepared until the destination's process has opened them. */
+  *#prepare(acquire: Acquire): Task {
+    yield* acquire(drbdDevice(this.#action.guest));
+    this.#isAcquiring = false;
+    if (!this.#isPreparing) return;
+    yield* response((respond) => {
+      this.#onPrepared = () => this.#agents[1]?.whenAwake(respond);
+    });
+  }
+
+  #endPreparation(): void {
+    if (this.#isPreparing) this.#onPrepared?.();
+    this.#isPreparing = false;
   }
 
   #schedulePoll(): void {
@@ -150,6 +168,7 @@ export class Migration {
       case "prepare":
         if (this.#acquisition?.ok === false) return reasonOf(this.#acquisition.error);
         this.#copy = to.hypervisor.receive(source);
+        this.#endPreparation();
         if (this.#copy === undefined) return "the destination cannot create a process";
         this.#data()?.receive(from.node, source, this.#copy);
         source.isMoving = true;
@@ -211,6 +230,7 @@ export class Migration {
   }
 
   #end(end: MigrationOutcome): void {
+    this.#endPreparation();
     const ticket = this.#ticket;
     const failed = end.outcome === "failed" && this.#agents[0]?.alive === true && this.#isLinked();
     if (ticket !== undefined)
