@@ -4,7 +4,14 @@
  * because DRBD calls its handler during a promotion.
  */
 
-import type { GuestId, Mode, RecordedReplicas, ReplicaEvidence, Replicas } from "@berth/claims";
+import {
+  type GuestId,
+  isRecordCurrent,
+  type Mode,
+  type RecordedReplicas,
+  type ReplicaEvidence,
+  type Replicas,
+} from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
@@ -195,7 +202,9 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
       if (!this.#ports.isPromised(name) || this.#ports.modeOf(name) !== "quorum") return false;
       const view = this.#ports.guest(name);
       const isUnread = this.#watched.has(name) && records.get(name)?.replicas === undefined;
-      return view?.phase === "adopting" || (view?.owned === true && (view.needsRecord === true || isUnread));
+      // A record that could not be written is lost with its agent run, although the claim still names it.
+      const isLost = !isRecordCurrent(records.get(name), view?.record?.version);
+      return view?.phase === "adopting" || (view?.owned === true && (view.needsRecord === true || isUnread || isLost));
     });
   }
 
