@@ -288,6 +288,11 @@ describe("the fence-peer handler", () => {
     ["waits while a running guest is adopted", unknownUser, adopting],
     ["waits while a running guest needs a record", unknownUser, (host) => host.setView({ needsRecord: true })],
     ["waits while a running guest's record lists no replicas yet", unknownUser, unread],
+    [
+      "waits while a running guest's claim names a record that this host has lost",
+      unknownUser,
+      (host) => host.setView({ record: { version: { epoch: 9, serial: 9, host: "h2" }, isPending: false } }),
+    ],
     ["ignores a running guest without replicated disks", unused],
     ["ignores another host's guest", unused, unread, (host) => host.setView({ owned: false })],
     ["ignores a guest that is off", unused, adopting, ({ state }) => state.active.clear()],
