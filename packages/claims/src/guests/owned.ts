@@ -218,7 +218,7 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
-  // Only a start waits for its record. A migrated or adopted guest has written already, so a longer pause saves nothing.
+  // Only a start waits for its record. A migrated or adopted guest has written already, so waiting saves nothing.
   const isStart = !g.runs.hasExecuted;
   if (isStart && context.rules.awaitsFirstRecord(g.recordAwaited !== undefined)) {
     setPhase(g, "starting", `paused: ${g.recordAwaited}`);

@@ -124,9 +124,15 @@ export class DiskKeeper<Disk extends { readonly place: string }> {
   }
 
   *#acquire(use: Use, xml: string): Task {
-    const disks = this.#ports.isPromised(use.guest) ? this.#ports.backends.disksOf(xml) : [];
+    const disks = this.#isManaged(use.guest) ? this.#ports.backends.disksOf(xml) : [];
     const fresh = disks.filter(({ place }) => !use.acquired.has(place));
     if (fresh.length > 0) yield* this.#queues.inTurn(use.guest, this.#acquireInTurn(use, fresh));
+  }
+
+  /** A guest that leaves policy during its start or migration still runs under its claim. */
+  #isManaged(guest: GuestId): boolean {
+    const view = this.#ports.guest(guest);
+    return this.#ports.isPromised(guest) || view?.owned === true || view?.arrival !== undefined;
   }
 
   *#acquireInTurn(use: Use, disks: readonly Disk[]): Task {

@@ -92,8 +92,19 @@ describe("acquiring", () => {
     expect(calls).toEqual(["acquire a", "acquire a"]);
   });
 
-  test("skips a guest without a promise", () => {
-    const { keeper, calls, use } = setUp();
+  test.each([
+    ["start", { owned: true }],
+    ["migration", { owned: false, arrival: { from: "h2", ticket: "t" } }],
+  ] as const)("covers a guest that leaves policy during its %s", (purpose, view) => {
+    const { calls, use, setView } = setUp();
+    setView(view);
+    use(purpose, 0, "other");
+    expect(calls).toEqual(["acquire a"]);
+  });
+
+  test("skips a guest without a promise or claim", () => {
+    const { keeper, calls, use, setView } = setUp();
+    setView({ owned: false });
     expect(use("migration", 0, "other").outcome?.ok).toBe(true);
     expect([calls, keeper.holds("other")]).toEqual([[], false]);
   });
