@@ -52,7 +52,7 @@ function setUp() {
           resolveVolume: undefined,
         },
         ownership: {
-          guest: () => state.view,
+          guest: (guest) => (guest === "other" ? undefined : state.view),
           standing: () => ({ leaseRemainingMs: state.leaseRemainingMs }) as HostSummary,
         },
         records: { get: () => state.record },
@@ -93,7 +93,7 @@ describe("acquire", () => {
     expect(access.keeper.holds("db")).toBe(false);
   });
 
-  test("skips plain files, read-only and shareable disks, and guests without a promise", async () => {
+  test("skips plain files, read-only and shareable disks, and guests without a promise or claim", async () => {
     const { access, calls } = setUp();
     const file = "<disk type='file'><source file='/srv/c'/></disk>";
     await start(access, domainXml(diskXml("a", "<readonly/>"), diskXml("b", "<shareable/>"), file));
