@@ -214,6 +214,8 @@ export type HostEvent =
       readonly frozen?: readonly GuestId[];
       /** The frozen guests that the dead-man will never thaw. @default none */
       readonly surrendered?: readonly GuestId[];
+      /** The guests that an operator has resumed and the dead-man has suspended again. @default none */
+      readonly undoneResumes?: readonly GuestId[];
     }
   /** The extensions that the lease extender has obtained or granted since the last event. */
   | { readonly kind: "leases-extended"; readonly reports: readonly ExtenderReport[] }

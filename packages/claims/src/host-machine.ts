@@ -10,6 +10,7 @@ import { onGuestFault } from "./guests/faults.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
+import { noteUndoneResumes } from "./guests/pauses.ts";
 import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
 import { onRecorded, onRecording, onWritingRecord } from "./guests/state-record.ts";
@@ -152,6 +153,7 @@ export class HostMachine implements Host {
         return;
       case "dead-man-alive":
         noteSurrendered(guests.context, event.surrendered ?? []);
+        noteUndoneResumes(guests.context, event.undoneResumes ?? []);
         guests.onDeadManAlive(event.frozen ?? []);
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;

@@ -22,6 +22,8 @@ export interface DeadManHeartbeat {
   readonly withoutDisks?: readonly GuestId[];
   /** Guests that the dead-man has frozen. Only the dead-man or its successor may thaw or kill them. @default none */
   readonly frozen?: readonly FrozenGuest[];
+  /** Guests that an operator has resumed and the dead-man has suspended again. @default none */
+  readonly undoneResumes?: readonly GuestId[];
 }
 
 export type DeadManLiveness =

@@ -29,6 +29,8 @@ import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type W
 const bootTimes = { killMs: 500, stopMs: 1_000, pollMs: 100 };
 /** Observation interval once all guests are confirmed stopped, to detect a manual resume. */
 const idleObserveMs = 500;
+/** An undone resume is reported for this long after the lease is back. No new pause counts as manual that early. */
+const undoneResumeMs = 4_000;
 
 export class DeadMan {
   readonly #rules: Rules;
@@ -38,7 +40,9 @@ export class DeadMan {
   #startedMs = 0;
   #watched = new Map<GuestId, Watched>();
   readonly #frozen = new Map<GuestId, Frozen>();
+  #undoneResumes: readonly GuestId[] = [];
   #expired = false;
+  #expiredMs = 0;
   #feedWatchdog = true;
   #nextWakeMs = 0;
   #nextObserveMs = 0;
@@ -89,6 +93,11 @@ export class DeadMan {
     }));
   }
 
+  /** The guests that were meant to stay paused, but were found running without a lease and suspended again. */
+  get undoneResumes(): readonly GuestId[] {
+    return this.#undoneResumes;
+  }
+
   takeReady(): DeadManReady {
     const ready = {
       act: this.#actions,
@@ -111,6 +120,8 @@ export class DeadMan {
     this.#nextWakeMs = now.bootMs + pollMs;
     const expired = this.#hasExpired(now);
     if (expired !== this.#expired) this.#setExpired(expired);
+    if (expired) this.#expiredMs = now.bootMs;
+    else if (now.bootMs - this.#expiredMs > undoneResumeMs) this.#undoneResumes = [];
     for (const { guest, process, nextInspectionMs } of this.#frozen.values())
       if (now.bootMs >= nextInspectionMs) this.#actions.push({ kind: "inspect", guest, process });
     if (!expired) {
@@ -375,6 +386,8 @@ export class DeadMan {
       if (o?.process !== undefined && o.process.startTicks !== watched.process?.startTicks) forgetStop(watched);
       if (o?.process !== undefined) watched.process = o.process;
       watched.kernelStorage = o?.kernelStorage ?? watched.kernelStorage;
+      if (o?.state === "running" && watched.guest.staysPaused === true && !this.#undoneResumes.includes(o.guest))
+        this.#undoneResumes = [...this.#undoneResumes, o.guest];
       // An observation that began before the suspend returned may show the earlier state.
       if (o?.state === "running" && watched.drainedMs !== undefined && watched.drainedMs >= sinceMs) continue;
       watched.state = o?.state ?? "off";

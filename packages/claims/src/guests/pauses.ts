@@ -4,11 +4,11 @@
  * backoff.
  */
 import type { Now } from "../time.ts";
-import type { GuestObservation } from "../types.ts";
+import type { GuestId, GuestObservation } from "../types.ts";
 import { force } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { seconds } from "./runs.ts";
+import { forgetPause, seconds } from "./runs.ts";
 import { ownedClaim } from "./state/claim.ts";
 import { setPhase } from "./state/phase.ts";
 import { beginDiskBackoff, countDiskRetry, endDiskBackoff, expectCrash } from "./state/runs.ts";
@@ -104,6 +104,16 @@ export function noteDiskRecovered(context: ControllerContext, g: GuestState, now
     return;
   }
   endDiskBackoff(runs);
+}
+
+/** An operator has ended the manual pause of these guests while no agent saw it, so their present pause is Berth's. */
+export function noteUndoneResumes(context: ControllerContext, guests: readonly GuestId[]): void {
+  for (const guest of guests) {
+    const g = context.all.get(guest);
+    if (g === undefined || ownedClaim(g)?.pausedByHand !== true) continue;
+    forgetPause(context, g);
+    context.touch(g);
+  }
 }
 
 const manualPauseText = "suspended manually; `virsh resume` resumes it";

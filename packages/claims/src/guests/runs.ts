@@ -95,7 +95,7 @@ function clearClaimFlags(context: ControllerContext, g: GuestState, state: Guest
   setClaim(context, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
-/** A manual pause of the previous run does not apply to a fresh boot. */
+/** Ends a manual pause. That of a previous run, for example, does not apply to a fresh boot. */
 export function forgetPause(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.pausedByHand !== true) return;

@@ -310,9 +310,16 @@ export class AgentProcess {
     const { machine } = this;
     if (machine.heartbeat !== this.#heartbeatSeen) {
       this.#heartbeatSeen = machine.heartbeat;
-      const { stoppedMs, frozenGuests: frozen, surrenderedGuests: surrendered } = machine;
+      const { stoppedMs, frozenGuests: frozen, surrenderedGuests: surrendered, undoneResumes } = machine;
       this.records?.machines.recorder.beforeSurrender(surrendered);
-      this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs, frozen, surrendered });
+      this.handle({
+        kind: "dead-man-alive",
+        watchdog: machine.watchdogMs > 0,
+        stoppedMs,
+        frozen,
+        surrendered,
+        undoneResumes,
+      });
     }
     this.#reportRemains();
     this.#sinceObserved += 1;

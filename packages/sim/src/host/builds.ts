@@ -3,7 +3,7 @@ import { type ExtenderPorts, LeaseExtender } from "@berth/claims/lease-keeper";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** The part of the dead-man that the simulator uses, so that a mutant can supply a different implementation. */
-export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
+export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen" | "undoneResumes">;
 
 /** Factories for the state machines under test. A mutant substitutes weakened versions. */
 export interface Builds {

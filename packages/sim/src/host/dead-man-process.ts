@@ -103,6 +103,7 @@ export class DeadManProcess {
         const { frozen } = this.#core;
         machine.frozenGuests = frozen.map(({ guest }) => guest);
         machine.surrenderedGuests = frozen.filter(({ surrendered }) => surrendered).map(({ guest }) => guest);
+        machine.undoneResumes = this.#core.undoneResumes;
         machine.heartbeat += 1;
         if (feeds) machine.feedWatchdog();
       },

@@ -51,6 +51,7 @@ export interface ProcessHost {
   stoppedMs: number;
   frozenGuests: readonly string[];
   surrenderedGuests: readonly string[];
+  undoneResumes: readonly string[];
   readonly isPolicyBroken: boolean;
   /** True time at which an agent on this host received the current policy, or infinity if none has. */
   policyReceivedMs: number;

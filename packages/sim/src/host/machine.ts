@@ -55,6 +55,7 @@ export class Machine implements ProcessHost {
   stoppedMs = 0;
   frozenGuests: readonly string[] = [];
   surrenderedGuests: readonly string[] = [];
+  undoneResumes: readonly string[] = [];
   /** With an unreadable policy, a running agent keeps its own copy; a newly started one knows of no guest. */
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
@@ -256,6 +257,7 @@ export class Machine implements ProcessHost {
     this.stoppedMs = 0;
     this.frozenGuests = [];
     this.surrenderedGuests = [];
+    this.undoneResumes = [];
   }
 
   #powerOn(): void {

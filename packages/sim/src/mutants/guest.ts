@@ -77,6 +77,7 @@ function inertDeadMan(): DeadManCore {
   let nextWakeMs = 0;
   return {
     frozen: [],
+    undoneResumes: [],
     step: (_event, now) => {
       nextWakeMs = now.bootMs + 100;
     },

@@ -38,7 +38,7 @@ export class DeadManMonitor {
     this.#sign = "alive";
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
-    const { watchdog, expiredMs, frozen = [] } = sign.heartbeat;
+    const { watchdog, expiredMs, frozen = [], undoneResumes } = sign.heartbeat;
     const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
     return {
@@ -47,6 +47,7 @@ export class DeadManMonitor {
       ...stopped,
       frozen: frozen.map(({ guest }) => guest),
       ...(surrendered.length > 0 && { surrendered }),
+      ...(undoneResumes !== undefined && { undoneResumes }),
     };
   }
 
