@@ -213,3 +213,17 @@ test("enforces the last deadline if the agent never writes its file again", () =
   fixture.poll(5_600);
   expect(fixture.log).toContain("5600 kill a");
 });
+
+test("a manual resume that the dead-man undoes is reported until shortly after the lease is back", () => {
+  const guests = [guest("resumed", { staysPaused: true }), guest("paused", { staysPaused: true }), guest("other")];
+  const fixture = new DeadManFixture(feed(5_000, guests), 1_000);
+  fixture.states.set("resumed", "paused").set("paused", "paused");
+  fixture.advance(5_000, 7_000);
+  fixture.states.set("resumed", "running").set("other", "running");
+  fixture.advance(7_050, 20_000);
+  fixture.file = feed(60_000, guests);
+  fixture.advance(20_050, 23_000);
+  expect([fixture.states.get("resumed"), fixture.machine.undoneResumes]).toEqual(["paused", ["resumed"]]);
+  fixture.advance(23_050, 25_000);
+  expect(fixture.machine.undoneResumes).toEqual([]);
+});
