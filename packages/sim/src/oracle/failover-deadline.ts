@@ -49,6 +49,13 @@ export function failoverDeadlineMs(fleet: Fleet): number {
   return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000;
 }
 
+/** Returns since when the agents of a majority of the voters have been running; 0 if they are not running now. */
+export function votersUpSinceMs(fleet: Fleet): number {
+  const { claims, outages } = fleet.oracle;
+  const sinceMs = responsiveVoters(fleet).map((voter) => Math.max(0, outages.reach.of(voter).downMs));
+  return sinceMs.sort((a, b) => a - b)[Math.floor((claims.latestConfig()?.voters.length ?? 0) / 2)] ?? 0;
+}
+
 function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
   const desired = fleet.desiredGuests[index];
   if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;

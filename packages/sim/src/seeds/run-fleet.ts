@@ -1,5 +1,5 @@
 import type { DataFigures } from "../oracle/data.ts";
-import { failoverDeadlineMs, lateFailovers } from "../oracle/failover-deadline.ts";
+import { failoverDeadlineMs, lateFailovers, votersUpSinceMs } from "../oracle/failover-deadline.ts";
 import { livenessViolation } from "../oracle/liveness.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
@@ -57,7 +57,10 @@ function runFinalFailure(world: World, { last = [] }: FleetSpec): Violation | un
   const { nowMs } = world.queue;
   const faults = last.map((fault) => ({ ...fault, atMs: nowMs + fault.atMs }));
   world.plan(faults);
-  runUntil(world, Math.max(...faults.map(({ atMs }) => atMs)) + failoverDeadlineMs(world));
+  const allowedMs = failoverDeadlineMs(world);
+  runUntil(world, Math.max(...faults.map(({ atMs }) => atMs)) + allowedMs);
+  // If the failure took the quorum away and a watchdog reset brought it back, the failover could begin only then.
+  runUntil(world, votersUpSinceMs(world) + allowedMs);
   return firstViolation(world, () => lateFailovers(world), "NOT_IN_TIME");
 }
 
