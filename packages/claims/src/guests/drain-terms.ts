@@ -112,8 +112,8 @@ export function cordonBlocksClaim(context: ControllerContext, { guest, known, cl
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }
 
-/** Adds a released guest to the cordon's list, in case it arrived after the cordon began, for example by a takeover. */
-export function noteReleased(context: ControllerContext, guest: GuestId): void {
+/** Adds a guest of this host to the cordon's list, in case it arrived later, for example by a takeover. */
+export function exemptFromCordon(context: ControllerContext, guest: GuestId): void {
   const { cordon } = context.here;
   if (cordon?.has(guest) === false) storeCordon(context, [...cordon, guest]);
 }

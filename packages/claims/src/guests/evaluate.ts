@@ -6,7 +6,7 @@ import { beginAdoption } from "./adoption.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { isStrayCopy } from "./copies.ts";
-import { noteReleased } from "./drain-terms.ts";
+import { exemptFromCordon } from "./drain-terms.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
 import { noteLastRuns } from "./last-runs.ts";
 import { evaluateSurrendered } from "./lost-store.ts";
@@ -101,7 +101,7 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
   }
   forgetKnownClaim(g);
   setClaim(context, g, free);
-  noteReleased(context, g.guest);
+  exemptFromCordon(context, g.guest);
   noteLastRuns(context, [[g.guest, owned.epoch]]);
   if (isActive(g)) beginAdoption(context, g, true, now);
 }

@@ -5,6 +5,7 @@ import type { ClaimValue } from "../types.ts";
 import { setClaim } from "./claim-change.ts";
 import { verifyClaim } from "./claim-verification.ts";
 import type { ControllerContext } from "./context.ts";
+import { exemptFromCordon } from "./drain-terms.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
 import { onRecordMissing } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
@@ -100,6 +101,7 @@ function onChosen(
       ...(hasArrived && arrival.pausedByHand && { pausedByHand: true }),
     },
   });
+  exemptFromCordon(context, g.guest);
   endArrival(g);
   // The last observation may predate the arrival of the copy.
   if (arrival !== undefined && !isActive(g)) requireObservation(g);

@@ -9,7 +9,7 @@ import type { Now } from "../time.ts";
 import { beginAction, canBeginAction, force, shutdownMsOf } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { noteHandedOver, noteReleased } from "./drain-terms.ts";
+import { exemptFromCordon, noteHandedOver } from "./drain-terms.ts";
 import { noteLastRuns } from "./last-runs.ts";
 import { avoidAfterRelease } from "./state/candidacy.ts";
 import { free, ownedClaim, replaceClaim } from "./state/claim.ts";
@@ -84,7 +84,7 @@ export function releaseClaim(
   };
   if (rules.forgetsBeforeTelling()) setClaim(context, g, { is: "released", claim });
   else replaceClaim(g, { is: "released", claim });
-  noteReleased(context, g.guest);
+  exemptFromCordon(context, g.guest);
   noteLastRuns(context, [[g.guest, epoch]]);
   if (next !== undefined) noteHandedOver(context, g.guest, now);
   completeRelease(g);
