@@ -127,7 +127,7 @@ agent_status() {
 
 # The stops stay in force, but that release sends all of them in each message about a hold, whose size is limited.
 warn_of_many_stops() {
-  stopped=$(agent_status | grep -o '"by":' | wc -l)
+  stopped=$(agent_status | grep -o '"by":' | grep -c . || true)
   [ "$stopped" -gt 200 ] || return 0
   print_line "warning: $stopped guests are stopped, and release $1 supports about 200: holds, planned agent restarts and berth start may fail." >&2
   print_line "  Set the stopped guests down in policy, and lift their stops with berth start first." >&2
