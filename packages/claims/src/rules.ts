@@ -301,6 +301,8 @@ export const productionRules = Object.freeze({
   isEvictedHold: (serial: number, evicted: number): boolean => serial <= evicted,
   /** A stop takes effect only once it is chosen in the guest's register, so that a failed one cannot return. */
   awaitsStopBallot: (): boolean => true,
+  /** A new order is stored even beside a fenced owner, whom it grants nothing, or the next claim would miss it. */
+  storesOrderOfFenced: (addsOnlyOrder: boolean): boolean => addsOnlyOrder,
   /** Every write of a register keeps its stop order, so a host that missed the stop learns of it with its claim. */
   inheritedStop: (found: StopOrder | undefined): StopOrder | undefined => found,
   /**

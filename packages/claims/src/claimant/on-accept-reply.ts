@@ -17,8 +17,8 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     const proposal = attempt.proposals.get(result.guest);
     if (proposal === undefined || proposal.phase !== "accepting" || proposal.value === undefined) continue;
     if (result.rejectedBy !== undefined) claimant.sawBallot(result.rejectedBy);
-    // A voter refuses any value that names a fenced owner. A stop grants that owner nothing, and must not wait for the
-    // next claim: it counts once a majority has confirmed the ballot, and the next write stores it.
+    // Voters of older releases refuse any value that names a fenced owner. A stop must not wait for the next claim, so
+    // it then counts once a majority has confirmed the ballot, and the next write stores it.
     const isRefused = result.fenced === true && proposal.intent.kind !== "stop";
     if (result.rejectedBy !== undefined || isRefused) {
       onRejected(claimant, attempt, proposal, reply.voter, now);

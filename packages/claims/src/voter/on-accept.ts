@@ -1,4 +1,5 @@
 import { runName } from "../claimant/unfenced.ts";
+import { stopOf } from "../hold/stop-field.ts";
 import type { Accept, AcceptReply } from "../messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { promisedFor } from "./state.ts";
@@ -13,11 +14,15 @@ export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };
     const known = value.owner === null ? undefined : state.hosts.get(value.owner);
+    const before = state.registers.get(guest)?.value?.runId ?? "";
     // Holds and stops do not block the same run: a migration that completed before its source learned of the hold must
     // not lose the guest's memory.
-    const isSameRun = runName(state.registers.get(guest)?.value?.runId ?? "") === runName(value.runId);
+    const isSameRun = runName(before) === runName(value.runId);
     const hold = isSameRun ? undefined : state.holds.ofGuest(guest);
-    if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };
+    const hasNewOrder = (stopOf(guest, value.runId)?.serial ?? -1) > (stopOf(guest, before)?.serial ?? -1);
+    const addsOnlyOrder = hasNewOrder && (isSameRun || accept.ballot.host !== value.owner);
+    const isOwnerAccepted = rules.acceptsOwner(known, value) || rules.storesOrderOfFenced(addsOnlyOrder);
+    if (!isOwnerAccepted || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };
     const isStopped = !isSameRun && state.holds.stops.stoppedBy(guest) !== undefined;
     if (!rules.mayClaimStopped(isStopped, value.owner)) return { guest, fenced: true };
     const register = { promised: accept.ballot, acceptedBallot: accept.ballot, value };

@@ -192,6 +192,22 @@ test("a stop and its lift are confirmed while the register names a fenced owner"
   expect(inRegister("h1")?.remainingMs).toBe(0);
 });
 
+function storesStopOfFencedOwner(rules: Partial<Rules>): boolean {
+  const { fleet, stop, inRegister } = steady("h4", rules);
+  fleet.setPolicy([promised("g", { eligible: false })]);
+  fleet.powerOff("h4");
+  fleet.deliver("h1", { kind: "operator", command: { kind: "confirm-dead", host: "h4", operator: "ann" } });
+  fleet.advance(20_000);
+  stop("h2");
+  fleet.advance(100);
+  return ["h1", "h2", "h3"].every((voter) => inRegister(voter)?.by === "ann");
+}
+
+test("a stop is in the register before the claim that replaces a fenced owner", () => {
+  expect(storesStopOfFencedOwner({})).toBe(true);
+  expect(storesStopOfFencedOwner({ storesOrderOfFenced: () => false })).toBe(false);
+});
+
 test("a later command replaces one that is still open, and a refused ballot is repeated", () => {
   const { fleet, stop, start, keepsRunning } = steady("h1");
   stop("h4", "g", { stamp: 50 });

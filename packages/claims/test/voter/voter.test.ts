@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { HoldOrders } from "../../src/hold/hold-orders.ts";
+import { withStop } from "../../src/hold/stop-field.ts";
 import { Membership } from "../../src/membership.ts";
 import { guestsPerMessage, type Message, type VoterRequest } from "../../src/messages.ts";
 import { Outbox } from "../../src/outbox.ts";
@@ -249,6 +250,13 @@ test("ACCEPT of a claim whose incarnation is fenced here is refused", () => {
   v.fence("h1", 1);
   expect(v.accept(ballot(9), value("h1", 1))).toEqual({ guest: "g", fenced: true });
   expect(v.accept(ballot(9), value("h1", 2))).toEqual({ guest: "g" });
+});
+
+test("a fenced incarnation gets no new claim by adding a stop order to it", () => {
+  const v = settled();
+  v.fence("h1", 1);
+  const claim = { ...value("h1", 1), runId: withStop("run", { guest: "g", serial: 5, by: "ann", remainingMs: 0 }, 40) };
+  expect(v.accept({ ...ballot(9), host: "h1" }, claim)).toEqual({ guest: "g", fenced: true });
 });
 
 test("a ballot in another host's name is not answered", () => {
