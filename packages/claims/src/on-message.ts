@@ -60,7 +60,7 @@ export function onMessage(
       agentRun.claimant.sawBallot(message.ballot);
     const before = agentRun.membership.config.number;
     agentRun.voter?.handle(from, message, now);
-    if (agentRun.membership.config.number !== before) onConfigChange(agentRun, now);
+    if (agentRun.membership.config.number !== before) onActivated(deps.outbox, agentRun, now);
     return;
   }
   if (!deps.rules.acceptsReply(message.life, agentRun.holder.identity.life)) return;
@@ -94,6 +94,13 @@ export function onConfigChange(agentRun: AgentRun, now: Now): void {
   agentRun.claimant.onConfigChange(now);
   for (const host of agentRun.membership.config.reset?.deadHosts ?? []) agentRun.guests.onConfirmedOff(host);
   agentRun.guests.onConfigChange(now);
+}
+
+/** A host may reach the new voters, but neither the coordinator nor the old voters. */
+function onActivated(outbox: Outbox, agentRun: AgentRun, now: Now): void {
+  const { membership } = agentRun;
+  outbox.send("*", membership.notice(membership.config, false));
+  onConfigChange(agentRun, now);
 }
 
 function onReply(agentRun: AgentRun, from: HostId, reply: VoterReply, now: Now): void {

@@ -106,6 +106,8 @@ export const productionRules = Object.freeze({
     value.owner === null || known === undefined || value.inc > known.fenced,
   /** A wiped disk is a different voter and must not reply under the old identity. */
   answersFor: (disk: VoterId, config: Configuration): boolean => config.voters.some((v) => v.voter === disk),
+  /** A voter that has waited in vain for its copy repeats the change, or the set would tolerate one failure less. */
+  repeatsMissedChange: (hasWaited: boolean): boolean => hasWaited,
   /** A sealed voter grants, promises, accepts and fences nothing. */
   answersWhenSealed: (): boolean => false,
   /** A voter that lost contact with most hosts for T_fence waits this long before it fences any host. */

@@ -23,6 +23,8 @@ const resendMs = 500;
 
 const stragglersMs = 5_000;
 
+/** How long a voter that missed a change waits for the coordinator's copy. */
+const leftOutMs = 4 * stragglersMs;
 /** The syncs, one after another, between the seal and the first lease of the new set. */
 const syncsWithoutLeases = 5;
 /** How long a change waits for slow voters. It cannot wait forever, because it may be the remedy for a slow disk. */
@@ -39,6 +41,10 @@ export class VoterSetChange {
   /** When the first slow round of the requested change ended (boot time). */
   #slowSinceMs: number | undefined;
   #mayOutbid = false;
+  /** Since when (boot time) this host's voter has lacked the registers of the current configuration. */
+  #leftOutSinceMs: number | undefined;
+  /** The configuration that this host has proposed only in order to get those registers. */
+  #repetition: Configuration | undefined;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: ChangeContext, now: Now) {
@@ -51,7 +57,7 @@ export class VoterSetChange {
     const { membership, outbox } = this.#deps;
     const { config } = membership;
     const { voters = config.voters, profile = config.profile } = wanted;
-    if (this.#change !== undefined) {
+    if (this.#change !== undefined && !this.#isChoosingRepetition) {
       // Refuse a second request: dropping a change after its seal would leave no voter serving.
       outbox.log({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
       return;
@@ -126,6 +132,7 @@ export class VoterSetChange {
 
   /** `completed`: the new configuration was adopted in this step. `not-mine`: another state machine's reply. */
   onReply(from: HostId, reply: VoterReply, now: Now): "completed" | "handled" | "not-mine" {
+    this.#dropNeedlessRepetition();
     const change = this.#change;
     if (isChangeReply(reply)) this.#stragglers?.onReply(from, reply);
     if (change === undefined || !isChangeReply(reply)) return isChangeReply(reply) ? "handled" : "not-mine";
@@ -195,6 +202,7 @@ export class VoterSetChange {
     this.#deps.voter?.tick(now);
     if (now.bootMs < this.nextWakeMs) return;
     this.nextWakeMs = Number.POSITIVE_INFINITY;
+    this.#dropNeedlessRepetition();
     const { pendingChange, config } = this.#deps.membership;
     if (this.#change !== undefined && !onResendPeriod(this.#deps, this.#change)) this.#abandon();
     // A set without its registers cannot choose a successor, so the change that created it must be completed first.
@@ -207,10 +215,40 @@ export class VoterSetChange {
     if (pendingChange !== undefined && pendingChange.number === config.number + 1)
       this.#run(config, pendingChange, "sealing", now);
     else if (config.previous !== undefined && this.#isStuck(now)) this.#run(config.previous, config, "sealing", now);
-    else if (config.previous !== undefined) this.watch(now);
+    else if (config.previous !== undefined) this.#repeatIfLeftOut(now);
     if (this.#change !== undefined) return;
     if (this.#stragglers?.retry() === true) this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + stragglersMs);
     else this.#stragglers = undefined;
+  }
+
+  /**
+   * The copy for a voter that missed a change is lost when the coordinator's agent ends, and the old voters may no
+   * longer have their sealed state. A change to the same voters makes a new copy.
+   */
+  #repeatIfLeftOut(now: Now): void {
+    const { outbox, rules } = this.#deps;
+    this.watch(now);
+    this.#leftOutSinceMs = this.#isLeftOut ? (this.#leftOutSinceMs ?? now.bootMs) : undefined;
+    if (!rules.repeatsMissedChange(now.bootMs - (this.#leftOutSinceMs ?? now.bootMs) >= leftOutMs)) return;
+    const text = "this voter missed the last voter change, and repeats it to get a copy of the registers";
+    outbox.log({ level: "warning", code: "CHANGE_REPEATED", text });
+    this.#leftOutSinceMs = undefined;
+    this.begin({}, now);
+    this.#repetition = this.#change?.wanted;
+  }
+
+  #dropNeedlessRepetition(): void {
+    if (!this.#isChoosingRepetition) return;
+    if (!this.#isLeftOut || this.#change?.old.number !== this.#deps.membership.config.number) this.#change = undefined;
+  }
+
+  get #isChoosingRepetition(): boolean {
+    return this.#change?.phase === "choosing" && this.#change.wanted === this.#repetition;
+  }
+
+  get #isLeftOut(): boolean {
+    const { voter, membership, self } = this.#deps;
+    return voter !== undefined && !voter.active && membership.isVoter(voter.state.disk, self);
   }
 
   #abandon(): void {

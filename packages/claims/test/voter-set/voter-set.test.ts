@@ -68,6 +68,48 @@ test("a new voter that was off during the change gets its copy when it returns, 
   fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
+/** h3 returns after a change to the same voters, so that no voter has the sealed state any more. */
+function missedChange(init: Parameters<typeof settled>[0], restartsCoordinator = true): SmallFleet {
+  const { fleet } = settled(init);
+  fleet.powerOff("h3");
+  fleet.advance(20_000);
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h3"]) } });
+  fleet.advanceUntil(() => numberAt(fleet, "h5") === 2, 5_000);
+  fleet.advance(10_000);
+  if (restartsCoordinator) {
+    fleet.stopAgent("h5");
+    fleet.startAgent("h5");
+  }
+  fleet.powerOn("h3");
+  fleet.advance(5_000);
+  return fleet;
+}
+
+test.each([
+  ["hypervisor", {}],
+  ["witness", { hosts: ["h1", "h2", "h4", "h5"], witnesses: ["h3"], voters: ["h1", "h2", "h3"] }],
+])("a voter on a %s whose copy was lost repeats the change once, and no guest pauses", (_, init) => {
+  const fleet = missedChange(init);
+  const [owner] = fleet.running("g");
+  fleet.advance(120_000, () => expect(fleet.running("g")).toEqual([owner]));
+  expect(fleet.view("h3")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(fleet.machine("h3").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
+  fleet.powerOff(owner === "h1" ? "h2" : "h1");
+  fleet.advance(30_000, () => expect(fleet.running("g")).toEqual([owner]));
+});
+
+test("without the repetition, a voter whose copy was lost never serves again", () => {
+  const fleet = missedChange({ rules: { repeatsMissedChange: () => false } });
+  fleet.advance(120_000);
+  expect(fleet.view("h3")?.voter?.active).toBe(false);
+});
+
+test("a change is not repeated while its coordinator has the copy", () => {
+  const fleet = missedChange({}, false);
+  fleet.advance(120_000);
+  expect(fleet.view("h3")).toMatchObject({ config: { number: 2 }, voter: { active: true } });
+});
+
 test("two competing voter changes cannot both win", () => {
   const { fleet } = settled();
   fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
