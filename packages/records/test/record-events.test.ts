@@ -1,0 +1,26 @@
+import { expect, test, vi } from "vitest";
+import { RecordEvents } from "../src/record-events.ts";
+
+function setUp() {
+  const machines = {
+    recorder: { request: vi.fn(), onArrived: vi.fn() },
+    exchange: { request: vi.fn() },
+    replicas: { onPolicyChanged: vi.fn(), onRecordChanged: vi.fn() },
+    readiness: { request: vi.fn(), onGuestsChanged: vi.fn(), onPeerDown: vi.fn(), onProtocolNote: vi.fn() },
+  };
+  return { ...machines, events: new RecordEvents(machines) };
+}
+
+test("only a live migration tells the recorder that a guest continues its recorded run", () => {
+  const { events, recorder } = setUp();
+  events.onProtocolNote({ level: "info", code: "CLAIMED", guest: "booted", text: "" });
+  events.onProtocolNote({ level: "info", code: "MOVED", guest: "migrated", text: "" });
+  expect(recorder.onArrived.mock.calls).toEqual([["migrated"]]);
+});
+
+test("a new policy renews the requests for records, the search for replicas and the readiness checks", () => {
+  const { events, exchange, replicas, readiness } = setUp();
+  events.onPolicyChanged();
+  for (const each of [exchange.request, replicas.onPolicyChanged, readiness.request])
+    expect(each).toHaveBeenCalledOnce();
+});
