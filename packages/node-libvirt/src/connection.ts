@@ -12,10 +12,12 @@ import { connectionProcedures, hostProcedures } from "./host.ts";
 import { type KeepAliveInit, keepAliveDefault } from "./keepalive.ts";
 import { migrationProcedures } from "./migration.ts";
 import { type Networks, networkDriver } from "./network-driver.ts";
+import { networkFilterProcedures } from "./network-filter.ts";
 import { bind, type Methods } from "./procedure.ts";
 import { guestAgentProcedures, type QemuMonitor, qemuMonitor } from "./qemu.ts";
 import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
 import { secretProcedures } from "./secret.ts";
+import { snapshotProcedures } from "./snapshot.ts";
 import { parseUri, type Target } from "./sockets.ts";
 import { poolProcedures, volumeProcedures } from "./storage.ts";
 import { openConsoleProcedure } from "./stream.ts";
@@ -57,6 +59,8 @@ export interface Connection {
   readonly networks: Networks;
   readonly migration: Methods<typeof migrationProcedures>;
   readonly checkpoints: Methods<typeof checkpointProcedures>;
+  readonly snapshots: Methods<typeof snapshotProcedures>;
+  readonly networkFilters: Methods<typeof networkFilterProcedures>;
   readonly guestAgent: Methods<typeof guestAgentProcedures>;
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
@@ -170,6 +174,8 @@ function openConnection(
     networks: networkDriver(channel, open),
     migration: bind(channel, migrationProcedures),
     checkpoints: bind(channel, checkpointProcedures),
+    snapshots: bind(channel, snapshotProcedures),
+    networkFilters: bind(new SecondaryDriver(channel, { open }), networkFilterProcedures),
     pools: bind(storage, poolProcedures),
     volumes: bind(storage, volumeProcedures),
     secrets: bind(new SecondaryDriver(channel, { open }), secretProcedures),

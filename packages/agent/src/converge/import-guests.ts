@@ -25,6 +25,8 @@ export interface ImportRequest {
   readonly environmentHost?: string | undefined;
   /** If set, generates a bundle of this name to add to an existing policy, and not a complete policy. */
   readonly bundle?: string | undefined;
+  /** Leaves the guests' definitions to libvirt. @default false */
+  readonly placementOnly?: boolean | undefined;
 }
 
 export interface ImportedGuests {
@@ -34,13 +36,13 @@ export interface ImportedGuests {
 }
 
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
-  const { observations, isWanted, hostname, bundle } = request;
+  const { observations, isWanted, hostname, bundle, placementOnly } = request;
   const found = await Promise.all(observations.map((observed) => readHypervisor(host, observed, isWanted)));
   const all = found.flatMap((one) => one.existing);
   const existing = all.filter(({ name }) => canBePromised(name));
   const environmentHost = request.environmentHost ?? canonify(hostname.split(".")[0] ?? hostname);
-  const policy = importedPolicy({ existing, environmentHost });
-  const secret = existing.filter(({ xml }) => redact(xml) !== xml).map(({ name }) => name);
+  const policy = importedPolicy({ existing, environmentHost, placementOnly });
+  const secret = existing.filter(({ xml }) => !placementOnly && redact(xml) !== xml).map(({ name }) => name);
   const notes = [
     ...found.flatMap((one) => one.notes),
     ...all
@@ -53,7 +55,11 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
   ];
   if (bundle === undefined) return { existing, policy, notes };
   const usage = `Add this file to the policy's \`inputs\`, and "${bundle}" to its \`bundlesequence\`.`;
-  return { existing, policy: importedPolicy({ existing, environmentHost, bundle }), notes: [...notes, usage] };
+  return {
+    existing,
+    policy: importedPolicy({ existing, environmentHost, bundle, placementOnly }),
+    notes: [...notes, usage],
+  };
 }
 
 type HypervisorImport = Pick<ImportedGuests, "existing" | "notes">;

@@ -18,6 +18,8 @@ export interface ImportInit {
    * this prefix.
    */
   readonly bundle?: string | undefined;
+  /** States only where and whether each guest runs. Networks keep their definitions, since other hosts need them. */
+  readonly placementOnly?: boolean | undefined;
 }
 
 /** A promiser with `$(` or `${` counts as containing an unknown variable, however it is escaped. */
@@ -25,19 +27,20 @@ export function canBePromised(name: string): boolean {
   return !/\$[({]/.test(name);
 }
 
-export function importedPolicy({ existing, environmentHost, bundle }: ImportInit): string {
+export function importedPolicy({ existing, environmentHost, bundle, placementOnly }: ImportInit): string {
+  const described = existing.filter(({ type }) => placementOnly !== true || type.endsWith("_net"));
   const bodies = new Map<Existing, string>();
   // CFEngine treats any body named `control` as a control body.
   const taken = new Set([...blockWords, "control"]);
   const suffix = shortDigest(JSON.stringify([existing, environmentHost]));
-  for (const item of existing) {
+  for (const item of described) {
     // The suffix is needed because another import may have the same network, or a guest name that canonifies alike.
     const mayRecur = item.type.endsWith("_net") || canonify(item.name) !== item.name;
     const own = mayRecur ? `${item.name}_${suffix}` : item.name;
     bodies.set(item, freeName(canonify(bundle === undefined ? own : `${bundle}_${item.name}`), taken));
   }
-  const promises = existing.map((item) => promiseOf(item, bodies.get(item) ?? "", environmentHost));
-  const definitions = existing.map((item) => {
+  const promises = existing.map((item) => promiseOf(item, bodies.get(item), environmentHost));
+  const definitions = described.map((item) => {
     return `body environment_resources ${bodies.get(item)}\n{\n  env_spec => ${quoted(item.xml.trimEnd())};\n}\n`;
   });
   return [
@@ -47,16 +50,16 @@ export function importedPolicy({ existing, environmentHost, bundle }: ImportInit
   ].join("\n");
 }
 
-function promiseOf({ name, type, state }: Existing, body: string, environmentHost: string): string {
+function promiseOf({ name, type, state }: Existing, body: string | undefined, environmentHost: string): string {
   // A network is stopped on hosts outside `environment_host`, so another host would lose its own network of that name.
   // Use `if` instead.
   const isLimited = type.endsWith("_net") && environmentHost !== "any";
   const condition = isLimited ? `\n    if                    => ${quoted(environmentHost)},` : "";
+  const resources = body === undefined ? "" : `,\n    environment_resources => ${body}`;
   return `  ${quoted(name)}${condition}
     environment_type      => ${quoted(type)},
     environment_host      => ${quoted(isLimited ? "any" : environmentHost)},
-    environment_state     => ${quoted(state)},
-    environment_resources => ${body};
+    environment_state     => ${quoted(state)}${resources};
 `;
 }
 

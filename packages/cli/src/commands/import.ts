@@ -12,7 +12,12 @@ import { refuseMissing } from "../lists/host-lists.ts";
 import type { ListView } from "../output/list-view.ts";
 
 type ImportOptions = HostOptions &
-  OutputChoice & { readonly all?: true; readonly host?: string; readonly bundle?: string };
+  OutputChoice & {
+    readonly all?: true;
+    readonly host?: string;
+    readonly bundle?: string;
+    readonly placementOnly?: true;
+  };
 
 export function define(command: Command, session: Session): void {
   command.argument("[guest...]", "guests to generate policy for; their networks are included");
@@ -20,6 +25,7 @@ export function define(command: Command, session: Session): void {
     .option("--all", "all running and paused guests")
     .option("--host <class>", "class of the hosts that may run them (default: this host's name)")
     .option("--bundle <name>", "write only a bundle of this name, to add to an existing policy")
+    .option("--placement-only", "state only where and whether each guest runs, and not its definition")
     .addHelpText("after", help)
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
@@ -27,7 +33,7 @@ export function define(command: Command, session: Session): void {
 async function writePolicy(typed: readonly string[], options: ImportOptions, session: Session): Promise<void> {
   const all = options.all === true;
   if (all && typed.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
-  const { bundle } = options;
+  const { bundle, placementOnly } = options;
   if (bundle !== undefined && !/^[A-Za-z_]\w*$/.test(bundle))
     throw new CliError("USAGE", `--bundle ${bundle}: use letters, digits and underscores, and no digit first`);
   const config = await readHostConfig(options, session);
@@ -44,7 +50,14 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
   const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));
   refuseMissing("guest", "on this host", names, new Set(domains.map(({ name }) => name)));
   if (!domains.some(isWanted)) throw noGuestsError(domains, all);
-  const request = { observations: answers, isWanted, hostname: session.host, environmentHost: options.host, bundle };
+  const request = {
+    observations: answers,
+    isWanted,
+    hostname: session.host,
+    environmentHost: options.host,
+    bundle,
+    placementOnly,
+  };
   const { existing, policy, notes } = await importGuests(host, request);
   const choice = outputChoice(options);
   if (choice.output === "table" || choice.output === "wide") session.data(policy);
@@ -81,6 +94,9 @@ const help = `
 Changes nothing: the policy goes to stdout, and notes about it to stderr.
   berth import --all > guests.cf
   berth plan guests.cf               nothing to do: the guests match the policy
+
+By default the policy states each guest's whole definition, and Berth reverts later changes to it. With
+--placement-only you go on editing with virsh or virt-manager, and the edits follow the guest from host to host.
 
 A guest that is off is imported only if you name it, and is promised to stay off.
 `;

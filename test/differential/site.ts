@@ -1,0 +1,80 @@
+/** A fleet of three hosts, and one plain libvirt host that has its own files at the same paths. */
+import { mkdirSync } from "node:fs";
+import { run } from "../../packages/cli/test/support/terminal-double.ts";
+import { Fleet } from "../support/fleet/fleet.ts";
+import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";
+import { agentOf } from "../support/fleet/moving-fleet.ts";
+import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
+
+export interface SiteOptions {
+  /** The checkout whose agents are tested. @default this one */
+  readonly checkout?: string | undefined;
+  /** Runs without Berth, so that any difference is the test's own fault. */
+  readonly control?: boolean | undefined;
+}
+
+export class Site {
+  readonly fleet: Fleet;
+  readonly twin: PrivateLibvirtd;
+  readonly isControl: boolean;
+  #policy = "";
+
+  private constructor(fleet: Fleet, twin: PrivateLibvirtd, isControl: boolean) {
+    this.fleet = fleet;
+    this.twin = twin;
+    this.isControl = isControl;
+  }
+
+  static async start({ checkout, control = false }: SiteOptions): Promise<Site> {
+    const init = { profile: "lan", guests: [], config: ["pass_period: 3"], berth: false, hook: !control } as const;
+    const [fleet, twin] = await Promise.all([Fleet.start({ ...init, ...(checkout && { checkout }) }), startLibvirtd()]);
+    mkdirSync(`${fleet.storage}-twin`);
+    await twin.run("mount", "--bind", `${fleet.storage}-twin`, fleet.storage);
+    return new Site(fleet, twin, control);
+  }
+
+  get upHosts(): readonly FleetHost[] {
+    return this.fleet.hosts.filter(({ isUp }) => isUp);
+  }
+
+  /** Imports guests that run on h1, and starts Berth. */
+  async manage(full: readonly string[], placementOnly: readonly string[]): Promise<void> {
+    const h1 = this.fleet.host("h1");
+    const imported = async (names: readonly string[], ...flags: string[]) =>
+      names.length === 0 ? "" : (await h1.libvirtd.run(launcher, "import", "--host", "any", ...flags, ...names)).stdout;
+    const parts = await Promise.all([imported(full), imported(placementOnly, "--placement-only")]);
+    this.editPolicy(() => parts.join("\n"));
+    await this.fleet.startBerth();
+    await this.fleet.calm([]);
+    const isProtected = async () =>
+      (await agentOf(h1).list("guests")).items.every(({ owner, failover }) => {
+        return owner === "h1" && (failover?.ready.length ?? 0) + (failover?.obstacles.length ?? 0) === 2;
+      });
+    await this.fleet.until("h1 has adopted the guests", isProtected, { withinMs: 120_000, everyMs: 250 });
+  }
+
+  editPolicy(edit: (text: string) => string): void {
+    this.#policy = edit(this.#policy);
+    for (const host of this.fleet.hosts) host.writePolicy(this.#policy);
+  }
+
+  /** Runs a command in this process, which saves the start of Node. @throws Error with the output if it fails */
+  async berth(host: FleetHost, line: string): Promise<string> {
+    const environment = { USER: "ops", BERTH_SOCKET: host.socketPath, BERTH_STATE_DIR: host.stateDir };
+    const { exitCode, stdout, stderr } = await run(line.split(" "), { environment });
+    if (exitCode !== 0) throw new Error(`berth ${line}: ${stdout}${stderr}`.replace(/\s+/g, " "));
+    return stdout + stderr;
+  }
+
+  /** Returns each of the guest's events as its code and text. */
+  async eventsOf(guest: string): Promise<string[]> {
+    if (this.isControl) return [];
+    const lists = await Promise.all(this.upHosts.map((host) => agentOf(host).events({ guest })));
+    return lists.flatMap(({ items }) => items.map(({ code, text }) => `${code} ${text}`));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.twin.stop();
+    await this.fleet.stop();
+  }
+}
