@@ -1,4 +1,5 @@
 /** Each case yields its cumulative results after every measurement, so that they survive a failure or a timeout. */
+import type { GuestDisk } from "../support/fleet/fleet-policy.ts";
 import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
 import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
@@ -45,7 +46,8 @@ export const fleetCases: readonly FleetCase[] = [
   { name: "duplicate", limitSeconds: 240, measure: duplicateCase },
   failoverCase("lan"),
   failoverCase("fast"),
-  { name: "failover-release", limitSeconds: 600, measure: releaseCase },
+  { name: "failover-release", limitSeconds: 600, measure: (init) => releaseCase(init, releases.latest) },
+  { name: "failover-records", limitSeconds: 600, measure: (init) => releaseCase(init, releases.stopTable, "locked") },
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
   ...idleSizes.slice(0, 1).map(idleCase),
   sizedCase("growth", 31, 1000, measureGrowth),
@@ -141,12 +143,12 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
 /** The medians of two runs of the same program differ by about this factor. */
 const noise = 1.03;
 
-async function* releaseCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
-  const name = `release ${releases.latest.slice(0, 7)}`;
-  for await (const { current, other } of compareFailover(installReleasedCheckout(releases.latest), quick ? 1 : 7)) {
+async function* releaseCase({ quick }: CaseInit, commit: string, disk?: GuestDisk): AsyncGenerator<CaseResult> {
+  const name = `release ${commit.slice(0, 7)}`;
+  for await (const { current, other } of compareFailover(installReleasedCheckout(commit), quick ? 1 : 7, disk)) {
     yield {
       figures: [
-        { group: "release", program: "berth", ms: current },
+        { group: "release", program: disk ? "berth, with a disk" : "berth", ms: current },
         { group: "release", program: name, ms: other },
       ],
       targets: [{ what: "failover", limit: noise, seen: median(current) / median(other), unit: `x ${name}` }],

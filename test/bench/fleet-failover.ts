@@ -2,9 +2,11 @@
  * Benchmarks Berth on three private hosts: the time from a power cut until the guest ticks on another host, and the
  * time from healing a partition with a copy on each side until one copy remains.
  */
+
 import { writeFileSync } from "node:fs";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import type { GuestDisk } from "../support/fleet/fleet-policy.ts";
 import { executingOn, overlapsOf, type RunRecord, timeToExactlyOne } from "../support/fleet/run-record.ts";
 
 export interface FailoverTimes {
@@ -34,8 +36,9 @@ export async function* measureFailover(profile: "fast" | "lan", runs: number): A
 export async function* compareFailover(
   checkout: string,
   runs: number,
+  disk?: GuestDisk,
 ): AsyncGenerator<Readonly<Record<"current" | "other", readonly number[]>>> {
-  const init = { profile: "lan", guests: guests.map((name) => ({ name })) } as const;
+  const init = { profile: "lan", guests: guests.map((name) => ({ name, ...(disk && { disk }) })) } as const;
   await using current = await Fleet.start(init);
   await using other = await Fleet.start({ ...init, checkout });
   for (const fleet of [current, other]) await fleet.calm(guests, 60_000);

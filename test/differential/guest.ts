@@ -1,4 +1,4 @@
-/** The guest of the differential test. It stores each key that it receives in its firmware state, and unplugs devices. */
+/** The test guest stores each key that it receives in its firmware state, and unplugs devices. */
 import { romFile } from "../support/fleet/ticking-guest.ts";
 
 export interface GuestKind {

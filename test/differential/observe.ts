@@ -116,10 +116,12 @@ function aspectsOf(view: string, xml: string): Observation {
   return aspects;
 }
 
-/** Omits what libvirt generates for each process. */
+/** Omits what libvirt generates for each process, and the format of an empty drive, which a migration drops. */
 function canonical(element: XmlElement): string {
   if (["alias", "seclabel"].includes(element.name)) return "";
-  const attributes = [...element.attributes].filter(([name]) => name !== "index" && name !== "tray");
+  const attributes = [...element.attributes].filter(
+    ([name, value]) => name !== "index" && name !== "tray" && value !== "raw",
+  );
   const parts = [
     ...attributes.map((pair) => pair.join("=")).sort(),
     textOf(element),

@@ -12,7 +12,7 @@ import type { Site } from "./site.ts";
 
 const startMs = 45_000;
 /** How long a difference may last. Reverts and their events wait for the next convergence run. */
-const settleMs = 6_000;
+const settleMs = 15_000;
 
 export class Pair {
   readonly sequence: Sequence;
@@ -30,6 +30,8 @@ export class Pair {
   readonly #number: number;
   readonly #directories: { readonly shared: string; readonly disk: string };
   #imported: Observation = {};
+  /** A host that has lost power cannot be asked for its events. */
+  #earlierEvents: readonly string[] = [];
   #isOff = false;
 
   constructor(site: Site, sequence: Sequence, number: number) {
@@ -68,6 +70,7 @@ export class Pair {
   }
 
   async beforeFault(): Promise<void> {
+    this.#earlierEvents = await this.#site.eventsOf(this.name);
     if (this.nextStep === "begin-migration") {
       this.begun += 1;
       await this.#migrate("--no-wait --bandwidth 1").catch((error: Error) => {
@@ -117,7 +120,7 @@ export class Pair {
     const operation = operations[step];
     if (operation !== undefined) return this.#operate(operation.script);
     if (step === "migrate") return this.#migrate("--timeout 60s");
-    if (step === "rename") return this.#rename();
+    if (step.startsWith("rename")) return this.#rename(step === "rename-in-policy");
     const twinScript = {
       release: "virsh destroy $G; virsh start $G",
       destroy: "virsh destroy $G; virsh start $G",
@@ -196,10 +199,15 @@ export class Pair {
     if (!flags.includes("--no-wait")) await this.#awaitRunning(host);
   }
 
-  async #rename(): Promise<void> {
+  async #rename(isInPolicyOnly: boolean): Promise<void> {
     const [old, name] = [this.name, `${this.name}r`];
+    const script = `virsh domrename $G ${name}`;
+    const isRenamed =
+      isInPolicyOnly && !this.#site.isControl
+        ? (await outcomeOf(this.#onTwin(script))) === "succeeds"
+        : await this.#onBoth(script);
     // libvirt 9.0 cannot rename a guest that has snapshots.
-    if (!(await this.#onBoth(`virsh domrename $G ${name}`))) return void (await this.#take("start"));
+    if (!isRenamed) return void (await this.#take("start"));
     [this.name, this.#isOff] = [name, false];
     if (!this.#site.isControl)
       await this.#editPolicy((text) =>
@@ -243,7 +251,7 @@ export class Pair {
       observe(this.#site.twin, this.name),
     ]);
     const aspects = Object.keys({ ...guest, ...twin }).filter((aspect) => guest[aspect] !== twin[aspect]);
-    const events = aspects.length === 0 ? [] : await this.#site.eventsOf(this.name);
+    const events = aspects.length === 0 ? [] : [...this.#earlierEvents, ...(await this.#site.eventsOf(this.name))];
     return aspects.flatMap((aspect) => {
       const report = this.#reportOf(aspect, guest[aspect], events);
       if (report === undefined) return `${aspect}: the guest has "${guest[aspect]}", the twin "${twin[aspect]}"`;
@@ -272,7 +280,11 @@ export class Pair {
     const [guest, twin] = await Promise.all(
       [this.#run(this.host.libvirtd, script), this.#onTwin(script)].map(outcomeOf),
     );
-    if ((guest === "succeeds") !== (twin === "succeeds"))
+    const isResumed =
+      guest?.includes("already running") &&
+      (await this.#site.eventsOf(this.name)).some((event) => event.includes("within a minute of the agent's start"));
+    if (isResumed) this.reported.add("a pause just after the agent's start is ended");
+    else if ((guest === "succeeds") !== (twin === "succeeds"))
       throw new Error(`for the guest it ${guest}; for the twin it ${twin}`);
     if (twin !== "succeeds") this.refused.push(this.sequence.steps[this.begun - 1] ?? "");
     return twin === "succeeds";

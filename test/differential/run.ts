@@ -10,8 +10,10 @@ export interface Result extends Pick<Pair, "name" | "failure" | "reported" | "re
   readonly sequence: Sequence;
 }
 
-const guestsPerFleet = 50;
-const concurrentGuests = 10;
+const guestsPerFleet = 30;
+const concurrentGuests = 3;
+/** One fleet uses the CPUs while the other waits for a lease to expire. */
+const concurrentFleets = 2;
 /** A change in the last moments before a power cut may be lost (docs/failures.md). */
 const recordWindowMs = 1_500;
 
@@ -25,19 +27,23 @@ export async function runSequences(
     .map((each) => (options.control ? { ...each, steps: each.steps.filter((step) => !needsBerth(step)) } : each))
     .sort((a, b) => (faultOf(b) ?? "").localeCompare(faultOf(a) ?? ""));
   const results: Result[] = [];
-  for (let [first] = left; first !== undefined; [first] = left) {
-    const fault = faultOf(first);
-    const batch = left.filter((each) => (faultOf(each) ?? fault) === fault).slice(0, guestsPerFleet);
-    for (const each of batch) left.splice(left.indexOf(each), 1);
-    const found = await runOnOneFleet(batch, fault, options);
-    onResults(found);
-    results.push(...found);
-  }
+  const work = async () => {
+    for (let [first] = left; first !== undefined; [first] = left) {
+      const fault = faultOf(first);
+      const batch = left.filter((each) => (faultOf(each) ?? fault) === fault).slice(0, guestsPerFleet);
+      for (const each of batch) left.splice(left.indexOf(each), 1);
+      const found = await runOnOneFleet(batch, fault, options);
+      onResults(found);
+      results.push(...found);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrentFleets }, work));
   return results;
 }
 
 async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options: SiteOptions): Promise<Result[]> {
-  await using site = await Site.start(options);
+  // On a busy host, an agent restarts too slowly for the default profile's lease (docs/failures.md).
+  await using site = await Site.start(options, fault === "agent-crash" ? "standard" : "lan");
   const pairs = sequences.map((sequence, index) => new Pair(site, sequence, index + 1));
   const namesWith = (policy: string) => pairs.flatMap(({ sequence, name }) => (sequence.policy === policy ? name : []));
   await forEach(pairs, (pair) => pair.install());
@@ -45,7 +51,7 @@ async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options
   for (let active = pairs; active.length > 0; ) {
     await forEach(active, async (pair) => {
       await pair.advance();
-      if (pair.nextStep === undefined && !site.isControl) await pair.retire();
+      if (pair.nextStep === undefined && ["drain", "power-cut"].includes(fault)) await pair.retire();
     });
     const waiting = pairs.filter(({ nextStep }) => nextStep !== undefined);
     active = waiting.filter(({ host }) => host === waiting[0]?.host);
@@ -94,7 +100,7 @@ function forEach(pairs: readonly Pair[], work: (pair: Pair) => Promise<unknown>)
 export async function shrink(failed: Result, options: SiteOptions = {}): Promise<Result> {
   const candidates = shorterSequences(failed.sequence);
   while (candidates.length > 0) {
-    const results = await runSequences(candidates.splice(0, guestsPerFleet / 2), options);
+    const results = await runSequences(candidates.splice(0, guestsPerFleet), options);
     const [shortest] = results
       .filter(({ failure }) => failure)
       .sort((a, b) => a.sequence.steps.length - b.sequence.steps.length);

@@ -10,7 +10,7 @@ export interface Sequence extends GuestKind {
 /** These strike every guest of a host. A sequence has at most one, so that guests can share a fleet independently. */
 export const hostFaults = ["power-cut", "drain", "agent-crash", "libvirtd-restart"];
 const handovers = ["migrate", "release", "destroy", "save", "stop"];
-const whileOff = ["start", "start-elsewhere", "rename"];
+const whileOff = ["start", "start-elsewhere", "rename", "rename-in-policy"];
 /** These are still in progress when the host fault strikes. */
 const interrupted = ["begin-migration", ...Object.keys(operations).filter((name) => operations[name]?.end)];
 const storageSteps = ["snapshot", "revert", "overlay", "commit", "pull", "copy", "backup"];
@@ -38,6 +38,7 @@ function mayFollow(before: Sequence, step: string): boolean {
   const { steps, firmware, storage } = before;
   // A local disk can leave its host only by live migration.
   if (storage === "local" && ["release", "start-elsewhere", "drain", "power-cut"].includes(step)) return false;
+  if (step === "rename-in-policy" && before.policy !== "full") return false;
   if (hostFaults.includes(step)) return faultOf(before) === undefined;
   if (interrupted.includes(steps.at(-1) ?? "")) return false;
   if (interrupted.includes(step) && faultOf(before) !== undefined) return false;

@@ -1,7 +1,8 @@
 /** A fleet of three hosts, and one plain libvirt host that has its own files at the same paths. */
-import { mkdirSync } from "node:fs";
+
+import { globSync, mkdirSync } from "node:fs";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
-import { Fleet } from "../support/fleet/fleet.ts";
+import { Fleet, type ProfileName } from "../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
@@ -25,8 +26,8 @@ export class Site {
     this.isControl = isControl;
   }
 
-  static async start({ checkout, control = false }: SiteOptions): Promise<Site> {
-    const init = { profile: "lan", guests: [], config: ["pass_period: 3"], berth: false, hook: !control } as const;
+  static async start({ checkout, control = false }: SiteOptions, profile: ProfileName): Promise<Site> {
+    const init = { profile, guests: [], config: ["pass_period: 5"], berth: false, hook: !control } as const;
     const [fleet, twin] = await Promise.all([Fleet.start({ ...init, ...(checkout && { checkout }) }), startLibvirtd()]);
     mkdirSync(`${fleet.storage}-twin`);
     await twin.run("mount", "--bind", `${fleet.storage}-twin`, fleet.storage);
@@ -44,11 +45,28 @@ export class Site {
       names.length === 0 ? "" : (await h1.libvirtd.run(launcher, "import", "--host", "any", ...flags, ...names)).stdout;
     const parts = await Promise.all([imported(full), imported(placementOnly, "--placement-only")]);
     this.editPolicy(() => parts.join("\n"));
-    await this.fleet.startBerth();
+    // The service units give both daemons priority over guests and tools.
+    for (const host of this.fleet.hosts) host.wrapperOf = () => ["nice", "-n", "-10"];
+    // As in the tutorial, the host that has the guests comes first.
+    await Promise.all(this.fleet.hosts.map((host) => host.start("dead-man")));
+    await h1.start("agent");
+    await this.fleet.until("h1 has started", () => h1.daemon("agent").log().includes("AGENT_STARTED"), {
+      withinMs: 60_000,
+      everyMs: 100,
+    });
+    await Promise.all(this.fleet.hosts.slice(1).map((host) => host.start("agent")));
     await this.fleet.calm([]);
+    // Until policy has been applied once, Berth cannot tell an operator's change from a change of policy.
+    const isApplied = () => globSync(`${h1.stateDir}/applied/*.definition`).length >= full.length;
     const isProtected = async () =>
+      isApplied() &&
       (await agentOf(h1).list("guests")).items.every(({ owner, failover }) => {
-        return owner === "h1" && (failover?.ready.length ?? 0) + (failover?.obstacles.length ?? 0) === 2;
+        return (
+          owner === "h1" &&
+          (failover?.ready.length ?? 0) +
+            (failover?.obstacles.filter(({ why }) => why.includes("the data is on")).length ?? 0) ===
+            2
+        );
       });
     await this.fleet.until("h1 has adopted the guests", isProtected, { withinMs: 120_000, everyMs: 250 });
   }

@@ -28,6 +28,8 @@ export interface StartEvent {
   readonly kind: "start";
   /** All records in the store; empty at the first start. */
   readonly durable: readonly DurableRecord[];
+  /** The incarnation with which this host left the fleet, if it has joined it again. The voters remember it. */
+  readonly formerInc?: number;
   /** The kernel's boot id (`/proc/sys/kernel/random/boot_id`). */
   readonly bootId: string;
   /** The current content of the dead-man's tmpfs file; absent after a reboot. */
@@ -158,7 +160,12 @@ export type HostEvent =
   /** The state records that this host would start guests from. No `version` means that any record will do. */
   | {
       readonly kind: "records-held";
-      readonly guests: readonly { readonly guest: GuestId; readonly version: StateVersion | undefined }[];
+      readonly guests: readonly {
+        readonly guest: GuestId;
+        readonly version: StateVersion | undefined;
+        /** The host that has recorded the guest while it was kept off. */
+        readonly home?: HostId;
+      }[];
     }
   /**
    * An owned guest has started or stopped, and its record is not written yet. The guest is neither resumed nor released

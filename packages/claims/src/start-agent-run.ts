@@ -131,8 +131,12 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
  */
 export const noBoot = "none: the disk was empty";
 
-function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootId }: StartEvent): Identity {
-  if (before === undefined) return { inc: 1, nonce, bootId, life: firstRunNumber(nonce) };
+function nextIdentity(
+  rules: Rules,
+  before: Identity | undefined,
+  { nonce, bootId, formerInc = 0 }: StartEvent,
+): Identity {
+  if (before === undefined) return { inc: formerInc + 1, nonce, bootId, life: firstRunNumber(nonce) };
   return { ...before, life: rules.nextLife(before.life, hashText(nonce)) };
 }
 
@@ -148,6 +152,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     hypervisorUp: hypervisor,
     obstacles: new Map(),
     heldRecords: new Map(),
+    homes: new Map(),
     weight: 1,
     memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,

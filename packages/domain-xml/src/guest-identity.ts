@@ -29,3 +29,9 @@ function macOf(device: XmlElement): string | undefined {
   const mac = childNamed(device, "mac");
   return mac && attributeOf(mac, "address")?.toLowerCase();
 }
+
+/** Renames each domain in the text, such as the two in a snapshot, and leaves everything else as it is written. */
+export function withDomainName(xml: string, name: string): string {
+  const escaped = name.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+  return xml.replace(/(<(?:domain|inactiveDomain)[\s>][\s\S]*?<name>)[^<]*/g, (_, before) => before + escaped);
+}

@@ -13,3 +13,9 @@ export function portableNetwork(network: XmlElement): XmlElement {
   }
   return withChild(portable, withAttribute(bridge, "name", undefined));
 }
+
+/** Without an uplink, each host's network of this name is a separate one. */
+export function hasUplink(network: XmlElement): boolean {
+  const forward = childNamed(network, "forward");
+  return forward !== undefined && forward.attributes.get("mode") !== "none";
+}

@@ -13,6 +13,13 @@ export type Requirement =
     }
   | { readonly kind: "volume"; readonly what: string; readonly volume: string; readonly disk?: string }
   | { readonly kind: "seed-tool" }
+  | { readonly kind: "address"; readonly address: string }
+  | { readonly kind: "port"; readonly address: string | undefined; readonly port: number }
+  | { readonly kind: "network-filter"; readonly name: string }
+  /** @property pageKib undefined for the host's default size */
+  | { readonly kind: "huge-pages"; readonly pageKib: number | undefined; readonly memoryKib: number }
+  /** @property list such as `0-3,^1` */
+  | { readonly kind: "pinning"; readonly to: "cpu" | "node"; readonly list: string }
   | { readonly kind: "network"; readonly name: string }
   | { readonly kind: "network-device"; readonly name: string }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }
@@ -24,6 +31,8 @@ export type Requirement =
       readonly machine: Readonly<Record<"emulator" | "arch" | "machine" | "type", string | undefined>>;
       /** Set where libvirt has to choose a UEFI firmware. */
       readonly needsEfi: boolean;
+      /** Values that the domain capabilities must list, each as the device, the name of its list, and the value. */
+      readonly offers?: readonly (readonly [string, string, string])[];
       /** The `<cpu>` element, if libvirt would compare it with the host's CPU. */
       readonly cpu?: string;
     };
@@ -43,8 +52,11 @@ export interface FitContext {
 
 /** Checks in advance whether a hypervisor could start a guest. Changes nothing, and never blocks on guest storage. */
 export interface HostFit {
-  /** Returns none for invalid XML. A requirement's `disk` is the target of the writable disk that it belongs to. */
-  requirementsOf(xml: string): readonly Requirement[];
+  /**
+   * Returns none for invalid XML. A requirement's `disk` is the target of the writable disk that it belongs to.
+   * @param hasRunHere omits what a libvirt hook of this host may provide during the start, such as huge pages
+   */
+  requirementsOf(xml: string, hasRunHere?: boolean): readonly Requirement[];
   /** Returns the requirements that this host does not meet. @throws AgentError if the hypervisor does not respond */
   shortfalls(requirements: readonly Requirement[], context: FitContext): Promise<ReadonlyMap<Requirement, Shortfall>>;
 }

@@ -1,5 +1,6 @@
 import type { Observation } from "@berth/model";
 import type { Step } from "@berth/planner";
+import type { GuestHistories } from "./guest-histories.ts";
 import type { GuestProbes } from "./guest-probes.ts";
 
 /** Which of libvirt's two definitions of an active domain or network: what runs now, or what the next start uses. */
@@ -58,6 +59,8 @@ export interface Hypervisor {
   readonly alive: boolean;
   /** Absent if the hypervisor cannot inspect its guests. */
   readonly guestProbes?: GuestProbes;
+  /** Absent if Berth does not carry the hypervisor's snapshots from host to host. */
+  readonly histories?: GuestHistories;
   /**
    * Lists all domains and networks, promised or not, in a constant number of calls. Sizes that the bulk call does not
    * return are 0, which means unknown.
@@ -86,7 +89,7 @@ export interface Hypervisor {
   capabilitiesXml(): Promise<string>;
   /**
    * Performs exactly this step, and resolves when it has taken effect. Steps are idempotent, so that a convergence run
-   * can be repeated after a crash. Apart from `reboot`, this is the only method that changes anything.
+   * can be repeated after a crash. Apart from `reboot` and `histories`, nothing else changes anything.
    *
    * @param mayBegin - called immediately before a guest is resumed or woken, after everything that may take time; if it
    * throws, the error propagates and nothing has been done
@@ -96,8 +99,8 @@ export interface Hypervisor {
   onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void>;
   /**
    * Calls `listener` when a domain's definition may have changed without a lifecycle event, as in a snapshot or a block
-   * job. The subscription ends with the connection.
+   * job. `isMerged` means that a commit has merged an overlay into its base. The subscription ends with the connection.
    */
-  onDefinitionChange?(listener: (domain: string) => void): void;
+  onDefinitionChange?(listener: (domain: string, isMerged?: boolean) => void): void;
   close(): Promise<void>;
 }

@@ -22,6 +22,9 @@ export interface RunningGuest {
   readonly definition?: string | undefined;
   readonly memoryBytes: number;
   readonly disks: readonly RunningDisk[];
+  readonly hasSnapshots?: boolean;
+  /** The networks without an uplink on which other guests of this host run too. */
+  readonly privateNetworks?: readonly string[];
 }
 
 /** Options on which both ends of a migration must agree. They are sent to the peer, so the field names are fixed. */
@@ -94,6 +97,7 @@ export interface GuestCheckpoints {
 export interface MigrationDriver {
   readonly checkpoints?: GuestCheckpoints;
   describe(): Promise<RunningGuest>;
+  /** Snapshots are no obstacle, but hide some of the others until they have been removed. */
   sourceObstacle(): Promise<Obstacle | undefined>;
   /** Returns what this host lacks to run a guest with the live definition `xml`. Disks are not checked. */
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;
@@ -117,4 +121,6 @@ export interface MigrationOffer {
   readonly xml: string;
   readonly cookie: string;
   readonly definition?: string | undefined;
+  /** Called once `definition` is in place. No metadata can be changed after the migration has begun. */
+  readonly onDefined?: () => Promise<void>;
 }

@@ -6,7 +6,16 @@ import { checkpointProcedures } from "./checkpoint.ts";
 import { type DomainLifecycleEvent, domainLifecycle, domainLifecycleEvent, domainProcedures } from "./domain.ts";
 import { clientError, type LibvirtError } from "./errors.ts";
 import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
-import { domainReboot, domainWatchdog, eventReboot, eventWatchdog, type WatchdogAction } from "./guest-events.ts";
+import {
+  type BlockJobEvent,
+  domainBlockJob,
+  domainReboot,
+  domainWatchdog,
+  eventBlockJob,
+  eventReboot,
+  eventWatchdog,
+  type WatchdogAction,
+} from "./guest-events.ts";
 import type { Domain } from "./handle.ts";
 import { connectionProcedures, hostProcedures } from "./host.ts";
 import { type KeepAliveInit, keepAliveDefault } from "./keepalive.ts";
@@ -42,6 +51,8 @@ const closeTimeoutMs = 1_000;
 export interface Domains extends Methods<typeof domainProcedures> {
   /** Calls `listener` for each lifecycle event of `domain`, or of all domains. */
   onLifecycle(listener: (event: DomainLifecycleEvent) => void, domain?: Domain): Promise<Subscription>;
+  /** Calls `listener` when a block job becomes ready or ends. */
+  onBlockJob(listener: (event: BlockJobEvent) => void): Promise<Subscription>;
   /** Calls `listener` when a domain reboots or is reset. */
   onReboot(listener: (event: { readonly domain: Domain }) => void): Promise<Subscription>;
   /** Calls `listener` when a domain's watchdog device expires. */
@@ -149,6 +160,7 @@ function openConnection(
   socketPath: string,
 ): Connection {
   const domainEvents = new EventHub(channel, domainLifecycle);
+  const blockJobs = new EventHub(channel, domainBlockJob);
   const reboots = new EventHub(channel, domainReboot);
   const watchdogs = new EventHub(channel, domainWatchdog);
   const storage = new SecondaryDriver(channel, { open });
@@ -168,6 +180,7 @@ function openConnection(
       ...bind(channel, domainProcedures),
       onLifecycle: (listener, domain) =>
         domainEvents.subscribe([eventLifecycle, domain], (message) => listener(domainLifecycleEvent(message))),
+      onBlockJob: (listener) => blockJobs.subscribe([eventBlockJob, undefined], listener),
       onReboot: (listener) => reboots.subscribe([eventReboot, undefined], listener),
       onWatchdog: (listener) => watchdogs.subscribe([eventWatchdog, undefined], listener),
     },

@@ -11,6 +11,7 @@ import type {
   StoreStamp,
   VoterId,
 } from "@berth/claims";
+import type { LocalState } from "@berth/records/local-states";
 import type { StateRecord } from "@berth/records/state-record";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
@@ -144,6 +145,7 @@ export type AgentNotice =
   | ({ readonly kind: "watchdog" } & WatchdogReport)
   /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
   | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
+  | { readonly kind: "local-states"; readonly version: 1; readonly guests: readonly LocalState[] }
   | { readonly kind: "guest-networks"; readonly guests: readonly GuestNetworkReport[] }
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** Guests that policy allows on the sender, but that the sender could not start. */

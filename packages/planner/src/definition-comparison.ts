@@ -5,8 +5,9 @@
  * versions that the same hypervisor has normalized, and is merged into the existing definition. An external change is
  * the difference between the definition as last applied and the current one; only the parts that policy states are
  * restored. The exception is a definition that Berth sees for the first time: there the normalized policy applies, and
- * whatever it does not mention stays. A disk's image is never restored (disk-drift.ts).
+ * whatever it does not mention stays. Images and media are never restored (disk-drift.ts).
  */
+
 import {
   childNamed,
   type DefinitionEdit,
@@ -25,6 +26,7 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
+import { describeDifference } from "./difference-text.ts";
 import { type KeptImages, keptImages } from "./disk-drift.ts";
 import type { PolicyDrift } from "./plan-types.ts";
 
@@ -44,6 +46,8 @@ export interface ComparisonRequest {
   readonly reading: NormalizedDefinition | undefined;
   /** Whether the hypervisor omitted passwords and cookies. */
   readonly redacted: boolean;
+  /** Why the guest could not start if its external changes were reverted. They are then kept, as drift. */
+  readonly revertObstacle?: string | undefined;
 }
 
 export interface ComparedDefinition extends DefinitionEdit {
@@ -54,6 +58,8 @@ export interface ComparedDefinition extends DefinitionEdit {
    */
   readonly otherwise?: XmlElement;
   readonly drift?: readonly PolicyDrift[];
+  /** The differences that undo an external change, as opposed to applying a change of policy. */
+  readonly reverts?: readonly Difference[];
 }
 
 /** Compares a definition with policy, following the table in docs/architecture.md. */
@@ -70,15 +76,33 @@ export function compareDefinition(request: ComparisonRequest): ComparedDefinitio
 
 function compare(request: ComparisonRequest): ComparedDefinition {
   const { wanted, complete, inactive, applied } = request;
-  if (!complete) return editDefinition({ from: undefined, to: wanted, onto: inactive, stated: wanted }, "stated");
+  if (!complete) {
+    const edit = editDefinition({ from: undefined, to: wanted, onto: inactive, stated: wanted }, "stated");
+    return applied?.stated === request.stated ? asRevert(edit, request) : edit;
+  }
   // In most runs the current XML equals the recorded XML, which then need not be parsed again.
   const isSamePolicy = applied?.stated === request.stated && request.isRewritten !== true;
   const before = isSamePolicy ? wanted : read(applied?.stated, request);
   const appliedBefore = applied?.applied === request.inactiveXml ? inactive : read(applied?.applied, request);
   const isRecorded = before !== undefined && appliedBefore !== undefined;
   const images = keptImages(wanted, isRecorded ? before : undefined, inactive);
-  const compared = isRecorded ? changedSince(request, before, appliedBefore, images) : adopted(request, images);
-  return { ...compared, drift: images.drift };
+  const compared: ComparedDefinition = isRecorded
+    ? changedSince(request, before, appliedBefore, images)
+    : adopted(request, images);
+  return { ...compared, drift: [...images.drift, ...(compared.drift ?? [])] };
+}
+
+function asRevert(edit: DefinitionEdit, { inactive, revertObstacle }: ComparisonRequest): ComparedDefinition {
+  // `virsh domrename` comes before the new name in policy.
+  const reverts = edit.differences.filter(({ path }) => path !== "name");
+  if (reverts.length === 0) return edit;
+  if (revertObstacle === undefined) return { ...edit, reverts };
+  const remedy = `state the change in the policy; a revert would keep the guest from starting, because ${revertObstacle}`;
+  return {
+    definition: inactive,
+    differences: [],
+    drift: reverts.map((each) => ({ what: describeDifference(each), remedy })),
+  };
 }
 
 /** `statedBefore` is what policy stated when `appliedBefore` was read back. */
@@ -93,7 +117,10 @@ function changedSince(
   const restored =
     applied?.applied === inactiveXml
       ? { definition: inactive, differences: [] }
-      : editDefinition({ from: undefined, to: inEarlier(appliedBefore), onto: inactive, stated: before }, "stated");
+      : asRevert(
+          editDefinition({ from: undefined, to: inEarlier(appliedBefore), onto: inactive, stated: before }, "stated"),
+          request,
+        );
   if (applied?.stated === stated) return restored;
   const [readBefore, readNow] = [read(reading?.before, request), read(reading?.now, request)];
   const now = inPolicy(wanted);
@@ -105,7 +132,7 @@ function changedSince(
     now,
     before,
   );
-  return { ...carried, differences: [...restored.differences, ...carried.differences] };
+  return { ...restored, ...carried, differences: [...restored.differences, ...carried.differences] };
 }
 
 function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElement | undefined {

@@ -6,6 +6,8 @@
  */
 import {
   backingChain,
+  childNamed,
+  childrenNamed,
   describeSource,
   disksByTarget,
   imageFormat,
@@ -37,7 +39,7 @@ interface KeptImage {
 
 /** `before` is the policy as last applied. Without it no policy change can be detected, and every image is kept. */
 export function keptImages(wanted: XmlElement, before: XmlElement | undefined, inactive: XmlElement): KeptImages {
-  const current = writableDisks(inactive);
+  const current = new Map(writableDisks(inactive));
   const earlier = before && disksByTarget(before);
   const kept = new Map<string, KeptImage>();
   const drift: PolicyDrift[] = [];
@@ -47,6 +49,19 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
     kept.set(target, image);
     const what = imageDifference(disk, image.current);
     if (what !== undefined) drift.push({ what: `${target} ${what}`, remedy: specRemedy });
+  }
+  // An ejected installer is usually deleted soon afterward, and a guest does not start without the medium in its drive.
+  const [media, earlierMedia] = [drivesOf(inactive), before && drivesOf(before)];
+  for (const [target, drive] of drivesOf(wanted)) {
+    const [stated, now] = [earlierMedia?.get(target), media.get(target)];
+    if (stated === undefined || now === undefined || describeSource(stated) === describeSource(now)) continue;
+    current.set(target, now);
+    if (describeSource(stated) !== describeSource(drive)) continue;
+    kept.set(target, { current: now, hasMoved: true });
+    drift.push({
+      what: `${target} holds ${describeSource(now)}, and policy states ${describeSource(drive)}`,
+      remedy: specRemedy,
+    });
   }
   const inPolicy = (definition: XmlElement) =>
     mapDisks(definition, (disk, target) => {
@@ -65,6 +80,12 @@ const specRemedy = "state the current source and format in env_spec, as `virsh d
 
 function writableDisks(definition: XmlElement): ReadonlyMap<string, XmlElement> {
   return new Map([...disksByTarget(definition)].filter(([, disk]) => isWritableDisk(disk)));
+}
+
+function drivesOf(definition: XmlElement): ReadonlyMap<string, XmlElement> {
+  const disks = childrenNamed(childNamed(definition, "devices") ?? definition, "disk");
+  const drives = disks.filter(({ attributes }) => attributes.get("device") === "cdrom");
+  return new Map(drives.map((drive) => [childNamed(drive, "target")?.attributes.get("dev") ?? "", drive]));
 }
 
 function keptImage(

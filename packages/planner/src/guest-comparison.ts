@@ -37,6 +37,7 @@ export interface GuestDefinitions {
   readonly redacted: boolean;
   readonly applied: AppliedDefinition | undefined;
   readonly reading: NormalizedDefinition | undefined;
+  readonly revertObstacle?: string | undefined;
 }
 
 /** The differences between policy and the hypervisor, or the reason why they cannot be computed. */
@@ -52,6 +53,7 @@ export type GuestComparison =
       /** Whether the definition has a disk at the path that the policy's resources imply. */
       readonly usesVolume: boolean;
       readonly drift: readonly PolicyDrift[];
+      readonly reverts?: readonly Difference[] | undefined;
     };
 
 /** Compares a guest with its promise, and caches the result in the caller's `cache`. */
@@ -67,9 +69,14 @@ export function compareGuest(
   const stated = promise.resources.spec?.problem ?? statedText(promise);
   const isUnchanged = applied?.stated === stated && applied.applied === inactive && reading === undefined;
   if (isUnchanged && applied.inSync === true && volume === undefined && !redacted) return noDifference;
-  const known = [applied?.stated, applied?.applied, reading?.now, reading?.before, reading?.refused].map(
-    (text) => text ?? "",
-  );
+  const known = [
+    applied?.stated,
+    applied?.applied,
+    reading?.now,
+    reading?.before,
+    reading?.refused,
+    definitions.revertObstacle,
+  ].map((text) => text ?? "");
   const parts = [stated, inactive, active, domain.uuid, volume ?? "", redacted ? "untold" : "", ...known];
   return cache.memoize(`domain ${promise.name}`, parts, () =>
     compare(promise, domain, { ...definitions, inactive }, volume),
@@ -107,7 +114,7 @@ export function statedText(promise: EnvironmentPromise): string {
 function compare(
   promise: GuestPromise,
   domain: Pick<ObservedDomain, "uuid">,
-  { inactive, active, redacted, applied, reading }: GuestDefinitions & { readonly inactive: string },
+  { inactive, active, redacted, applied, reading, revertObstacle }: GuestDefinitions & { readonly inactive: string },
   volume: string | undefined,
 ): GuestComparison {
   const observed = observedRoot(inactive);
@@ -124,11 +131,19 @@ function compare(
   if (reading?.refused !== undefined) return { ok: false, failure: definitionRejected(promise.name, reading.refused) };
   const stated = statedText(promise);
   const definitions = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, redacted };
-  const edit = compareDefinition({ stated, wanted, complete, ...definitions });
+  const edit = compareDefinition({ stated, wanted, complete, revertObstacle, ...definitions });
   const usesVolume = volume !== undefined && usesDisk(observed, volume);
   const otherwise = edit.otherwise === undefined ? {} : { otherwiseXml: writeXml(edit.otherwise) };
-  const drift = volume === undefined ? (edit.drift ?? []) : volumeDrift(observed, volume);
-  return { ok: true, differences: edit.differences, mergedXml: xmlToDefine(edit), ...otherwise, usesVolume, drift };
+  const drift = [...(edit.drift ?? []), ...(volume === undefined ? [] : volumeDrift(observed, volume))];
+  return {
+    ok: true,
+    differences: edit.differences,
+    mergedXml: xmlToDefine(edit),
+    ...otherwise,
+    usesVolume,
+    drift,
+    reverts: edit.reverts,
+  };
 }
 
 export function definitionRejected(name: string, reason: string): PlanFailure {

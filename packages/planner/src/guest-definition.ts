@@ -69,7 +69,13 @@ export function definitionWork(
   const size = compared.usesVolume ? diskSize(intent, context) : { steps: [], warnings: [] };
   const before = [...disk, ...size.steps, ...definition];
   const warnings = [...size.warnings, ...(isNotNormalized(intent, texts, compared) ? [notNormalizedWarning] : [])];
-  const common = { warnings, inForce, ...(compared.drift.length > 0 && { drift: compared.drift }) };
+  // Recording a definition whose revert was withheld would make its drift the new baseline.
+  const isDrifting = texts.revertObstacle !== undefined && texts.applied?.stated === inForce;
+  const common = {
+    warnings,
+    ...(!isDrifting && { inForce }),
+    ...(compared.drift.length > 0 && { drift: compared.drift }),
+  };
   if (!context.staysActive) return { steps: before, pending: savedPending(start, compared), ...common };
   const running = planLiveChanges(name, inForce, domain, texts, compared, context.cache);
   return { steps: [...before, ...running.steps], pending: running.pending, ...common };
@@ -115,13 +121,14 @@ function diskSize(intent: GuestIntent, { xml, settings, staysActive }: Definitio
 
 const mebibyte = 1024 ** 2;
 
-function definitionsOf(name: string, { domains, definitions }: FetchedXml): GuestDefinitions {
+function definitionsOf(name: string, { domains, definitions, revertObstacles }: FetchedXml): GuestDefinitions {
   return {
     inactive: domains.inactive.get(name),
     active: domains.active.get(name),
     redacted: domains.redacted?.has(name) === true,
     applied: definitions?.domains.applied.get(name),
     reading: definitions?.domains.readings.get(name),
+    revertObstacle: revertObstacles?.get(name),
   };
 }
 
@@ -173,7 +180,8 @@ function definitionSteps(intent: GuestIntent, start: StartState, texts: GuestDef
   const reason = compared.differences.map(describeDifference).join("; ");
   const { mergedXml: xml, otherwiseXml: otherwise } = compared;
   const wanted = { xml, ...(otherwise === undefined ? {} : { otherwise }) };
-  return [{ kind: "define-domain", domain: name, ...wanted, tag: "next boot", reason }];
+  const reverts = compared.reverts && { reverts: compared.reverts.map(describeDifference) };
+  return [{ kind: "define-domain", domain: name, ...wanted, ...reverts, tag: "next boot", reason }];
 }
 
 /**

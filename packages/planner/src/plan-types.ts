@@ -66,6 +66,8 @@ export interface FetchedXml {
   readonly volumeBytes?: ReadonlyMap<string, number>;
   /** The requested images that boot only with UEFI. @default none */
   readonly efiImages?: ReadonlySet<string>;
+  /** By guest: what this host lacks to start it if its external changes were reverted. @default nothing */
+  readonly revertObstacles?: ReadonlyMap<string, string>;
   /** The completed {@link NeededXml.requests}, or the reason why each could not be completed. @default none */
   readonly requests?: ReadonlyMap<string, { readonly xml: string } | { readonly refused: string }>;
   /** The applied and normalized definitions. @default none */
@@ -97,7 +99,7 @@ export interface PendingChange {
   readonly tag: Disturbance;
 }
 
-/** A disk that no longer matches policy and is left as it is. A restart does not help: policy must be updated. */
+/** A part that no longer matches policy and is left as it is. A restart does not help: policy must be updated. */
 export interface PolicyDrift {
   /** The difference, such as `vda is on /ssd/db.img, not on /hdd/db.img`. */
   readonly what: string;

@@ -31,7 +31,15 @@ interface StepBase {
 export type DomainStep = StepBase & {
   readonly domain: string;
 } /** `otherwise` is the fallback if the hypervisor rejects `xml`. */ & (
-    | { readonly kind: "define-domain"; readonly xml: string; readonly otherwise?: string }
+    | {
+        readonly kind: "define-domain";
+        readonly xml: string;
+        readonly otherwise?: string;
+        /** The external changes that the step undoes, each with both values. */
+        readonly reverts?: readonly string[];
+        /** The step waits for the next convergence run unless this is still the persistent definition. */
+        readonly replaces?: string;
+      }
     /** A managed save image is discarded with `discardSave`, and restored otherwise. */
     | { readonly kind: "start-domain"; readonly paused: boolean; readonly discardSave: boolean }
     | { readonly kind: "resume-domain" }

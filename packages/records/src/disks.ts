@@ -5,6 +5,12 @@ export interface DiskFingerprint {
   readonly inode?: string;
 }
 
+/** Changes whenever a regular file is written. */
+export interface FileStamp {
+  readonly bytes: number;
+  readonly modifiedMs: number;
+}
+
 /** What a host finds at a disk's path. */
 export interface FoundDisk extends DiskFingerprint {
   readonly status:
@@ -13,6 +19,9 @@ export interface FoundDisk extends DiskFingerprint {
     | { readonly is: "unknown"; readonly why: string };
   /** The file or device, with a pool volume resolved. */
   readonly path?: string;
+  /** The mount point of a file, even of a missing one. */
+  readonly mount?: string;
+  readonly stamp?: FileStamp;
   /** The disk is missing now, but its back end would activate it for a start. */
   readonly awaitsAcquire?: true;
 }
@@ -26,4 +35,16 @@ export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolea
   if (one.ids.some((id) => other.ids.includes(id))) return true;
   // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
   return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
+}
+
+export function fingerprintOf({ shared, ids, inode }: DiskFingerprint): DiskFingerprint {
+  return { shared, ids, ...(inode !== undefined && { inode }) };
+}
+
+export function isFound({ status }: FoundDisk): boolean {
+  return status.is === "present" || status.is === "denied";
+}
+
+export function sourceAt(path: string) {
+  return { type: path.startsWith("/dev/") ? "block" : "file", place: path, servers: [] };
 }

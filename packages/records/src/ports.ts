@@ -1,13 +1,21 @@
 /** The ports that several machines of this package use. The agent supplies real ones, the simulator virtual ones. */
+
 import type { GuestId, GuestView, HostEvent, HostId } from "@berth/claims";
 import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk, FoundFirmware } from "./disks.ts";
+import type { GuestHistory } from "./record-extension.ts";
 import type { RecordedDisk, RecordedFirmware } from "./state-record.ts";
 import type { Task, Timers } from "./task.ts";
 
 export interface LogEntry {
   readonly level: "info" | "warning";
-  readonly code: "DEFINITION" | "REPLICA" | "GUEST_OTHER_DATA" | "DISK_ACCESS";
+  readonly code:
+    | "DEFINITION"
+    | "REPLICA"
+    | "GUEST_OTHER_DATA"
+    | "DISK_ACCESS"
+    | "GUEST_CHANGED_OFF"
+    | "HOME_UNCONFIRMED";
   readonly guest?: GuestId;
   readonly text: string;
 }
@@ -27,6 +35,24 @@ export interface DiskPorts {
   inspectFirmware(locations: readonly FirmwareLocation[]): Task<readonly FoundFirmware[]>;
   /** Skips paths that do not exist yet. An entry without `files` is on shared storage, too large or unreadable. */
   readFirmware(locations: readonly FirmwareLocation[]): Task<readonly RecordedFirmware[]>;
+  /** The backing images that a qcow2 file names, nearest first. Undefined if they cannot be read. */
+  backingChain(path: string): Task<readonly string[] | undefined>;
+  /** A hash of the whole file, computed once for each version of it. Undefined until it is known. */
+  imageDigest(path: string): Task<string | undefined>;
   /** Atomic and durable. */
   installFirmware(firmware: RecordedFirmware): Task;
+}
+
+export interface HistoryPorts {
+  /** Undefined if the hypervisor keeps no history, or has no such domain. */
+  readHistory(guest: GuestId): Task<GuestHistory | undefined>;
+  /** Changes only metadata. `replace` also removes what `history` lacks. */
+  installHistory(guest: GuestId, history: GuestHistory, how: "add" | "replace"): Task;
+}
+
+export interface PolicyPorts {
+  /** `removed` if policy deletes the guest or does not name it. Undefined until a policy is in force. */
+  wantedState(guest: GuestId): "running" | "down" | "removed" | undefined;
+  /** The UUID that policy states for the guest, if any. */
+  promisedUuid(guest: GuestId): string | undefined;
 }

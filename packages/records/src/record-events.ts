@@ -1,14 +1,17 @@
 /** Tells the machines of this package what has happened on their host, in the same way in the agent and the simulator. */
+
 import type { DurableRecord, GuestId, HostId, LogEvent } from "@berth/claims";
 import type { Readiness } from "./readiness/readiness.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { Recorder } from "./recorder/recorder.ts";
+import type { Renames } from "./renames.ts";
 import type { ReplicaKeeper } from "./replicas/replica-keeper.ts";
 import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
 
 export interface RecordMachines {
   readonly recorder: Pick<Recorder, "request" | "onArrived">;
   readonly exchange: Pick<RecordExchange, "request">;
+  readonly renames: Pick<Renames, "follow">;
   readonly replicas: Pick<ReplicaKeeper<ReplicatedDisk>, "onPolicyChanged" | "onRecordChanged">;
   readonly readiness: Pick<Readiness, "request" | "onGuestsChanged" | "onPeerDown" | "onProtocolNote">;
 }
@@ -27,6 +30,7 @@ export class RecordEvents {
 
   onProtocolNote(note: LogEvent): void {
     if (note.code === "MOVED" && note.guest !== undefined) this.#machines.recorder.onArrived(note.guest);
+    if (note.code === "RELEASED" && note.guest !== undefined) this.#machines.recorder.request(note.guest);
     this.#machines.readiness.onProtocolNote(note);
   }
 
@@ -41,7 +45,8 @@ export class RecordEvents {
   }
 
   onRecordChanged(guest: GuestId): void {
-    const { recorder, replicas, readiness } = this.#machines;
+    const { recorder, renames, replicas, readiness } = this.#machines;
+    renames.follow([guest]);
     recorder.request(guest);
     replicas.onRecordChanged(guest);
     readiness.request([guest]);
@@ -49,6 +54,7 @@ export class RecordEvents {
 
   /** Call before the protocol learns of the guests. */
   onPromisedGuestsChanged(): void {
+    this.#machines.renames.follow();
     this.#machines.readiness.onGuestsChanged();
   }
 

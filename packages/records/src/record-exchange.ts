@@ -2,11 +2,13 @@
  * Replicates state records to all members except observers. The owner sends each new record, and a host that missed one
  * requests it. Witnesses store records too, without firmware state, so that a returning host can catch up from them.
  */
+
 import { compareStateVersions, type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "./ports.ts";
 import type { RecordStore } from "./record-store.ts";
+import { type RenamePorts, Renames } from "./renames.ts";
 import { isComplete, type StateRecord, type StoredRecord } from "./state-record.ts";
 import { run, sleep, type Task } from "./task.ts";
 
@@ -27,8 +29,8 @@ export type RecordNotice =
   | DefinitionNotice
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
 
-export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log"> {
-  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed">;
+export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log">, RenamePorts {
+  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed" | "guests">;
   /** Whether a member, which may be this host, runs guests. */
   isHypervisor(host: HostId): boolean;
   reachablePeers(): readonly HostId[];
@@ -43,7 +45,6 @@ export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest
   needsDefinition(guest: GuestId): boolean;
   /** The guests that any host advertises as claimed, now or in the past. */
   claimedGuests(): readonly GuestId[];
-  recordChanged(guest: GuestId): void;
 }
 
 /** Interval for requesting missed records. A notice can be lost with its connection and is not resent otherwise. */
@@ -54,11 +55,13 @@ const batchChars = 256 * 1024;
 const batchPauseMs = 100;
 
 export class RecordExchange {
+  readonly renames: Renames;
   readonly #ports: ExchangePorts;
   readonly #queued = new Map<HostId, Set<GuestId>>();
 
   constructor(ports: ExchangePorts) {
     this.#ports = ports;
+    this.renames = new Renames(ports, (record) => this.publish(record));
   }
 
   publish(record: StateRecord): void {
@@ -66,6 +69,7 @@ export class RecordExchange {
   }
 
   request(guests: readonly GuestId[] = this.#wanted()): void {
+    this.renames.follow();
     for (const host of this.#ports.reachablePeers()) this.#requestFrom(host, guests);
   }
 
@@ -104,7 +108,8 @@ export class RecordExchange {
     return this.#ports.isHypervisor(this.#ports.self);
   }
 
-  #requestFrom(host: HostId, guests: readonly GuestId[]): void {
+  #requestFrom(host: HostId, wanted: readonly GuestId[]): void {
+    const guests = [...wanted, ...this.renames.formerNames(wanted)];
     const ports = this.#ports;
     for (let first = 0; first < guests.length; first += requestMax) {
       const batch = guests.slice(first, first + requestMax);
@@ -181,7 +186,7 @@ export class RecordExchange {
     const { guest } = record;
     const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
-    if (this.#isHypervisor && !ports.isPromised(guest)) return;
+    if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
     if (!defines(record))
       return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);
     try {

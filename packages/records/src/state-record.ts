@@ -1,5 +1,6 @@
 import type { GuestId, RecordedReplicas, StateVersion } from "@berth/claims";
 import type { DiskFingerprint } from "./disks.ts";
+import type { RecordExtension } from "./record-extension.ts";
 
 /** A writable disk. `ids` is empty if the owner could not inspect it. `source.place` is its path or name. */
 export interface RecordedDisk extends DiskFingerprint {
@@ -40,6 +41,8 @@ export interface StateRecord extends StateVersion {
   readonly addresses?: readonly string[];
   /** Set only if a disk is replicated between two hosts. */
   readonly replicas?: readonly RecordedReplicas[];
+  /** Outside this process it is a comment at the end of `xml`, which every release stores and forwards. */
+  readonly extension?: RecordExtension;
 }
 
 export interface StoredRecord extends StateRecord {

@@ -3,6 +3,7 @@ import { RecordEvents } from "../src/record-events.ts";
 
 function setUp() {
   const machines = {
+    renames: { follow: vi.fn() },
     recorder: { request: vi.fn(), onArrived: vi.fn() },
     exchange: { request: vi.fn() },
     replicas: { onPolicyChanged: vi.fn(), onRecordChanged: vi.fn() },

@@ -28,6 +28,9 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
   }
   const records = new RecordStore({ write, remove: write }, stored);
   const exchange = new RecordExchange({
+    wantedState: () => "running",
+    guestsWithUuid: () => [],
+    promisedUuid: () => undefined,
     ...time.timers,
     self,
     records,

@@ -31,7 +31,7 @@ const usage = `usage: npm run sim -- [options]
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --mixed                        let each seed choose which of the options above apply
   --offline-changes              with --data: add changes to guests that are off, overlays on other storage and, with
-                                 --people, renames of guests with data; Berth does not handle these yet, so seeds fail
+                                 --people, renames of guests with data
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds

@@ -32,7 +32,9 @@ export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";
 export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";
 export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts";
 export { GuestStorage } from "./guest-storage.ts";
+export { ImageDigests } from "./image-digests.ts";
 export {
+  backingChain,
   classifyProbed,
   type InspectedDisk,
   inspectDisks,

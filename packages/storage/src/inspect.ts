@@ -79,17 +79,48 @@ function volumeStatus(device: ReturnType<typeof inactiveDevice>): PathStatus {
     : { ...networkDisk, mode: constants.S_IFBLK, isInactive: true };
 }
 
-function mountPointOf(path: string, host: DiskHost): string {
+export function mountPointOf(path: string, host: DiskHost): string {
   return locatePath(path, host)?.mount.point ?? "/";
 }
+
+/** The probes that wait for their turn. Further paths join them, so that a burst of inspections costs few processes. */
+const waiting = new Map<
+  string,
+  { readonly paths: Set<string>; readonly statuses: Promise<ReadonlyMap<string, PathStatus>> }
+>();
 
 async function statOnMount(
   mount: string,
   paths: readonly string[],
   followLinks: boolean,
 ): Promise<[string, PathStatus][]> {
+  const key = `${followLinks} ${mount}`;
+  let batch = waiting.get(key);
+  if (batch === undefined || batch.paths.size + paths.length > pathsPerProbe) {
+    const all = new Set<string>();
+    const close = () => void (waiting.get(key)?.paths === all && waiting.delete(key));
+    batch = { paths: all, statuses: statBatch(mount, all, followLinks, close).then((entries) => new Map(entries)) };
+    waiting.set(key, batch);
+  }
+  for (const path of paths) batch.paths.add(path);
+  const statuses = await batch.statuses;
+  return paths.map((path) => [path, statuses.get(path) as PathStatus]);
+}
+
+/** @param close is called when no more paths may join */
+async function statBatch(
+  mount: string,
+  batch: ReadonlySet<string>,
+  followLinks: boolean,
+  close: () => void,
+): Promise<[string, PathStatus][]> {
   const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z\\n\\0";
-  const output = await runProbe(mount, ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...paths]);
+  const output = await runProbe(mount, () => {
+    close();
+    return ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...batch];
+  });
+  close();
+  const paths = [...batch];
   if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
   const found = new Map<string, PathStatus>();
   for (const [, path = "", fields = ""] of String(output.stdout).matchAll(/([^\0]*)\0([^\n]*)\n\0/g))
@@ -155,7 +186,12 @@ export function classifyProbed(source: DiskSource, status: PathStatus, host: Dis
   return classifyDisk(source, { ...host, fileId });
 }
 
-function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, self: string): DiskFingerprint {
+function fingerprint(
+  source: DiskSource,
+  status: PathStatus,
+  host: DiskHost,
+  self: string,
+): DiskFingerprint & Pick<FoundDisk, "mount" | "stamp"> {
   const present = status.is === "present" ? status : undefined;
   const { backend, location, identity } = classifyProbed(source, status, host);
   const { file } = location;
@@ -168,6 +204,11 @@ function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, sel
     shared,
     ids: [identity, fallback || undefined].filter(isDefined),
     ...(file && present && { inode: present.inode }),
+    ...(file && { mount: file.mount.point }),
+    ...(present &&
+      (present.mode & constants.S_IFMT) === constants.S_IFREG && {
+        stamp: { bytes: present.bytes, modifiedMs: Number(present.modifiedNs / 1_000_000n) },
+      }),
   };
 }
 
@@ -204,6 +245,23 @@ export async function newerOverlays(
       return backing === image || `${directory}/${backing}` === image;
     })
   );
+}
+
+/** libvirt's limit on the length of a backing chain. */
+const chainMax = 200;
+
+/** Follows the headers of qcow2 images. Undefined if the first is unreadable, or if the storage does not respond. */
+export async function backingChain(image: string, host: DiskHost): Promise<readonly string[] | undefined> {
+  const chain: string[] = [];
+  for (let path = image; chain.length < chainMax; chain.push(path)) {
+    const header = await runProbe(mountPointOf(path, host), ["head", "-c", String(headerBytes), "--", path]);
+    if (header === undefined || (header.stderr !== "" && path === image)) return undefined;
+    const below = backingFileOf(header.stdout);
+    // QEMU reaches a name with a protocol over the network.
+    if (below === undefined || /^[\w+]+:/.test(below)) break;
+    path = below.startsWith("/") ? below : `${dirname(path)}/${below}`;
+  }
+  return chain;
 }
 
 function backingFileOf(header: Buffer): string | undefined {

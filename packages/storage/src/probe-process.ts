@@ -9,27 +9,30 @@ export interface ProbeOutput {
 /** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
 
+type Command = readonly [string, ...string[]];
+
 const queues = new Map<string, Promise<unknown>>();
 const stuck = new Set<string>();
 
 /**
  * Runs a command, one at a time per mount. Resolves to undefined if the command misses the deadline, or immediately
  * while an earlier command is still stuck in the kernel.
+ * @param command a function is called when it is the command's turn
  */
 export function runProbe(
   mount: string,
-  command: readonly [string, ...string[]],
+  command: Command | (() => Command),
   deadlineMs = probeDeadlineMs,
 ): Promise<ProbeOutput | undefined> {
   const result = (queues.get(mount) ?? Promise.resolve()).then(() =>
-    stuck.has(mount) ? undefined : run(mount, command, deadlineMs),
+    stuck.has(mount) ? undefined : run(mount, typeof command === "function" ? command() : command, deadlineMs),
   );
   queues.set(mount, result);
   void result.then(() => queues.get(mount) === result && queues.delete(mount));
   return result;
 }
 
-function run(mount: string, [program, ...words]: readonly [string, ...string[]], deadlineMs: number) {
+function run(mount: string, [program, ...words]: Command, deadlineMs: number) {
   const { promise, resolve } = Promise.withResolvers<ProbeOutput | undefined>();
   const [stdout, stderr]: [Buffer[], Buffer[]] = [[], []];
   const env = { PATH: process.env.PATH, LC_ALL: "C" };

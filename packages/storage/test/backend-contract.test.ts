@@ -184,7 +184,7 @@ describe.each(activeBackends)("$name storage operations", (backend) => {
     const situation = change.formerOwners?.length === 0 && change.purpose !== "migration" ? "orderly" : "held";
     vi.spyOn(drbdConfiguration, "drbdConfig").mockReturnValue([drbdResource]);
     vi.spyOn(probeProcess, "runProbe").mockImplementation(async (_key, command) => {
-      log.push(command.join(" "));
+      log.push((command as readonly string[]).join(" "));
       return { stdout: Buffer.from('{"report":[]}'), stderr: "" };
     });
     const acquisition: Acquisition = {

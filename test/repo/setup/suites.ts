@@ -47,6 +47,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "systemd-host", "debian13", "agent-guest"],
     serial: true,
   },
+  differential: {
+    description: "300 random and all short storage sequences, on a fleet and on plain libvirt",
+    files: ["test/differential/{fresh-sequences,reported-differences,upgraded-records}.system.test.ts"],
+    needs: ["libvirt", "virtinst", "stop-table-release"],
+    serial: true,
+  },
   editor: {
     description: "the language server in Emacs",
     files: ["packages/cli/test/editor/emacs.integration.test.ts"],
@@ -191,7 +197,7 @@ export function requireSuites(names: readonly string[], command: string): void {
   const unknown = names.filter((name) => !Object.hasOwn(suites, name));
   if (names.length > 0 && unknown.length === 0) return;
   const problem = unknown.length > 0 ? `There is no test suite "${unknown[0]}".` : "Name a test suite.";
-  const rows = Object.entries(extendedSuites).map(([name, { description }]) => `  ${name.padEnd(12)}${description}`);
+  const rows = Object.entries(extendedSuites).map(([name, { description }]) => `  ${name.padEnd(14)}${description}`);
   console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", ...rows].join("\n"));
   process.exit(2);
 }

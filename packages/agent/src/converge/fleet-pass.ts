@@ -23,11 +23,12 @@ import { countOutcomes, type PassReport, type PromiseReport } from "./pass-repor
 import { PromiseLocks } from "./promise-locks.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
+import { changeEvent } from "./reverts.ts";
 
-interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains"> {
+interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains" | "eventLog"> {
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
   readonly hypervisors: { readonly connections: HypervisorConnections };
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore" | "isDeleted">;
   /** Converges managed guests, which run in a cloud and not on a host. */
   readonly managed: Pick<ManagedPass, "run">;
 }
@@ -107,7 +108,7 @@ export class FleetPass {
 
   #holds(guest: GuestId, epoch: number, validUntilMs: number): Ownership {
     const { startCheck } = this.#deps;
-    const hasRun = epoch > 1 || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
+    const hasRun = (epoch > 1 && !startCheck.isDeleted(guest)) || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
     return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
   }
 
@@ -195,7 +196,10 @@ export class FleetPass {
       {
         dryRun: false,
         explain: false,
-        onEvent: () => {},
+        onEvent: (event) => {
+          const entry = changeEvent(event);
+          if (entry !== undefined) this.#deps.eventLog.write(entry);
+        },
         pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,

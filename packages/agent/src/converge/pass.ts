@@ -21,6 +21,7 @@ import type { PassEvent } from "./pass-event.ts";
 import type { FailureReport, HypervisorReport, PromiseReport } from "./pass-report.ts";
 import { type ExecutionInit, failureOf, type ItemResult, performPlan } from "./plan-execution.ts";
 import { reportItem, reportUnplanned } from "./promise-outcome.ts";
+import { findRevertObstacles } from "./reverts.ts";
 
 export interface PassDependencies {
   readonly config: BerthConfig;
@@ -127,6 +128,7 @@ export class Pass {
       ? await performPlan(performable, hypervisor, {
           ...(this.#init.signal !== undefined && { signal: this.#init.signal }),
           ...(this.#init.mayBegin !== undefined && { mayBegin: this.#init.mayBegin }),
+          definitions: found.guest,
           onStep: (name, step, report) => this.#init.onEvent({ kind: "step", name, step, ...(report && { report }) }),
         })
       : new Map<PromisePlan, ItemResult>();
@@ -183,24 +185,28 @@ export class Pass {
     });
     const changed = needed.domains.active.filter((name) => !definitions.unchanged.has(name));
     const active = await hypervisor.domainXml(changed, "active", { fresh: inactive.changing });
-    const work = planIncrementally({
-      promises,
-      ownership,
-      observation,
-      xml: {
-        domains: xmlTexts(inactive, active),
-        networks: xmlTexts(networksInactive, networksActive),
-        existingVolumes,
-        volumeBytes,
-        efiImages,
-        requests,
-        definitions,
-      },
-      ...(capabilitiesXml !== undefined && { capabilitiesXml }),
-      settings,
-      cache: this.#deps.caches.of(hypervisor.uri),
-    });
-    const planned = await runInSlices(work);
+    const planWith = (revertObstacles: ReadonlyMap<string, string>) =>
+      planIncrementally({
+        promises,
+        ownership,
+        observation,
+        xml: {
+          domains: xmlTexts(inactive, active),
+          networks: xmlTexts(networksInactive, networksActive),
+          existingVolumes,
+          volumeBytes,
+          efiImages,
+          requests,
+          definitions,
+          revertObstacles,
+        },
+        ...(capabilitiesXml !== undefined && { capabilitiesXml }),
+        settings,
+        cache: this.#deps.caches.of(hypervisor.uri),
+      });
+    const first = await runInSlices(planWith(new Map()));
+    const obstacles = await findRevertObstacles(first, inactive.texts, hypervisor.uri, this.#deps.config);
+    const planned = obstacles.size === 0 ? first : await runInSlices(planWith(obstacles));
     const redacted = new Set([...(inactive.redacted ?? []), ...(active.redacted ?? [])]);
     const found = { observation, definitions, guest: inactive.texts, network: networksInactive.texts };
     return { planned, redacted, found, violations: checkPlan(planned, { ownership, promises, observation }) };

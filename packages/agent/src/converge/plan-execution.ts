@@ -15,6 +15,8 @@ export interface ItemResult {
 
 export interface ExecutionInit {
   readonly signal?: AbortSignal;
+  /** The definitions on which the plan is based. A revert must not overwrite an edit that was made since. */
+  readonly definitions?: ReadonlyMap<string, string>;
   /** Called immediately before a change, if the driver can identify that point. An exception fails the step. */
   readonly mayBegin?: (step: Step) => void;
   readonly onStep?: (name: string, step: Step, report: StepReport | undefined) => void;
@@ -80,6 +82,7 @@ async function performItem(
         why: report.error.message,
         tag: "network" in step ? "network cut" : "next boot",
       });
+      if (step.kind === "define-domain") break;
       continue;
     }
     if (step.asks !== undefined && needsGuestCooperation(step))
@@ -95,12 +98,15 @@ async function performStep(
   item: PromisePlan,
   step: Step,
   hypervisor: Hypervisor,
-  { signal, mayBegin = () => {}, onStep }: ExecutionInit,
+  { signal, mayBegin = () => {}, onStep, definitions }: ExecutionInit,
 ): Promise<StepReport> {
   if (signal?.aborted === true) return { step, result: "not-run" };
   onStep?.(item.promise.name, step, undefined);
   const began = performance.now();
-  const error = await hypervisor.perform(step, signal, () => mayBegin(step)).then(() => undefined, failureOf);
+  const replaces = "reverts" in step && hypervisor.uri.startsWith("qemu") ? definitions?.get(step.domain) : undefined;
+  const error = await hypervisor
+    .perform({ ...step, ...(replaces !== undefined && { replaces }) }, signal, () => mayBegin(step))
+    .then(() => undefined, failureOf);
   const durationSeconds = (performance.now() - began) / 1000;
   const report: StepReport =
     error === undefined

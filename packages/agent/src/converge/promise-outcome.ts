@@ -27,7 +27,7 @@ export function reportItem({ item, result, violation, explain }: OutcomeInput): 
 }
 
 function driftWarning({ what, remedy }: PolicyDrift): string {
-  return `policy has drifted: ${what}. The guest keeps its current image; ${remedy}`;
+  return `policy has drifted: ${what}. The guest keeps what it has; ${remedy}`;
 }
 
 /** Reports are printed, logged and sent, so they must not contain what libvirt shows only to root. */

@@ -5,16 +5,20 @@ import { promiseOf, taskOf } from "../core/tasks.ts";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
-import { hostDiskPorts } from "../storage/records/disk-ports.ts";
+import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
+import type { GuestMetadata } from "../storage/records/guest-metadata.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
 import type { FleetPass } from "./fleet-pass.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "config" | "home" | "policy">,
+  extends Pick<HostContext, "config">,
+    DiskDependencies,
     Pick<StartSequencePorts, "records" | "startCheck"> {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
-  readonly recorder: Pick<StateRecorder, "recordStart">;
+  readonly recorder: Pick<StateRecorder, "machine" | "endStop">;
+  readonly metadata: Pick<GuestMetadata, "removeDefinition">;
+
   readonly diskAccess: Pick<DiskAccess, "keeper">;
   readonly replicas: Pick<ReplicaController, "keeper">;
   readonly passes: Pick<FleetPass, "prepare">;
@@ -31,7 +35,9 @@ export class StartPreparer {
       ...hostDiskPorts(dependencies),
       startCheck,
       records,
-      recorder: { recordStart: (guest) => taskOf(() => recorder.recordStart(guest)) },
+      recorder: recorder.machine,
+      removeDefinition: (domain) => taskOf(() => dependencies.metadata.removeDefinition(domain)),
+      endStop: (guest) => policy.guests.has(guest) || recorder.endStop(guest),
       diskAccess: diskAccess.keeper,
       replicas: replicas.keeper,
       isManaged: (guest) => policy.isManaged(guest),

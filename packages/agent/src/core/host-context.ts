@@ -23,7 +23,7 @@ export interface HostEvents {
   fatal: [unknown];
   "domain-event": [LifecycleEvent];
   "guest-signal": [GuestId, GuestSignal];
-  "domain-changed": [GuestId];
+  "domain-changed": [guest: GuestId, isMerged?: boolean | undefined];
   /** The protocol has seen the result of a poll. */
   "domains-polled": [];
   /** The guests that the dead-man has frozen for good, just before the protocol sees its heartbeat. */
@@ -32,6 +32,7 @@ export interface HostEvents {
   "frozen-guests-changed": [readonly GuestId[]];
   /** A guest has a new state record here, or an operator has accepted other data for it. */
   "record-changed": [GuestId];
+  "local-states-changed": [guests: readonly GuestId[]];
   /** The hypervisors were polled for the first time, or became reachable or unreachable. */
   "hypervisors-changed": [];
   "hypervisors-reachable": [];

@@ -1,12 +1,14 @@
 /** A service calls only services that were built before it, and reports upwards through the events in `subscribe`. */
 
 import { EventEmitter } from "node:events";
+import { join } from "node:path";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
 import { RecordEvents } from "@berth/records/record-events";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
+import { ImageDigests } from "@berth/storage";
 import { FleetPass } from "../converge/fleet-pass.ts";
 import { ManagedPass } from "../converge/managed-pass.ts";
 import { PolicyService } from "../converge/policy-service.ts";
@@ -49,6 +51,8 @@ import { RollbackDetector } from "../status/peer-status/rollback-detector.ts";
 import { DiskAccess } from "../storage/disk-access.ts";
 import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
 import { FormerGuests } from "../storage/records/former-guests.ts";
+import { GuestMetadata } from "../storage/records/guest-metadata.ts";
+import { LocalStateService } from "../storage/records/local-state-service.ts";
 import { RecordExchange } from "../storage/records/record-exchange.ts";
 import { hostStartCheck } from "../storage/records/start-check.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
@@ -93,6 +97,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...working,
     services.consoles,
     services.readinessService,
+    services.localStates,
+    services.imageDigests,
     services.stores,
     services.fencing,
     services.scsiFence,
@@ -160,9 +166,17 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const fencing = new DiskFencing({ ...base, recordedXml: (guest) => records.get(guest)?.xml });
   const scsiFence = new ScsiFence({ ...base, records, storageHost });
   const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing, scsiFence });
-  const storage = { storageHost, fencing, scsiFence, diskAccess };
+  const imageDigests = new ImageDigests(join(config.stateDir, "image-digests"));
+  const metadata = new GuestMetadata({ ...base, hypervisors });
+  const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata };
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
-  const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: hostStartCheck(stateful) };
+  const localStates = new LocalStateService(stateful);
+  const startCheck = hostStartCheck({
+    ...stateful,
+    localStates: localStates.machine,
+    renames: recordExchange.machine.renames,
+  });
+  const recording = { ...stateful, recorder: new StateRecorder(stateful), localStates, startCheck };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
   const deps = { ...recording, replicaReader, replicas: new ReplicaController({ ...recording, replicaReader }) };
   const managed = new ManagedPass(deps);
@@ -255,16 +269,26 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
 
 function subscribeRecords(services: ReturnType<typeof withStatus>): void {
   const { events, network, recorder, recordExchange, replicas, readiness } = services;
-  const machines = new RecordEvents({ recorder, exchange: recordExchange, replicas, readiness });
+  const { renames } = recordExchange.machine;
+  const machines = new RecordEvents({ recorder, exchange: recordExchange, renames, replicas, readiness });
   events.on("persisted", (records) => machines.onPersisted(records));
   events.on("protocol-note", (note) => machines.onProtocolNote(note));
   events.on("domain-event", ({ domain }) => machines.onLifecycleEvent(domain));
-  events.on("domain-changed", (guest) => machines.onDefinitionChanged(guest));
+  events.on("domain-changed", (guest, isMerged) => {
+    if (isMerged) recorder.machine.onMerged(guest);
+    machines.onDefinitionChanged(guest);
+  });
   events.on("record-changed", (guest) => machines.onRecordChanged(guest));
   events.on("promised-guests-changed", () => machines.onPromisedGuestsChanged());
   events.on("policy-changed", () => machines.onPolicyChanged());
   events.on("hypervisors-changed", () => machines.onHypervisorsChanged());
   network.onPeerDown(({ host }) => machines.onPeerDown(host));
+  const localStates = services.localStates.machine;
+  events.on("local-states-changed", (guests) => readiness.request(guests));
+  events.on("domain-event", ({ domain }) => localStates.request([domain]));
+  events.on("domain-changed", (guest) => localStates.request([guest]));
+  events.on("domains-polled", () => localStates.onPolled(services.domains.byName));
+  events.on("policy-changed", () => localStates.request(services.domains.byName.keys()));
 }
 
 function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: ReturnType<typeof withStatus>): void {

@@ -9,12 +9,15 @@ import { promisedGuestsPath } from "../store/promised-guests-file.ts";
 import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";
 import { fleetKeyFile } from "./fleet-key.ts";
+import { rememberIncarnation } from "./former-incarnation.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 
 export interface DiskView {
   readonly config: Configuration;
   readonly owned: readonly string[];
+  /** Absent if no agent has run. */
+  readonly inc?: number | undefined;
 }
 
 /** @throws AgentError STORE_LOCKED while the agent runs, STORE_CORRUPT, FLEET_ABSENT, FLEET_INVALID */
@@ -25,7 +28,8 @@ export async function readDiskView(stateDir: string): Promise<DiskView> {
     const records = store.load();
     const stored = records.find((record) => record.kind === "config")?.value;
     const owned = records.flatMap((record) => (record.kind === "owned" && record.value !== null ? [record.guest] : []));
-    return { config: stored !== undefined && stored.number >= founding.number ? stored : founding, owned };
+    const inc = records.find((record) => record.kind === "identity")?.value.inc;
+    return { config: stored !== undefined && stored.number >= founding.number ? stored : founding, owned, inc };
   } finally {
     await store.close();
   }
@@ -41,7 +45,8 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
   const lock = await lockFleetFiles(stateDir);
   try {
     const { fleet } = openFleetHome(stateDir);
-    await readDiskView(stateDir);
+    const { inc } = await readDiskView(stateDir);
+    if (inc !== undefined) rememberIncarnation(stateDir, fleet, inc);
     const directory = join(stateDir, `left-${fleet}-${new Date(nowMs).toISOString().replaceAll(":", "")}`);
     if (existsSync(directory)) throw new AgentError("FLEET_EXISTS", `${directory} already exists`);
     mkdirSync(directory, { mode: 0o700 });

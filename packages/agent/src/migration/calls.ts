@@ -130,6 +130,8 @@ export const moveCalls = {
       /** Whether a file exists at every disk's path. The guest would boot from those, as after a failover. */
       hasImages: z.boolean().optional(),
       direct: directOffer.optional(),
+      /** Whether the host installs the `history` of a `prepare` call. */
+      acceptsHistory: z.boolean().optional(),
     }),
   ],
   /** Asks the peer to probe the caller's ports, for `berth doctor`. Older releases refuse the call. */
@@ -162,6 +164,10 @@ export const moveCalls = {
       xml: text,
       cookie: text,
       definition: text.optional(),
+      /** The packed snapshots and checkpoints. */
+      history: text.optional(),
+      /** The policy text that is in force in `definition`, and the definition that it produced. */
+      policy: z.object({ stated: text, applied: text }).optional(),
     }),
     z.object({ ticket: text, cookie: text, door: endpoint, direct: directEndpoint.optional() }),
   ],
@@ -169,7 +175,7 @@ export const moveCalls = {
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
   drop: [z.object({ id }), nothing],
   // Sent after the guest has arrived. Older releases refuse both checkpoint calls.
-  forgetCheckpoints: [z.object({ id }), nothing],
+  forgetCheckpoints: [z.object({ id, snapshots: z.boolean().optional() }), nothing],
   defineCheckpoint: [z.object({ id, xml: text, validate: z.boolean() }), z.object({ intact: z.boolean() })],
   // Calls from the destination to the source.
   outcome: [z.object({ id }), z.object({ guest: z.enum(["moving", "left", "stayed"]) })],

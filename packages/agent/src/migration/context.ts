@@ -3,6 +3,7 @@ import { driverOf, openGuestMover } from "@berth/drivers/driver-table";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import type { Readiness } from "@berth/records/readiness/readiness";
+import type { Recorder } from "@berth/records/recorder/recorder";
 import type { StartCheck } from "@berth/records/start/start-check";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { HostContext } from "../core/host-context.ts";
@@ -10,6 +11,7 @@ import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
+import type { GuestMetadata } from "../storage/records/guest-metadata.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MigrationList } from "./migration-list.ts";
@@ -20,7 +22,9 @@ export interface MigrationDependencies
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "leftovers" | "baseObstacles">;
+  readonly recorder: { readonly machine: Pick<Recorder, "detachHistory" | "reattachHistory"> };
+  readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
   readonly diskAccess: Pick<DiskAccess, "use">;
   readonly ownStarts: Pick<OwnStarts, "during">;
 }

@@ -143,7 +143,7 @@ export class MigrationService implements Service {
       finish: (from, request) => this.arrivals.finish(from, request),
       landed: (from, { id }) => this.arrivals.landed(from, id),
       drop: (from, { id }) => this.arrivals.drop(from, id).then(taken),
-      forgetCheckpoints: (from, { id }) => this.arrivals.withCheckpoints(from, id, (each) => each.forget()).then(taken),
+      forgetCheckpoints: (from, request) => this.arrivals.forgetHistory(from, request).then(taken),
       defineCheckpoint: async (from, { id, xml, validate }) => ({
         intact: await this.arrivals.withCheckpoints(from, id, (each) => each.redefine(xml, validate)),
       }),

@@ -1,9 +1,10 @@
 /**
  * Reports early a UUID or disk that is promised to two guests. libvirt rejects a duplicate UUID, two writers corrupt a
- * disk, and a fleet starts only one of the guests.
+ * disk, and a fleet starts only one of the guests. Anything else that two guests cannot share is a warning.
  */
 import {
   childNamed,
+  exclusiveResources,
   type GuestDisk,
   guestDisks,
   parseXmlWithOffsets,
@@ -20,13 +21,19 @@ import {
 import { classifyDisk, type DiskHost } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 
-export const identityFindingCodes: ReadonlySet<string> = new Set(["GUEST_UUID_TWICE", "GUEST_DISK_TWICE"]);
+export const identityFindingCodes: ReadonlySet<string> = new Set([
+  "GUEST_UUID_TWICE",
+  "GUEST_DISK_TWICE",
+  "GUEST_RESOURCE_TWICE",
+]);
 
 interface Use {
   readonly promise: GuestPromise;
   readonly what: string;
   readonly key: string;
   readonly isLocal: boolean;
+  /** Whether guests of one host class conflict, even if this host is not in that class. */
+  readonly isByClass?: boolean;
   readonly find: (domain: XmlElement) => { readonly offset: number } | undefined;
 }
 
@@ -39,7 +46,14 @@ export function identityFindings(
   const guests = promises.filter((one): one is GuestPromise => one.kind === "guest" && one.state !== "delete");
   const uuids = guests.flatMap((promise) => uuidUse(promise) ?? []);
   const disks = guests.flatMap((promise) => (promise.state === "down" ? [] : diskUses(promise, host)));
-  return [...duplicates(uuids, "GUEST_UUID_TWICE", sources), ...duplicates(disks, "GUEST_DISK_TWICE", sources)];
+  const others = guests.flatMap((promise) => (promise.state === "down" ? [] : resourceUses(promise)));
+  return [
+    ...duplicates(uuids, "GUEST_UUID_TWICE", sources),
+    ...duplicates(disks, "GUEST_DISK_TWICE", sources),
+    ...duplicates(others, "GUEST_RESOURCE_TWICE", sources).map(
+      (finding): Diagnostic => ({ ...finding, severity: "warning" }),
+    ),
+  ];
 }
 
 function duplicates(uses: readonly Use[], code: string, sources: ReadonlyMap<string, string>): readonly Diagnostic[] {
@@ -67,6 +81,7 @@ function positionsOf(
 }
 
 function mayConflict(one: Use, other: Use): boolean {
+  if (one.isByClass && one.promise.hostClass === other.promise.hostClass) return true;
   return !one.isLocal || (one.promise.hostHolds && other.promise.hostHolds);
 }
 
@@ -83,6 +98,12 @@ function uuidUse(promise: GuestPromise): Use | undefined {
   const { uuid } = promisedDefinition(promise);
   const find = (domain: XmlElement) => childNamed(domain, "uuid");
   return uuid === undefined ? undefined : { promise, what: `UUID, ${uuid}`, key: uuid, isLocal: false, find };
+}
+
+function resourceUses(promise: GuestPromise): readonly Use[] {
+  return (promisedDefinition(promise).exclusive ?? []).map(({ what, isLocal }, index) => {
+    return { promise, what, key: what, isLocal, isByClass: true, find: (domain) => exclusiveResources(domain)[index] };
+  });
 }
 
 function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {

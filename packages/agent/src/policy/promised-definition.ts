@@ -2,8 +2,11 @@
 import {
   childNamed,
   domainSize,
+  type ExclusiveResource,
+  exclusiveResources,
   type GuestDisk,
   guestDisks,
+  networksOf,
   normalUuid,
   parseXml,
   textOf,
@@ -18,6 +21,8 @@ export interface PromisedDefinition {
   readonly uuid: string | undefined;
   readonly memoryKib: number | undefined;
   readonly disks: readonly GuestDisk[];
+  readonly exclusive?: readonly ExclusiveResource[];
+  readonly networks?: readonly string[];
 }
 
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
@@ -42,6 +47,8 @@ function read(promise: GuestPromise, provided?: XmlParse): PromisedDefinition {
     uuid: uuidOf(root),
     memoryKib: memoryKib ?? domainSize(root).memoryKib,
     disks: guestDisks(root),
+    exclusive: exclusiveResources(root),
+    networks: networksOf(root),
   };
 }
 

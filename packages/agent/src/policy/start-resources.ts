@@ -49,9 +49,16 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
       !context.isPolled ||
       domain?.persistent === true ||
       recorded !== undefined,
-    uuid: domain?.uuid ?? known.uuid ?? recorded?.uuid ?? guestUuid(promise.name, context.identitySeed),
+    // An inactive domain may be left over from an earlier guest of that name.
+    uuid:
+      (runsHere ? domain.uuid : undefined) ??
+      known.uuid ??
+      recorded?.uuid ??
+      domain?.uuid ??
+      guestUuid(promise.name, context.identitySeed),
     disks: diskNames(promise, recorded?.xml, context.disks),
     ...(acquiresDisks && { acquiresDisks }),
+    recordedXml: recorded?.xml,
     memoryKib: known.memoryKib ?? memoryOf(recorded?.xml) ?? domain?.memoryKib.maximum ?? 0,
   };
 }

@@ -13,19 +13,29 @@ export interface StartBasis {
   readonly isWaived: boolean;
   /** Whether the guest was claimed before, in which case Berth would not create its disk. */
   readonly mayHaveRun: boolean;
+  readonly hasRunHere?: boolean;
   readonly volumePath: string | undefined;
 }
 
 export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "requirementsOf">): readonly Requirement[] {
   const { promise, record, ownXml, isWaived } = basis;
   const { spec } = promise.resources;
+  const needsOf = (xml: string) => fit.requirementsOf(xml, basis.hasRunHere);
   const existing = ownXml ?? record?.xml;
   const describes = spec !== undefined || canBeBuilt(promise);
   // A changed policy takes precedence, since it may remove the very requirement that the recorded definition fails.
   const isUnchanged = record?.policy?.stated === statedText(promise) && !isWaived;
   if (existing !== undefined && (!describes || isUnchanged))
-    return [...fit.requirementsOf(existing), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
-  const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
+    return [...needsOf(existing), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
+  const before = isWaived ? undefined : record?.policy?.stated;
+  const stated = spec === undefined ? builtRequirements(basis) : needsOf(spec.xml);
+  // Convergence reverts no change to something that this host lacks, such as an ejected and deleted medium.
+  const removed =
+    before === undefined || existing === undefined ? [] : requirementsBeyond(needsOf(before), needsOf(existing));
+  const promised = requirementsBeyond(
+    stated,
+    removed.filter(({ kind }) => kind !== "machine"),
+  );
   const recorded = record?.disks[0]?.source;
   if (recorded === undefined) return promised;
   // The guest stays on its recorded disks. The policy's disks matter only with a waiver, if those are missing.
@@ -34,6 +44,14 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
     const isFallback = isWaived && each.kind === "path" && recorded.place.startsWith("/");
     return isFallback ? { unless: recorded.place, ...each } : [];
   });
+}
+
+export function requirementsBeyond(
+  requirements: readonly Requirement[],
+  others: readonly Requirement[],
+): readonly Requirement[] {
+  const texts = new Set(others.map((each) => JSON.stringify(each)));
+  return requirements.filter((each) => !texts.has(JSON.stringify(each)));
 }
 
 /** Backing images come from the record, since an inactive definition may omit the running guest's chain. */

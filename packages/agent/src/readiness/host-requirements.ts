@@ -1,4 +1,5 @@
 import type { GuestId } from "@berth/claims";
+import { versionHost } from "@berth/claims";
 import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
@@ -15,10 +16,10 @@ import { taskOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 
-interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains"> {
+interface Dependencies extends Pick<HostContext, "config" | "home" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "isDeleted" | "leftovers">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
@@ -68,7 +69,12 @@ export class HostRequirements implements RequirementPorts {
     const fit = (await driverOf(type, config).fit?.open(uriOf(type, config) ?? "")) as HostFit;
     const defined = promises
       .map(({ name }) => name)
-      .filter((name) => domains.byName.has(name) && startCheck.recordOf(name)?.applied !== false);
+      .filter(
+        (name) =>
+          domains.byName.has(name) &&
+          startCheck.recordOf(name)?.applied !== false &&
+          startCheck.leftovers(name).superseded.length === 0,
+      );
     const own = defined.length === 0 ? undefined : await (await hypervisors.of(first)).domainXml(defined, "inactive");
     const [settings, host] = [{ ...defaultPlannerSettings, volumeDirectory: config.volumeDir }, diskHost()];
     const subjects = await mapInSlices(promises, (promise) => {
@@ -77,8 +83,9 @@ export class HostRequirements implements RequirementPorts {
         promise,
         record: startCheck.recordOf(promise.name),
         ownXml: own?.texts.get(promise.name),
+        hasRunHere: startCheck.recordOf(promise.name)?.host === versionHost(this.#deps.home.self),
         isWaived: startCheck.waiver(promise.name) !== undefined,
-        mayHaveRun: (view?.claim?.epoch ?? 0) > (view?.owned === true ? 1 : 0),
+        mayHaveRun: (view?.claim?.epoch ?? 0) > (view?.owned === true ? 1 : 0) && !startCheck.isDeleted(promise.name),
         volumePath: volumePath(promise, settings),
       });
     });

@@ -12,6 +12,7 @@ import type {
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
+import type { StateRecord } from "@berth/records/state-record";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import type { NoticeOf } from "../core/service.ts";
@@ -82,6 +83,8 @@ export interface AgentSnapshot {
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
   /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;
+  /** Records contain secrets, so they are not in this snapshot's JSON. */
+  readonly recordOf?: (guest: string) => StateRecord | undefined;
   /** Describes what protects the guest on each kind of shared storage that it writes to. */
   readonly protectionOf?: (guest: string) => readonly string[];
   /** Space on the disk that holds Berth's state. `problem` is set, with a remedy, if space is low. */

@@ -45,6 +45,7 @@ export class PassFixture {
   constructor() {
     const view = () => ({ leaseRemainingMs: 1_000, guests: [] }) as unknown as HostView;
     this.#pass = new FleetPass({
+      eventLog: { write() {} } as never,
       config: this.#config,
       hypervisors: {
         connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
@@ -52,7 +53,12 @@ export class PassFixture {
       policy: this.#policy,
       domains: new DomainState(),
       ownership: { view, owns: () => this.owned, guest: () => undefined },
-      startCheck: { recordOf: () => undefined, waiver: () => undefined, awaitsRestore: () => false },
+      startCheck: {
+        recordOf: () => undefined,
+        waiver: () => undefined,
+        awaitsRestore: () => false,
+        isDeleted: () => false,
+      },
       managed: { run: async () => new Map() },
     });
   }

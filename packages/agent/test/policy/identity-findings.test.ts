@@ -54,3 +54,16 @@ describe("a UUID or disk promised to two guests", () => {
     expect(codes(guest("day", uuids[0], "/d", { state: "down" }), guest("night", uuids[1], "/d"))).toEqual([]);
   });
 });
+
+test("a MAC address of two guests is a warning, whichever hosts they are for", () => {
+  const xml =
+    "<domain><devices><interface type='bridge'><mac address='52:54:00:00:00:07'/></interface></devices></domain>";
+  const resources = { spec: { xml, position: { file: "p.cf", line: 9, column: 1 } } };
+  const guests = [
+    guestPromise("a", { resources }),
+    guestPromise("b", { resources, hostHolds: false, hostClass: "other" }),
+  ];
+  expect(identityFindings(guests, host)).toMatchObject([
+    { severity: "warning", message: expect.stringContaining("52:54:00:00:00:07") },
+  ]);
+});

@@ -38,6 +38,7 @@ describe("startResources", () => {
     });
     const xml = "<domain><memory unit='MiB'>4</memory></domain>";
     expect(startResources(predefined(), context({ recordOf: () => ({ disks: [], uuid: "u", xml }) }))).toEqual({
+      recordedXml: expect.stringContaining("<domain"),
       reachable: true,
       definable: true,
       uuid: "u",

@@ -3,6 +3,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { ClassifiedDisk, ReplicationState, StorageHost } from "@berth/storage";
 import { expect, test, vi } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { GuestMetadata } from "../../src/storage/records/guest-metadata.ts";
 import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
 import { StateRecorder } from "../../src/storage/records/state-recorder.ts";
 import { ReplicaController } from "../../src/storage/replica-controller.ts";
@@ -84,7 +85,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
   };
   const controller: ReplicaController = new ReplicaController({
     ...deps,
-    recorder: new StateRecorder(deps as never),
+    recorder: new StateRecorder({ ...deps, metadata: new GuestMetadata(deps as never) } as never),
   } as never);
   return {
     keeper: controller,

@@ -1,7 +1,7 @@
 /** The previous owner is fenced first, and a claim is written together with its resource claims. */
 
 import { reachedByMajority } from "../quorum.ts";
-import { stateVersionOf, withStateVersion } from "../state-version.ts";
+import { isRecordCurrent, stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
@@ -104,6 +104,12 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
     ? withStateVersion(claimant.newRunId(), stateVersionOf(leader.value.runId))
     : leader.value.runId;
   leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
+  // A renamed guest needs the record of its former name, and its own records must outrank it.
+  const version = resources.find(({ inheritedVersion }) => inheritedVersion !== undefined)?.inheritedVersion;
+  if (leader.intent.kind === "claim" && version !== undefined && !isRecordCurrent(stateVersionOf(runId), version)) {
+    const epoch = Math.max(leader.value.epoch, version.epoch + 1);
+    leader.value = { ...leader.value, epoch, runId: withStateVersion(leader.value.runId, version) };
+  }
   write(claimant, attempt, group);
 }
 

@@ -47,6 +47,7 @@ export class Attempt {
       value: undefined,
       stop: undefined,
       inheritedUnfenced: [],
+      inheritedVersion: undefined,
     });
   }
 

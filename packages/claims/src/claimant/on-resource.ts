@@ -1,12 +1,13 @@
 /** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
+
+import { stateVersionOf } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-
 import type { Proposal } from "./proposal.ts";
-import { resourceHolder, resourceText } from "./resource-claims.ts";
+import { isUuid, resourceHolder, resourceText } from "./resource-claims.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 
 /** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
@@ -22,8 +23,9 @@ export function decideResourceClaim(
   const current = proposal.best?.value;
   const holder = resourceHolder(current);
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
-  // With disk fencing, the holding guest's register must still be read, because it names the hosts that had the disks.
-  if (holder === undefined || holder.guest === leader || (isFenced && !needsFormerOwners(claimant, leader))) {
+  // The holding guest's register names its state record and, with disk fencing, the hosts that had the disks.
+  const needsRegister = !isFenced || isUuid(proposal.guest) || needsFormerOwners(claimant, leader);
+  if (holder === undefined || holder.guest === leader || !needsRegister) {
     accept(claimant, attempt, proposal, now);
     return;
   }
@@ -71,6 +73,7 @@ function decideResource(
   if (attempt.proposals.get(waiting.guest) !== waiting) return;
   if (held === undefined || held.owner === null || holder === undefined) return;
   const isFree = rules.isMarkFree(holder.runId, found);
+  if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(stateVersionOf(found?.runId));
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree
       ? unfencedOf(found?.owner === null ? found.runId : "")

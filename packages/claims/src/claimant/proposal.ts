@@ -77,6 +77,8 @@ export interface Proposal {
    * there are too many.
    */
   inheritedUnfenced: readonly Unfenced[] | undefined;
+  /** For a UUID that a guest of another name has held: the state record that this guest's register names. */
+  inheritedVersion: StateVersion | undefined;
 }
 
 export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & (Ended | Settled);

@@ -37,6 +37,10 @@ export function resourceHolder(value: ClaimValue | undefined): ResourceHolder | 
     : { runId: value.runId.slice(0, cut), guest: value.runId.slice(cut + 1) };
 }
 
+export function isUuid(resource: ResourceId): boolean {
+  return resource.startsWith("uuid/");
+}
+
 export function resourceText(resource: ResourceId): string {
-  return resource.startsWith("uuid/") ? `its UUID ${resource.slice("uuid/".length)}` : "one of its writable disks";
+  return isUuid(resource) ? `its UUID ${resource.slice("uuid/".length)}` : "one of its writable disks";
 }

@@ -15,6 +15,7 @@ import { lostStoreHost } from "./lost-store-note.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
+import { endAvoidance } from "./state/candidacy.ts";
 import { noteSilenceCheck } from "./state/known-claim.ts";
 import { setPhase } from "./state/phase.ts";
 import { endVacancy, noteVacant } from "./state/vacancy.ts";
@@ -38,6 +39,8 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     noteOccupied(context, g, now);
     return;
   }
+  // The host to which this one left the guest has failed, so an earlier failed start must not delay the failover.
+  if ((g.known?.owner ?? context.self) !== context.self && knownDueMs <= now.bootMs) endAvoidance(g);
   const isOwn = g.claimRequested || g.known?.owner === context.self || g.known?.next === context.self;
   const isReserved = g.known?.next !== undefined && dueMs > now.bootMs;
   if (isOwn || isReserved || promise.wanted === "down") endVacancy(g);

@@ -33,7 +33,7 @@ export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdv
     kind: "guest",
     guest: g.guest,
     uuid: g.observed?.uuid ?? promise?.uuid ?? "",
-    promised: promise !== undefined,
+    promised: g.promise !== undefined || (promise !== undefined && (isActive(g) || g.claim.is === "owned")),
     mode: promise?.mode ?? "quorum",
     owner: claim?.owner ?? null,
     inc: claim?.inc ?? 0,

@@ -94,6 +94,8 @@ export interface LocalState {
   readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
   /** The state records that this host would start guests from, where a start depends on one. */
   readonly heldRecords: Map<GuestId, StateVersion>;
+  /** The last host of each guest that has been kept off since, as `versionHost` writes its name. */
+  readonly homes: Map<GuestId, HostId>;
   /** The hosts that an operator confirmed dead, each with its newest incarnation at that time. */
   readonly confirmedOff: Map<HostId, number>;
   /** The destinations of this host's migrations in progress. */

@@ -33,6 +33,7 @@ export function buildPlacementSnapshot(
     const { guest, placementKey, memoryKib, wishes: affinity = noAffinity } = promise;
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
     const obstacles = obstaclesOf(context, guest);
+    const home = here.homes.get(guest);
     guests.push({
       guest,
       placementKey,
@@ -41,6 +42,7 @@ export function buildPlacementSnapshot(
       isPinned,
       ...where,
       ...(obstacles && { obstacles }),
+      ...(home !== undefined && { home }),
     });
     if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);
   }

@@ -33,7 +33,9 @@ export function onRecordsHeld(
   context: ControllerContext,
   { guests }: Extract<HostEvent, { kind: "records-held" }>,
 ): void {
-  for (const { guest, version } of guests) {
+  for (const { guest, version, home } of guests) {
+    if (home === undefined) context.here.homes.delete(guest);
+    else context.here.homes.set(guest, home);
     const g = context.all.get(guest);
     const wasWaiting = g !== undefined && lacksRecord(context, g);
     if (version === undefined) context.here.heldRecords.delete(guest);

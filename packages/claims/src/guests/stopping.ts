@@ -88,7 +88,7 @@ export function releaseClaim(
   noteLastRuns(context, [[g.guest, epoch]]);
   if (next !== undefined) noteHandedOver(context, g.guest, now);
   completeRelease(g);
-  avoidAfterRelease(g, now.bootMs + reservedMs);
+  if (g.promise?.wanted !== "down") avoidAfterRelease(g, now.bootMs + reservedMs);
   context.claimant.abandon(g.guest);
   outbox.log({
     level: "info",

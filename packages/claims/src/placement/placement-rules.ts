@@ -6,6 +6,7 @@
  * only lose a ballot or a few seconds.
  */
 
+import { versionHost } from "../state-version.ts";
 import type { HostLoad } from "./host-load.ts";
 import { hashText, mix } from "./rendezvous.ts";
 import { type PlacementGuest, priorityOf } from "./snapshot.ts";
@@ -96,6 +97,11 @@ export const preferences: readonly Preference[] = [
     why: () => "the other hosts are held",
   },
   ...affinity,
+  {
+    name: "home",
+    cost: ({ home }) => (home === undefined ? undefined : ({ of }) => Number(versionHost(of.host) !== home)),
+    why: () => "it last ran on that host",
+  },
   {
     name: "emptiest",
     cost:

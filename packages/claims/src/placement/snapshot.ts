@@ -33,6 +33,8 @@ export interface PlacementGuest {
   /** The host's advertised load does not include the guest yet. */
   readonly isExpected?: boolean;
   readonly avoids?: readonly HostId[];
+  /** The last host of a guest that has been kept off since it ran there. */
+  readonly home?: HostId;
   /** Why the guest cannot start, by host. */
   readonly obstacles?: Readonly<Record<HostId, Omit<StartObstacle, "guest">>>;
   /** The guest is neither moved for balance nor stopped for another guest. */

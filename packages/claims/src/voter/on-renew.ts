@@ -25,6 +25,8 @@ export function onRenew(
   if (known !== undefined && rules.refusesRenewal(known, renew.inc))
     return { kind: "fenced", fenced: Math.max(known.fenced, known.inc) };
   if (known !== undefined && rules.isClone(known, renew.inc, renew.nonce)) {
+    // Without a lease there is no sign of a second machine: the host may have been reinstalled.
+    if (rules.mayAdvance(leaseView(state, rules, from, now))) return { kind: "fenced", fenced: known.inc };
     outbox.log({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
     return { kind: "clone" };
   }

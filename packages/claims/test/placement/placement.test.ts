@@ -166,3 +166,10 @@ test("balance never makes the fullest host fuller, and terminates", () => {
     expect(balance(now)).toEqual([]);
   });
 });
+
+test("a stopped guest returns to its home, although another host is emptier", () => {
+  const { hosts } = snapshotOf([64, 64], []);
+  const home = hosts[1]?.host ?? "";
+  const fleet = settled(snapshotOf([64, 64], [guest("large", 32, home), { ...guest("stopped", 1, null), home }]));
+  expect(fleet.guests.map(({ host }) => host)).toEqual([home, home]);
+});

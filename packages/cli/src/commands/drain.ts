@@ -10,6 +10,7 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
+import { guestsWithDataOnlyOn } from "../guests/local-data.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { MoveProgress } from "../migration/move-progress.ts";
 import { showPlans } from "../migration/plan-moves.ts";
@@ -64,6 +65,12 @@ async function drain(named: string | undefined, options: Options, session: Sessi
       },
     );
   await showPlans(plans, options, session);
+  const stranded = await guestsWithDataOnlyOn(host, client);
+  if (stranded.length > 0)
+    session.note(
+      `warning: ${host} has the only data of ${stranded.join(", ")}. A drain does not move a guest that is off; start it first to move its disks.`,
+      "yellow",
+    );
   if (options.dryRun === true) return;
   const confirmed = { ...command, migrate: { ...migrate, confirmed: plans } };
   const { send, remoteOperator: operator } = await prepare(client, { ...request, command: confirmed });

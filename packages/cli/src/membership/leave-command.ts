@@ -1,10 +1,12 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { reasonOf } from "@berth/model/reason-of";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { fleetPresence } from "../core/fleet-presence.ts";
+import { readHostConfig } from "../core/host-config.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { waitUntil } from "../core/wait-until.ts";
@@ -20,6 +22,7 @@ interface LeavingHost {
   readonly fleet: string;
   readonly isListed: boolean;
   readonly isLast: boolean;
+  readonly isHypervisor: boolean;
 }
 
 /** Timeout for the agent to stop. It usually takes a few seconds, but longer on a busy host. */
@@ -39,9 +42,9 @@ export function defineLeaveCommand(fleet: Command, session: Session): void {
 async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
-  const { self, fleet, members } = openFleetHome(stateDir);
+  const { self, fleet, members, hypervisor: isHypervisor } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
-  const leaving = { stateDir, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
+  const leaving = { stateDir, isHypervisor, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
   const directory = await leaveByFiles(leaving, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     if (leaving.isLast) return leaveWithGuests(leaving, options, session);
@@ -94,8 +97,36 @@ async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session
       remedy: `Run \`berth fleet remove ${self}\` on a host with the fleet key, while the agent here is running.`,
     });
   }
+  if (!isLast && leaving.isHypervisor) await undefineGuests(leaving, options, session);
   if (options.force !== true) await recordDone(`leave ${fleet}`, options, options, session);
   return await leaveFleet(stateDir, session.terminal.nowMs());
+}
+
+async function undefineGuests(
+  { stateDir, self, isListed }: LeavingHost,
+  options: LeaveOptions,
+  session: Session,
+): Promise<void> {
+  const { removeFleetDefinitions } = await import("@berth/agent/storage/records/leave-definitions");
+  const config = await readHostConfig(
+    { stateDir, ...(options.config !== undefined && { config: options.config }) },
+    session,
+  );
+  try {
+    const names = await removeFleetDefinitions(config, self, !isListed);
+    if (names.length > 0)
+      session.note(
+        `The fleet's guests were undefined here: ${abbreviateList(names)}. Copies are in ${join(stateDir, "replaced")}.`,
+      );
+  } catch (cause) {
+    const problem = `the definitions of the fleet's guests could not be removed from ${self}: ${reasonOf(cause)}`;
+    if (options.force !== true)
+      throw new CliError("REFUSED", problem, {
+        cause,
+        remedy: "Start libvirtd and try again, or add --force --reason TEXT.",
+      });
+    session.note(`warning: ${problem}. Undefine them, since a start here would open the fleet's disks.`, "yellow");
+  }
 }
 
 /** On the last host, the agent moves the files aside just before it exits, so the lease cannot expire in between. */

@@ -5,6 +5,7 @@ import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { operatorName, prepare, requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
+import { guestsWithDataOnlyOn } from "../guests/local-data.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
 export interface KnownVoters {
@@ -40,7 +41,9 @@ export async function removalBlockers(
   const { config } = (await client.snapshot()).claims;
   const claims = (await client.list("claims")).items;
   const owned = [...new Set(claims.filter(({ owner }) => owner === host).map(({ guest }) => guest))];
+  const stranded = await guestsWithDataOnlyOn(host, client);
   return [
+    ...(stranded.length === 0 ? [] : [`it has the only data of ${stranded.join(", ")}`]),
     ...(owned.length === 0 ? [] : [`it owns ${owned.length === 1 ? "guest" : "guests"} ${owned.join(", ")}`]),
     ...(config.voters.some((voter) => voter.host === host) ? ["it is one of the voters"] : []),
   ];

@@ -82,7 +82,18 @@ export class DomainExecutor {
   }
 
   /** Defines `xml`, or the fallback `otherwise`. If libvirt rejects both, the first error is the informative one. */
-  async #define({ xml, otherwise }: Extract<DomainStep, { kind: "define-domain" }>): Promise<void> {
+  async #define({
+    domain: name,
+    xml,
+    otherwise,
+    replaces,
+  }: Extract<DomainStep, { kind: "define-domain" }>): Promise<void> {
+    const domain = replaces === undefined ? undefined : await this.#find(name);
+    if (
+      domain !== undefined &&
+      (await this.#connection.domains.xml(domain, { inactive: true, secure: true })) !== replaces
+    )
+      throw new AgentError("CHANGE_WAITS", "its definition is being edited");
     try {
       await defineDomain(this.#connection, xml);
     } catch (error) {

@@ -4,8 +4,10 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { locatePath, type PathStatus, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
+import { addressShortfall, hugePageShortfall, pinningShortfall, portShortfall } from "./kernel-resources.ts";
 import { isDaemonError, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
 import { childAttribute, rootOf } from "./migration/running-disks.ts";
+import { processRequirements } from "./process-requirements.ts";
 import { diskRequirements, hostRequirements } from "./requirements.ts";
 import { seedToolShortfall } from "./seed-image.ts";
 
@@ -16,9 +18,15 @@ const parserDomains = [5, 20];
 
 export function libvirtHostFit(uri: string): HostFit {
   return {
-    requirementsOf(xml) {
+    requirementsOf(xml, hasRunHere) {
       const parse = parseXml(xml);
-      return parse.ok ? [...diskRequirements(parse.root), ...hostRequirements(parse.root)] : [];
+      return parse.ok
+        ? [
+            ...diskRequirements(parse.root),
+            ...hostRequirements(parse.root),
+            ...(hasRunHere ? [] : processRequirements(parse.root)),
+          ]
+        : [];
     },
     async shortfalls(requirements, context) {
       try {
@@ -108,6 +116,16 @@ class HostProbe {
       switch (requirement.kind) {
         case "seed-tool":
           return seedToolShortfall();
+        case "address":
+          return addressShortfall(requirement);
+        case "port":
+          return portShortfall(requirement);
+        case "huge-pages":
+          return hugePageShortfall(requirement);
+        case "pinning":
+          return pinningShortfall(requirement);
+        case "network-filter":
+          return this.#networkFilter(requirement.name);
         case "network":
           return this.#network(requirement.name);
         case "network-device":
@@ -147,6 +165,24 @@ class HostProbe {
     return bridge === undefined ? undefined : networkDevice(bridge);
   }
 
+  /** A filter may refer to others, and libvirt needs all of them. */
+  async #networkFilter(first: string): Promise<Shortfall | undefined> {
+    const { networkFilters } = this.#libvirt;
+    const defined = await this.#once("filters", () => networkFilters.list());
+    const names = new Set([first]);
+    for (const name of names) {
+      const filter = defined.find((each) => each.name === name);
+      if (filter === undefined)
+        return {
+          why: `libvirt has no network filter ${name}`,
+          remedy: "define it on both hosts (`virsh nwfilter-define`)",
+        };
+      for (const other of childrenNamed(rootOf(await networkFilters.xml(filter)), "filterref"))
+        names.add(attributeOf(other, "filter") ?? name);
+    }
+    return undefined;
+  }
+
   async #secret({ uuid, usage }: Of<"secret">): Promise<Shortfall | undefined> {
     const secrets = await this.#once("secrets", () => this.#libvirt.secrets.list());
     if (secrets.some((secret) => secret.uuid === uuid || secret.usageId === usage)) return undefined;
@@ -176,7 +212,7 @@ class HostProbe {
     }
   }
 
-  async #machine({ machine, needsEfi, cpu }: Of<"machine">): Promise<Shortfall | undefined> {
+  async #machine({ machine, needsEfi, cpu, offers = [] }: Of<"machine">): Promise<Shortfall | undefined> {
     const { host } = this.#libvirt;
     let offered: XmlElement;
     try {
@@ -185,7 +221,13 @@ class HostProbe {
       if (!isLibvirtCode(error, "VIR_ERR_INVALID_ARG", "VIR_ERR_CONFIG_UNSUPPORTED")) throw error;
       return { why: (error as Error).message, remedy: "install the same QEMU on both hosts, or a newer one there" };
     }
-    if (needsEfi && lacksEfi(offered))
+    const lacking = offers.find(([device, list, value]) => omits(descend(offered, "devices", device), list, value));
+    if (lacking !== undefined)
+      return {
+        why: `QEMU has no ${lacking[0]} device of type ${lacking[2]}`,
+        remedy: "install the same packages on both hosts",
+      };
+    if (needsEfi && omits(childNamed(offered, "os"), "firmware", "efi"))
       return { why: "no UEFI firmware is installed", remedy: "install it (OVMF) on both hosts" };
     if (cpu === undefined || isUsableModel(offered, rootOf(cpu))) return undefined;
     try {
@@ -200,10 +242,10 @@ class HostProbe {
   }
 }
 
-function lacksEfi(offered: XmlElement): boolean {
-  const enums = childrenNamed(childNamed(offered, "os") ?? offered, "enum");
-  const firmware = enums.find((each) => attributeOf(each, "name") === "firmware");
-  return firmware !== undefined && !childrenNamed(firmware, "value").map(textOf).includes("efi");
+/** Whether a section of the domain capabilities has this list, and the value is not in it. */
+function omits(section: XmlElement | undefined, name: string, value: string): boolean {
+  const list = section && childrenNamed(section, "enum").find((each) => attributeOf(each, "name") === name);
+  return list !== undefined && !childrenNamed(list, "value").map(textOf).includes(value);
 }
 
 /** Whether the CPU is a plain model that QEMU reports as usable. libvirt starts such a guest without comparing CPUs. */

@@ -23,6 +23,7 @@ import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 import { LibvirtGuestProbes } from "./libvirt-guest-probes.ts";
+import { LibvirtHistories } from "./libvirt-histories.ts";
 import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
 import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-executor.ts";
@@ -74,6 +75,7 @@ class LibvirtHypervisor implements Hypervisor {
   readonly uri: string;
   readonly concurrency: StepConcurrency = { changes: 2 * availableParallelism(), stops: stopsMax };
   readonly guestProbes?: GuestProbes;
+  readonly histories?: LibvirtHistories;
   readonly #reads: Connection;
   readonly #cache = new XmlCache(passesUntilRefresh);
   readonly #stops = new DomainStops();
@@ -98,6 +100,8 @@ class LibvirtHypervisor implements Hypervisor {
     this.#halts = new HaltedGuests(this.uri);
     this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
     if (this.uri.startsWith("qemu")) this.guestProbes = new LibvirtGuestProbes(this.#reads, () => connect(this.uri));
+    if (this.uri.startsWith("qemu"))
+      this.histories = new LibvirtHistories(this.#reads, async () => (await this.#changes.open()).connection);
     this.#xmlReader = new DefinitionXmlReader({
       reads: this.#reads,
       changes: this.#changes,
@@ -163,7 +167,8 @@ class LibvirtHypervisor implements Hypervisor {
   async #observeBriefly(): Promise<Observation | undefined> {
     if (this.#networks === undefined) return undefined;
     const found = await observeStates(this.#reads, this.#observed, this.#halts);
-    if (found === undefined) return undefined;
+    // A step may have made a full poll due meanwhile.
+    if (found === undefined || this.#networks === undefined) return undefined;
     this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
     this.#domainHandles = found.handles;
     return { domains: found.domains, networks: this.#networks };
@@ -250,13 +255,22 @@ class LibvirtHypervisor implements Hypervisor {
     return () => this.#listeners.delete(listener);
   }
 
-  onDefinitionChange(listener: (domain: string) => void): void {
+  onDefinitionChange(listener: (domain: string, isMerged?: boolean) => void): void {
     const stop = watchDefinitionFiles(this.uri, (name) => {
       const handle = this.#domainHandles.get(name);
       if (handle !== undefined) this.#cache.invalidate(handle.uuid);
       listener(name);
     });
     void this.#reads.closed.then(stop);
+    if (this.histories === undefined) return;
+    this.histories.onChange(listener);
+    this.#reads.domains
+      .onBlockJob(({ domain, type, status }) => {
+        this.#cache.invalidate(domain.uuid);
+        listener(domain.name, status === "completed" && type.endsWith("commit"));
+      })
+      // The connection is lost, and its successor subscribes again.
+      .catch(() => {});
   }
 
   async close(): Promise<void> {

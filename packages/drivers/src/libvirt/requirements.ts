@@ -57,8 +57,23 @@ export function hostRequirements(domain: XmlElement): Requirement[] {
       machine: machineOf(domain),
       needsEfi: childAttribute(domain, "os", "firmware") === "efi" && !text("os", "loader"),
       ...comparedCpu(domain),
+      ...optionalParts(domain),
     },
   ];
+}
+
+/** Distributions package SPICE, QXL and the TPM emulator separately. */
+function optionalParts(domain: XmlElement): { offers?: (readonly [string, string, string])[] } {
+  const values = (device: string, list: string, read: (element: XmlElement) => string | undefined) =>
+    devicesOf(domain, device)
+      .flatMap((element) => read(element) ?? [])
+      .map((value) => [device, list, value] as const);
+  const offers = [
+    ...values("graphics", "type", (graphics) => attributeOf(graphics, "type")),
+    ...values("video", "modelType", (video) => childAttribute(video, "model", "type")),
+    ...values("tpm", "backendModel", (tpm) => childAttribute(tpm, "backend", "type")),
+  ].filter(([, , value]) => value !== "none");
+  return offers.length === 0 ? {} : { offers };
 }
 
 export function machineOf(domain: XmlElement) {
@@ -96,7 +111,7 @@ function chainOf(image: XmlElement): XmlElement[] {
   return below === undefined ? [image] : [image, ...chainOf(below)];
 }
 
-function pathRequirement(what: string, path: string | undefined, owner: { disk?: string } = {}): Requirement[] {
+export function pathRequirement(what: string, path: string | undefined, owner: { disk?: string } = {}): Requirement[] {
   return path?.startsWith("/") ? [{ kind: "path", what, path, ...owner }] : [];
 }
 

@@ -82,7 +82,8 @@ export class VolumeExecutor {
 
 export async function volumeExists(connection: Connection, path: string): Promise<boolean> {
   try {
-    await connection.volumes.lookupByPath(path);
+    // A pool lists a removed file until it is refreshed, but this call opens the file.
+    await connection.volumes.info(await connection.volumes.lookupByPath(path));
     return true;
   } catch (error) {
     if (isLibvirtCode(error, "VIR_ERR_NO_STORAGE_VOL", "VIR_ERR_NO_STORAGE_POOL", "VIR_ERR_NO_SUPPORT")) return false;

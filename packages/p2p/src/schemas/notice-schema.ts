@@ -3,7 +3,7 @@ import { type AgentNotice, type HostFactsNotice, maxNoticeLength, type ReportedE
 import { count, counter, guestId, holdSubject, hostId, id, text } from "./common-schema.ts";
 import { memberDocumentSchema, reportedAddressesSchema } from "./fleet-schema.ts";
 import { policyDocumentSchema, rolloutStatusSchema } from "./policy-schema.ts";
-import { stateRecordSchema, stateVersionShape } from "./state-record-schema.ts";
+import { localStateSchema, stateRecordSchema, stateVersionShape } from "./state-record-schema.ts";
 
 const facts: z.ZodType<HostFactsNotice> = z.strictObject({
   release: id,
@@ -113,6 +113,11 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
   z.strictObject({ kind: z.literal("guest-networks"), guests: z.array(guestNetwork).max(16 * count) }),
+  z.strictObject({
+    kind: z.literal("local-states"),
+    version: z.literal(1),
+    guests: z.array(localStateSchema).max(16 * count),
+  }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({

@@ -47,3 +47,10 @@ export const stateRecordSchema: z.ZodType<StateRecord> = z.strictObject({
     .exactOptional(),
   replicas: z.array(replicas).max(count).exactOptional(),
 });
+
+export const localStateSchema = z.strictObject({
+  guest: guestId,
+  uuid: z.string().max(64),
+  disks: z.array(disk).max(count),
+  digest: z.string().max(128).exactOptional(),
+});

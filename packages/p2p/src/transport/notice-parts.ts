@@ -78,6 +78,7 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition-want",
   "state-record",
   "state-want",
+  "local-states",
   "order",
   "order-answer",
   "move-call",
@@ -106,7 +107,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
-  if (kind === "guest-networks") return kind;
+  if (kind === "guest-networks" || kind === "local-states") return kind;
   if (kind === "console-call" || kind === "console-answer") return "consoles";
   if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";

@@ -46,6 +46,7 @@ export const protocolFeatures: readonly string[] = [
   "stop-registers",
   // Accepts the field `stamp` in the notice `stores`.
   "store-stamps",
+  "local-states",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

@@ -57,6 +57,8 @@ function checkBody(body: Body, findings: FindingList): void {
   const place = placeOf(body.bodyType.text);
   const isControl = body.name.text === "control";
   const table = isControl ? controlAttributesOf(body.bodyType.text) : bodyAttributesOf(body.bodyType.text);
+  const isApplied =
+    place !== undefined || (isControl ? ["common", "agent", "file"] : ["classes"]).includes(body.bodyType.text);
   if (place === "environment_resources") checkSizes(body, findings);
   for (const attribute of body.attributes) {
     const { text } = attribute.name;
@@ -66,7 +68,7 @@ function checkBody(body: Body, findings: FindingList): void {
     else checkCalls(attribute.value, findings, table?.get(text));
     const row = place === undefined ? undefined : guestAttribute(place, attribute.name.text);
     if (row !== undefined) checkRow(row, attribute.value, findings);
-    checkText(attribute, table?.get(text), findings);
+    checkText(attribute, table?.get(text), findings, isApplied);
     if (attribute.name.text === "env_spec_file" && place === "environment_resources")
       warnOfOldName(attribute, findings);
   }
@@ -121,14 +123,24 @@ function checkAttribute(
 }
 
 const conditionNames: ReadonlySet<string> = new Set(["if", "ifvarclass", "unless"]);
-function checkText({ name, value }: Attribute, known: KnownAttribute | undefined, findings: FindingList): void {
+
+/** @param isApplied false for a body that only CFEngine applies, and whose values it may therefore judge differently */
+function checkText(
+  { name, value }: Attribute,
+  known: KnownAttribute | undefined,
+  findings: FindingList,
+  isApplied = true,
+): void {
   const rule = known?.rule;
   if (rule === undefined || rule.kind === "class") return;
   for (const element of elementsOf(value)) {
     if (element.kind !== "string" || hasReference(element.text) || element.text.startsWith("@")) continue;
     const problem = textProblem(rule, element.text);
     if (problem !== undefined)
-      findings.add(problem.code, element.position, `${name.text} ${problem.message}`, hintOf(problem));
+      findings.add(problem.code, element.position, `${name.text} ${problem.message}`, {
+        ...hintOf(problem),
+        ...(!isApplied && { severity: "warning" }),
+      });
   }
 }
 

@@ -27,7 +27,7 @@ export interface RequirementPorts {
 }
 
 export interface ReadinessCheckPorts extends Pick<BasePorts, "guest"> {
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitRecords" | "dataObstacles">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitRecords" | "dataObstacles" | "leftovers">;
   readonly replicas: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string | undefined>> };
   readonly requirements: RequirementPorts;
   /** The guests that had a process on this host at the last poll. */
@@ -83,7 +83,7 @@ export class ReadinessCheck {
     ]);
     return new Map(
       guests.map((guest) => {
-        const why = outdated.get(guest) ?? stale.get(guest);
+        const why = outdated.get(guest) ?? stale.get(guest) ?? startCheck.leftovers(guest).obstacle;
         if (why !== undefined) return [guest, { guest, why }];
         const record = startCheck.recordOf(guest);
         return [guest, obstacleOf({ guest, record, data: data.get(guest), shortfalls: unmet.get(guest) ?? [] })];

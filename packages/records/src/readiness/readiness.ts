@@ -7,7 +7,7 @@ import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 
 export interface ReadinessPorts extends Omit<BasePorts, "log"> {
-  readonly startCheck: Pick<StartCheck, "heldVersion">;
+  readonly startCheck: Pick<StartCheck, "heldVersion" | "homeOf">;
   readonly check: Pick<ReadinessCheck, "run">;
   /** The guests that policy allows on this host, does not want down, and whose driver has a readiness check. */
   candidates(): readonly GuestId[];
@@ -226,7 +226,8 @@ export class Readiness {
       if (isSameValue(version, this.#held.get(guest))) return [];
       if (version === undefined) this.#held.delete(guest);
       else this.#held.set(guest, version);
-      return [{ guest, version }];
+      const home = version && this.#ports.startCheck.homeOf(guest);
+      return [{ guest, version, ...(home !== undefined && { home }) }];
     });
     if (guests.length > 0 && !this.#isStopped) this.#ports.handle({ kind: "records-held", guests });
   }

@@ -1,25 +1,32 @@
 /** Builds the content of a state record from a guest's definitions and from what this host finds on its storage. */
+
 import type { GuestId } from "@berth/claims";
 import {
+  disksByTarget,
   firmwareLocations,
+  imageFormat,
   onOverlays,
   parseXml,
+  uncheckedElements,
   type WrittenDisk,
   writeXml,
   writtenDisks,
   type XmlElement,
 } from "@berth/domain-xml";
-import { type DiskFingerprint, type FoundDisk, isSameDisk } from "../disks.ts";
+import { type DiskFingerprint, type FoundDisk, fingerprintOf, isFound, isSameDisk } from "../disks.ts";
 import { withDigest } from "../firmware-digest.ts";
 import type { DiskPorts } from "../ports.ts";
+import { extended, rememberedMax } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
-import type { RecordedDisk, RecordedFirmware, StateRecord } from "../state-record.ts";
+import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
-import { disksOf } from "../written-disks.ts";
+import { disksOf, uuidIn } from "../written-disks.ts";
+import { describeImages, type ImageOccasion, isOnSameMount, type RunningJobs } from "./describe-images.ts";
 
-export interface DescribePorts extends Pick<DiskPorts, "inspectDisks" | "readFirmware"> {
+export interface DescribePorts
+  extends Pick<DiskPorts, "inspectDisks" | "readFirmware" | "backingChain" | "imageDigest"> {
   readonly records: Pick<RecordStore, "get">;
   /** False for embedded and test guests, which write no data. */
   hasMemory(guest: GuestId): boolean;
@@ -36,53 +43,70 @@ export interface Definitions {
   readonly active: string | undefined;
   /** Whether the guest may have run since its last record, and thus written to disks that the record does not name. */
   readonly hasRunSince?: boolean;
+  readonly jobs?: RunningJobs | undefined;
+}
+
+export interface Circumstances {
+  /** Whether the guest has been running since its last record, perhaps across a live migration. */
+  readonly isSameRun?: boolean;
+  /** @default "same run" */
+  readonly images?: ImageOccasion;
 }
 
 export type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
 
 export interface Description {
   readonly content: Content;
-  /** The firmware state that a running guest may change. */
+  /** The firmware state that may change. */
   readonly changing: readonly RecordedFirmware[];
-  /** Whether the storage of a disk did not respond, or a disk has never been found. */
+  /** Whether the storage of a disk did not respond, a disk has never been found, or a digest is still missing. */
   readonly isIncomplete: boolean;
 }
 
 interface Inspection {
   readonly disks: readonly RecordedDisk[];
-  readonly inspected: readonly FoundDisk[];
+  readonly found: ReadonlyMap<string, FoundDisk>;
   readonly isIncomplete: boolean;
 }
 
-/** @param isSameRun whether the guest has been running since its last record, perhaps across a live migration */
+/** Returns the fingerprint to record for the disk at `place`. */
+type Identify = (place: string, found: FoundDisk) => DiskFingerprint;
+
 export function* describe(
   ports: DescribePorts,
   guest: GuestId,
-  { inactive, active, hasRunSince }: Definitions,
-  isSameRun = false,
+  { inactive, active, hasRunSince, jobs }: Definitions,
+  { isSameRun = false, images: occasion = "same run" }: Circumstances = {},
 ): Task<Description> {
   const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
-  const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
+  const uuid = uuidIn(inactive);
   // A snapshot may be missing from the inactive definition, temporarily or permanently.
   const merged = live === undefined ? defined : onOverlays(defined, live);
   const sourcesOf = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
   const xml = isSameValue(sourcesOf(merged), sourcesOf(defined)) ? inactive : writeXml(merged);
   const applied = ports.appliedPolicy(uuid);
   const inForce = applied && { stated: applied.stated, ...(applied.applied !== xml && { applied: applied.applied }) };
-  const base = { guest, uuid, xml, ...(inForce && { policy: inForce }) };
-  if (!ports.hasMemory(guest))
-    return { content: { ...base, disks: [], firmware: [] }, changing: [], isIncomplete: false };
-  const held = ports.records.get(guest);
-  const { disks, isIncomplete } =
-    live === undefined
-      ? {
-          disks: held && hasRunSince ? yield* withLateDisks(ports, defined, held) : (held?.disks ?? []),
-          isIncomplete: false,
-        }
-      : yield* inspect(ports, writtenDisks(live), held?.applied ? held.disks : [], (isSameRun && held?.disks) || []);
+  const last = ports.records.get(guest);
+  const held = last?.uuid === uuid ? last : undefined;
+  const formerUuids = [...(last?.extension?.formerUuids ?? []), last?.uuid ?? uuid].filter((each) => each !== uuid);
+  const base = extended<Content>(
+    { guest, uuid, xml, ...(inForce && { policy: inForce }), disks: [], firmware: [] },
+    { ...held?.extension, formerUuids: formerUuids.slice(-rememberedMax) },
+  );
+  if (!ports.hasMemory(guest)) return { content: base, changing: [], isIncomplete: false };
+
+  const identify = occasion === "at home" ? identifyAtHome(held) : identifyInRun(held, isSameRun);
+  const late = live === undefined && held && hasRunSince ? yield* withLateDisks(ports, defined, held) : undefined;
+  const inspection = live === undefined ? late : yield* inspect(ports, live, writtenDisks(live), held, identify);
+  const disks = inspection?.disks ?? held?.disks ?? [];
+  const images = inspection && (yield* describeImages(ports, { ...inspection, held, occasion, jobs }));
+
   const before = held?.firmware ?? [];
   const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
-  const read = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
+  const found = firmwareAt.length === 0 ? [] : yield* ports.readFirmware(firmwareAt);
+  const isHiding = ({ path, shared }: RecordedFirmware) =>
+    !shared && before.some((at) => at.path === path && at.shared);
+  const read = occasion === "at home" ? found.filter((each) => !isHiding(each)) : found;
   // libvirt removes the source's copy after a migration, before the destination has recorded its own.
   const gone = before.filter(
     ({ path }) => firmwareAt.some((at) => at.path === path) && !read.some((at) => at.path === path),
@@ -90,39 +114,72 @@ export function* describe(
   const addresses = disks.some(({ source }) => source.type === "network") && {
     addresses: ports.ownAddresses().slice(0, 64),
   };
-  const content = {
-    ...base,
-    disks,
-    firmware: [...read.map((each) => withDigest(each, ports.digest)), ...gone],
-    ...addresses,
+  const firmware = [...read.map((each) => withDigest(each, ports.digest)), ...gone];
+  return {
+    content: extended(
+      { ...base, disks, firmware, ...addresses },
+      { ...images?.change, unchecked: uncheckedElements(defined) },
+    ),
+    changing: live === undefined ? [] : read,
+    isIncomplete: inspection?.isIncomplete === true || images?.isIncomplete === true,
   };
-  return { content, changing: live === undefined ? [] : read, isIncomplete };
 }
 
 /**
- * A disk that cannot be inspected keeps its previous fingerprint. So does a shared disk that the guest has `open` while
+ * A disk that cannot be inspected keeps its previous fingerprint. So does a shared disk that the guest has open while
  * its share is unmounted or hidden: the file that has appeared at its path is not the one that the guest writes.
  */
+function identifyInRun(held: StoredRecord | undefined, isSameRun: boolean): Identify {
+  return (place, found) => {
+    const earlier = diskAt(held, place);
+    // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
+    const seen = isFound(found) ? found : (held?.applied && earlier) || { shared: found.shared, ids: [] };
+    return isSameRun && earlier?.shared && !seen.shared && !isSameDisk(earlier, seen) ? earlier : seen;
+  };
+}
+
+/** A file that an operator has put in the place of the disk becomes the disk. */
+function identifyAtHome(held: StoredRecord | undefined): Identify {
+  return (place, found) => {
+    const earlier = diskAt(held, place) ?? held?.extension?.bases?.find(({ path }) => path === place);
+    if (!isFound(found)) return earlier ?? { shared: found.shared, ids: [] };
+    if (earlier === undefined) return found;
+    const isRestored = earlier.ids.length === 0 || isOnSameMount(held, place, found);
+    return isRestored && earlier.shared === found.shared ? found : earlier;
+  };
+}
+
 function* inspect(
   ports: DescribePorts,
+  definition: XmlElement,
   written: readonly WrittenDisk[],
-  before: readonly RecordedDisk[],
-  open: readonly RecordedDisk[],
+  held: StateRecord | undefined,
+  identify: Identify,
 ): Task<Inspection> {
   const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
-  const disks = written.map((disk, index) => {
-    const { status, ...found } = inspected[index] as FoundDisk;
-    const earlier = before.find(({ source }) => source.place === disk.source.place);
-    // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
-    const unseen: DiskFingerprint = earlier ?? { shared: found.shared, ids: [] };
-    const seen = status.is === "present" || status.is === "denied" ? found : unseen;
-    const onShare = open.find(({ source, shared }) => shared && source.place === disk.source.place);
-    const { shared, ids, inode } = onShare !== undefined && !seen.shared && !isSameDisk(onShare, seen) ? onShare : seen;
-    return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
-  });
-  const lacksIds = (index: number) => inspected[index]?.status.is === "missing" && disks[index]?.ids.length === 0;
-  const isIncomplete = inspected.some(({ status }, index) => status.is === "unknown" || lacksIds(index));
-  return { disks, inspected, isIncomplete };
+  const [disks, found]: [RecordedDisk[], Map<string, FoundDisk>] = [[], new Map()];
+  let isIncomplete = false;
+  for (const [index, disk] of written.entries()) {
+    const [{ place }, here] = [disk.source, inspected[index] as FoundDisk];
+    const fingerprint = fingerprintOf(identify(place, here));
+    let { backing } = disk;
+    if (mayOmitChain(definition, disk)) {
+      const path = here.stamp !== undefined && isSameDisk(fingerprint, here) ? here.path : undefined;
+      const chain =
+        (path === undefined ? undefined : yield* ports.backingChain(path)) ?? diskAt(held, place)?.backing ?? [];
+      if (backing.every((stated, depth) => stated === chain[depth])) backing = chain;
+    }
+    disks.push({ ...disk, backing, ...fingerprint });
+    found.set(place, here);
+    isIncomplete ||= here.status.is === "unknown" || (here.status.is === "missing" && fingerprint.ids.length === 0);
+  }
+  return { disks, found, isIncomplete };
+}
+
+/** libvirt lists every backing image only while the guest runs. */
+function mayOmitChain(definition: XmlElement, { target }: WrittenDisk): boolean {
+  if (definition.attributes.has("id")) return false;
+  return imageFormat(disksByTarget(definition).get(target) ?? definition) === "qcow2";
 }
 
 /**
@@ -130,15 +187,19 @@ function* inspect(
  * are kept, because the change may also have been an edit for the next start, whose disk need not exist yet. A disk
  * that cannot be inspected is added without a fingerprint, so that no other host starts from a local file of that name.
  */
-function* withLateDisks(ports: DescribePorts, defined: XmlElement, held: StateRecord): Task<readonly RecordedDisk[]> {
+function* withLateDisks(ports: DescribePorts, defined: XmlElement, held: StateRecord): Task<Inspection | undefined> {
   const known = new Set([...held.disks, ...disksOf(held.xml)].flatMap((disk) => [disk.source.place, ...disk.backing]));
   const late = writtenDisks(defined).filter(({ source }) => !known.has(source.place));
-  if (late.length === 0) return held.disks;
-  const { disks, inspected } = yield* inspect(ports, late, [], []);
-  return [
-    ...held.disks,
-    ...disks.filter(({ ids }, index) => ids.length > 0 || inspected[index]?.status.is === "unknown"),
-  ];
+  if (late.length === 0) return undefined;
+  const { disks, found } = yield* inspect(ports, defined, late, undefined, identifyInRun(undefined, false));
+  const existing = disks.filter(
+    ({ ids, source }) => ids.length > 0 || found.get(source.place)?.status.is === "unknown",
+  );
+  return { disks: [...held.disks, ...existing], found, isIncomplete: false };
+}
+
+function diskAt(record: StateRecord | undefined, place: string): RecordedDisk | undefined {
+  return record?.disks.find(({ source }) => source.place === place);
 }
 
 function locationOf({ kind, path, isDirectory }: RecordedFirmware) {

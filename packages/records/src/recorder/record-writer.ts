@@ -1,4 +1,5 @@
 /** Gives a guest's new state record its version, stores and publishes it, and announces it to the protocol. */
+
 import {
   type GuestId,
   hasSoleReplica,
@@ -8,6 +9,7 @@ import {
   versionHost,
 } from "@berth/claims";
 import type { BasePorts } from "../ports.ts";
+import { extended } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
@@ -72,9 +74,17 @@ export class RecordWriter {
     const hasState = content.disks.length + content.firmware.length > 0;
     const isOtherData =
       held?.host !== next.host ||
+      (held.extension?.off !== undefined && view.record?.isPending === true) ||
       held.serial !== view.record?.version.serial ||
       !isSameValue(held.disks, content.disks);
     this.#announce(record, isStart && hasState && isOtherData);
+  }
+
+  /** No claim carries the version of this record, so a start asks the home for it. */
+  *commitAtHome(held: StoredRecord, content: Content): Task {
+    const { epoch, serial, host, replicas } = held;
+    const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
+    if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
   }
 
   /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */
@@ -109,7 +119,8 @@ export class RecordWriter {
     if (replicas === undefined || base === undefined || this.#recorder.isStopped()) return;
     const { replicas: _before, ...rest } = { applied: true, ...base };
     const next = nextStateVersion(ports.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
-    const record = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
+    const marked = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
+    const record = held?.host === next.host ? marked : extended(marked, { off: undefined });
     this.#recorder.onAmending(guest);
     if (hasSoleReplica(replicas)) ports.handle({ kind: "marking-replica", guest });
     yield* this.#store(record);

@@ -1,14 +1,21 @@
 /** Records an owned guest's definition, disks and firmware state at each start and after each change. */
+
 import { type GuestId, isRecordCurrent, type RecordedReplicas, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
+import type { HistoryPorts } from "../ports.ts";
+import { type ExtensionChange, extended, type GuestHistory } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
+import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedFirmware } from "../state-record.ts";
 import { all, attempt, run, type Task, TaskQueues, unwrap } from "../task.ts";
 import { type Definitions, describe } from "./describe.ts";
-import { RecordWriter, type RecordWriterPorts } from "./record-writer.ts";
+import type { RunningJobs } from "./describe-images.ts";
+import { HistoryKeeper } from "./history-keeper.ts";
+import { type HomePorts, HomeRecorder } from "./home-recorder.ts";
+import { RecordWriter } from "./record-writer.ts";
 
-export interface RecorderPorts extends RecordWriterPorts {
+export interface RecorderPorts extends HomePorts, HistoryPorts {
   readonly records: Pick<RecordStore, "get" | "offer" | "guests">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
@@ -18,10 +25,7 @@ export interface RecorderPorts extends RecordWriterPorts {
   isDisposable(guest: GuestId): boolean;
   /** Whether policy names the guest without defining it. */
   needsDefinition(guest: GuestId): boolean;
-  /** Whether the last poll found the guest active. */
-  isActive(guest: GuestId): boolean;
-  /** Calls `changed` whenever one of the paths changes. Throws if it cannot. @returns a function that ends the watch */
-  watch(paths: readonly string[], changed: () => void): () => void;
+  runningJobs(guest: GuestId): Task<RunningJobs | undefined>;
 }
 
 /** An active guest in a poll of the hypervisor. */
@@ -34,6 +38,7 @@ export interface PolledGuest {
 interface Inputs extends Definitions {
   readonly epoch: number;
   readonly isLive: boolean;
+  readonly history?: ExtensionChange;
 }
 
 /**
@@ -50,6 +55,8 @@ const debounceMs = 20;
 const concurrency = 8;
 
 export class Recorder {
+  readonly home: HomeRecorder;
+  readonly history: HistoryKeeper;
   readonly #ports: RecorderPorts;
   readonly #writer: RecordWriter;
   readonly #inputs = new Map<GuestId, Inputs>();
@@ -67,6 +74,8 @@ export class Recorder {
   readonly #failedStarts = new Set<GuestId>();
   /** For a guest whose record does not describe its process here yet: how that process came to be. */
   readonly #origins = new Map<GuestId, "start" | "migration">();
+  /** For each guest: its latest commit, until the resulting disks are recorded. */
+  readonly #merged = new Map<GuestId, object>();
   #surrendered: ReadonlySet<GuestId> = new Set();
   #hasPolled = false;
   #workers = 0;
@@ -74,15 +83,25 @@ export class Recorder {
 
   constructor(ports: RecorderPorts) {
     this.#ports = ports;
+    const report = (guest: GuestId, error: unknown) => this.#report(guest, error);
     this.#writer = new RecordWriter(ports, {
       isStopped: () => this.#isStopped,
       onAmending: (guest) => this.#inputs.delete(guest),
-      report: (guest, error) => this.#report(guest, error),
+      report,
+    });
+    this.history = new HistoryKeeper(ports, report);
+    this.home = new HomeRecorder(ports, {
+      queues: this.#queues,
+      writer: this.#writer,
+      history: this.history,
+      isRunning: () => this.#hasPolled && !this.#isStopped,
+      report,
     });
   }
 
   /** Schedules a recording because the guest may have changed. Cheap if it has not. */
   request(guest: GuestId): void {
+    this.home.request(guest);
     if (this.#isStopped || !this.#isRecorded(guest)) return;
     if (this.#isLive(guest)) this.#active.set(guest, true);
     this.#due.add(guest);
@@ -97,11 +116,34 @@ export class Recorder {
    */
   onPolled(active: Iterable<GuestId>): void {
     for (const guest of active) if (this.#inputs.get(guest)?.isLive !== true) this.request(guest);
+    this.home.onPolled(this.#ports.records.guests);
+  }
+
+  /**
+   * Records that the hypervisor is about to lose the guest's history for a migration, and returns that history. Whoever
+   * runs the guest next puts it back, even after a crash. The caller must call {@link reattachHistory} in any case.
+   */
+  *detachHistory(guest: GuestId): Task<GuestHistory> {
+    this.history.migrating.add(guest);
+    yield* this.#queues.inTurn(guest, this.#record(guest, "change"));
+    const { history, isHistoryDetached } = this.#ports.records.get(guest)?.extension ?? {};
+    if (history === undefined || !isHistoryDetached)
+      throw new Refusal("its snapshots and checkpoints could not be recorded");
+    return history;
+  }
+
+  *reattachHistory(guest: GuestId): Task {
+    if (this.history.migrating.delete(guest)) yield* this.#tryRecord(guest, "change");
   }
 
   /** The guest has migrated live to this host. A shared disk is never copied, so it is still the recorded one. */
   onArrived(guest: GuestId): void {
     this.#origins.set(guest, "migration");
+  }
+
+  /** A commit has ended. If the guest stops before it is recorded, its definition is rightly below the overlay. */
+  onMerged(guest: GuestId): void {
+    if (this.#isRecorded(guest)) this.#merged.set(guest, {});
   }
 
   /** The caller then requests a recording of every promised guest. */
@@ -114,6 +156,7 @@ export class Recorder {
   stop(): void {
     this.#isStopped = true;
     this.#due.clear();
+    this.home.stop();
     for (const guest of [...this.#watches.keys()]) this.#forget(guest);
   }
 
@@ -252,17 +295,32 @@ export class Recorder {
   }
 
   *#record(guest: GuestId, occasion: Occasion): Task {
-    const inputs = yield* this.#read(guest, occasion);
-    if (inputs === undefined) return;
+    const merged = this.#merged.get(guest);
+    const found = yield* this.#read(guest, occasion);
+    if (found === undefined) return;
+    const wasMerging = merged !== undefined || this.#ports.records.get(guest)?.extension?.isCommitting === true;
+    const read = wasMerging && occasion !== "surrender" ? { ...found, active: found.active ?? found.inactive } : found;
+    const jobs = read.active?.includes("<disk ") === true ? yield* this.#ports.runningJobs(guest) : undefined;
+    const inputs = { ...read, jobs, history: occasion === "surrender" ? {} : yield* this.history.read(guest) };
     const isKnown = this.#ports.records.get(guest)?.applied === true && isSameValue(inputs, this.#inputs.get(guest));
-    if (isKnown && occasion === "change") return;
+    if (isKnown && occasion === "change" && merged === undefined) return;
     this.#inputs.set(guest, inputs);
     try {
       const isSameRun = this.#continuesRecordedRun(guest, inputs.epoch, occasion);
-      const { content, changing, isIncomplete } = yield* describe(this.#ports, guest, inputs, isSameRun);
+      const images = inputs.isLive && this.#origins.has(guest) ? "new run" : "same run";
+      const {
+        content: described,
+        changing,
+        isIncomplete,
+      } = yield* describe(this.#ports, guest, inputs, { isSameRun, images });
+      const hasRun = inputs.active !== undefined && { off: undefined, renamedFrom: undefined };
+      // The release then requires a record that tells the next owner to ask this host for later changes.
+      const isKeptOff = !inputs.isLive && occasion !== "change" && this.home.isKeptOff(guest);
+      const content = extended(described, { ...inputs.history, ...hasRun, ...(isKeptOff && { off: "stopped" }) });
       if (isIncomplete) this.#incomplete.add(guest);
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
+      if (this.#merged.get(guest) === merged) this.#merged.delete(guest);
       if (inputs.isLive && this.#active.has(guest)) this.#origins.delete(guest);
     } catch (error) {
       this.#inputs.delete(guest);

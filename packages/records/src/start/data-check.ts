@@ -2,6 +2,7 @@ import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { type FoundDisk, type FoundFirmware, isSameDisk } from "../disks.ts";
 import type { RecordedDisk, StateRecord } from "../state-record.ts";
+import type { BaseObstacle } from "./base-check.ts";
 import type { DiskMoves } from "./disk-moves.ts";
 import { canInstall, firmwareNames, hasOriginal } from "./firmware.ts";
 
@@ -17,6 +18,8 @@ export interface StartFacts {
   /** What this host has at the paths of `record.disks` and `record.firmware`, in the same order. */
   readonly disks: readonly FoundDisk[];
   readonly firmware: readonly FoundFirmware[];
+  /** The objections to recorded backing images, whether or not the start would use them. */
+  readonly bases?: readonly BaseObstacle[];
 }
 
 export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
@@ -36,7 +39,13 @@ export function dataObstacle(facts: StartFacts): string | undefined {
     const where = recorded.shared ? `on storage that ${record.host} has mounted` : `only on ${record.host}`;
     return `its ${firmwareNames[recorded.kind]} (${recorded.path}) can be found ${where}`;
   });
-  return [...ofDisks, ...ofFirmware].find((obstacle) => obstacle !== undefined);
+  const isBelow = (path: string) =>
+    record.disks.some(
+      (disk) =>
+        disk.backing.includes(path) && isInUse(disk, facts.starting) && !facts.moves?.sources.has(disk.source.place),
+    );
+  const ofBases = facts.bases?.find(({ path }) => isBelow(path))?.why;
+  return [...ofDisks, ofBases, ...ofFirmware].find((obstacle) => obstacle !== undefined);
 }
 
 /** A disk under an overlay counts as in use. An operator may have detached or replaced a recorded disk. */

@@ -1,27 +1,32 @@
 /** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
 
-import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
+import { type GuestId, type HostId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
+import { sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, attempt, sleep, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
+import { type BaseObstacle, baseObstacles } from "./base-check.ts";
 import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
+import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 
 export interface StartCheckPorts
   extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
-    Pick<DiskPorts, "inspectDisks" | "inspectFirmware"> {
+    Pick<DiskPorts, "inspectDisks" | "inspectFirmware" | "imageDigest">,
+    LeftoverPorts {
   readonly records: {
     get(guest: GuestId): StoredRecord | undefined;
     /** The disks of all other guests. */
     places(except: GuestId): readonly string[];
   };
   readonly recordExchange: { request(guests: readonly GuestId[]): void };
-  /** The UUID that policy states for the guest, if any. */
-  promisedUuid(guest: GuestId): string | undefined;
+  readonly renames: { formerNames(guests: readonly GuestId[]): readonly GuestId[] };
+  readonly localStates: { obstacle(guest: GuestId): Task<string | undefined> };
+  reachablePeers(): readonly HostId[];
   /** The definition that policy states for the guest, if any. */
   statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
@@ -68,6 +73,10 @@ const overlayWatchMs = 10 * 60_000;
 /** How long a start waits for a requested record to arrive. */
 const recordWaitMs = 1_000;
 const recordPollMs = 20;
+/** How long a start waits for a reachable home to record what was changed while the guest was off. */
+const homeWaitMs = 10_000;
+/** QEMU may still update an overlay's header while it closes the file. */
+const closingMs = 2_000;
 
 export class StartCheck {
   readonly #ports: StartCheckPorts;
@@ -84,7 +93,51 @@ export class StartCheck {
   recordOf(guest: GuestId): StoredRecord | undefined {
     const record = this.#ports.records.get(guest);
     const uuid = this.#ports.promisedUuid(guest);
-    return uuid === undefined || uuid === record?.uuid ? record : undefined;
+    return (uuid === undefined || uuid === record?.uuid) && !this.isDeleted(guest) ? record : undefined;
+  }
+
+  /** Whether the last guest of this name was deleted with its disks, so that the next one is new. */
+  isDeleted(guest: GuestId): boolean {
+    return this.#ports.records.get(guest)?.extension?.off === "deleted";
+  }
+
+  /** The host that has recorded the guest while it was kept off. Undefined once the guest has run again. */
+  homeOf(guest: GuestId): HostId | undefined {
+    const record = this.recordOf(guest);
+    return record?.extension?.off && record.host;
+  }
+
+  leftovers(guest: GuestId): Leftovers {
+    return leftoversOf(this.#ports, guest);
+  }
+
+  /** Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not. */
+  *awaitHome(guest: GuestId): Task {
+    const ports = this.#ports;
+    const pendingHome = () => {
+      const { host, extension } = this.recordOf(guest) ?? {};
+      return host !== versionHost(ports.self) && ["stopped", "removed"].includes(extension?.off ?? "")
+        ? host
+        : undefined;
+    };
+    if (pendingHome() === undefined) return;
+    const beganMs = ports.nowMs();
+    // Another peer may have a later record from a home that is unreachable.
+    const limitMs = () =>
+      ports.reachablePeers().some((host) => versionHost(host) === pendingHome()) ? homeWaitMs : recordWaitMs;
+    for (let polls = 0; pendingHome() !== undefined && ports.nowMs() - beganMs < limitMs(); polls += 1) {
+      if (polls % (recordWaitMs / recordPollMs) === 0) ports.recordExchange.request([guest]);
+      yield* sleep(ports, recordPollMs);
+    }
+    const home = pendingHome();
+    const text = `${guest} starts from the last state that ${home} reported. ${home} does not respond, so any later change to the stopped guest there is not included`;
+    if (home !== undefined) ports.log({ level: "warning", code: "HOME_UNCONFIRMED", guest, text });
+  }
+
+  /** Serves a live migration, which opens the backing images of the disks that it does not copy. */
+  *baseObstacles(guest: GuestId): Task<readonly BaseObstacle[]> {
+    const record = this.recordOf(guest);
+    return record?.extension?.bases === undefined ? [] : ((yield* this.#gather([{ record }]))[0]?.bases ?? []);
   }
 
   accept(guest: GuestId, operator: string, usesOverlay: boolean): void {
@@ -166,10 +219,16 @@ export class StartCheck {
     const obstacles = new Map<GuestId, DataObstacle>(
       [...decisive].flatMap(([guest, facts]) => {
         const why = dataObstacle({ ...facts, isForecast: true });
-        const isUnknown = facts.disks.some(({ status }) => status.is === "unknown");
+        const isUnknown =
+          facts.disks.some(({ status }) => status.is === "unknown") ||
+          facts.bases?.some((base) => base.isUnknown && base.why === why) === true;
         return why === undefined ? [] : [[guest, { why, isUnknown }]];
       }),
     );
+    for (const guest of guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined)) {
+      const why = yield* this.#stateElsewhere(guest);
+      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
+    }
     // Otherwise the hosts pass the guest around, and may never reach the one whose definition names the overlay.
     for (const { guest, xml } of records) {
       if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
@@ -195,8 +254,9 @@ export class StartCheck {
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
     const record = this.recordOf(guest);
+    if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere(guest)) };
     // A waived start restores an outdated record too, so it needs the facts.
-    if (record === undefined || (stale !== undefined && this.waiver(guest) === undefined)) return { obstacle: stale };
+    if (stale !== undefined && this.waiver(guest) === undefined) return { obstacle: stale };
     const starting = xml ?? record.xml;
     const moves = appliesPolicy ? this.#movesOf(record, starting) : undefined;
     const recorded = yield* attempt(this.#inspect({ record }, starting, acquire));
@@ -212,14 +272,20 @@ export class StartCheck {
    */
   *checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
     const [record, starting] = [this.recordOf(guest), disksOf(xml)];
-    const below = record && belowOverlay(record, starting);
+    const reverted = record === undefined ? [] : this.#revertedDisks(record, starting);
+    const below =
+      record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
     if (below !== undefined || starting.length === 0) return { obstacle: below };
-    const known = new Set([...this.#ports.records.places(guest), ...starting.map(({ source }) => source.place)]);
+    const known = new Set([
+      ...this.#ports.records.places(guest),
+      ...starting.map(({ source }) => source.place),
+      ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
+    ]);
     const inspected = yield* this.#ports.inspectDisks(starting.map(({ source }) => source));
     const overlays: Overlay[] = [];
     for (const [index, { target }] of starting.entries()) {
       const { path, inode } = inspected[index] ?? {};
-      const found = path === undefined || inode === undefined ? [] : yield* this.#ports.newerOverlays(path, known);
+      const found = path === undefined || inode === undefined ? [] : yield* this.#newerOverlays(record, path, known);
       if (found === undefined) return { obstacle: silentStorage(path) };
       overlays.push(...found.map((overlay) => ({ target, path: overlay })));
     }
@@ -239,7 +305,7 @@ export class StartCheck {
     const known = new Set(this.#ports.records.places(record.guest));
     // The iteration also visits the overlays that are added meanwhile.
     for (const path of below) {
-      const found = yield* this.#ports.newerOverlays(path, known);
+      const found = yield* this.#newerOverlays(record, path, known);
       if (found === undefined) this.enforce(record.guest, { obstacle: silentStorage(path) });
       for (const overlay of found ?? []) below.add(overlay);
     }
@@ -261,6 +327,44 @@ export class StartCheck {
     yield* acquire(xml);
     this.enforce(guest, yield* this.checkChain(guest, xml));
     this.onStarted(guest);
+  }
+
+  /** The recorded disks that the last owner leaves for one of their backing images, as a revert to a snapshot does. */
+  #revertedDisks({ host, applied, disks, extension }: StoredRecord, starting: readonly WrittenDisk[]) {
+    const images = applied && host === versionHost(this.#ports.self) ? (extension?.history?.revertsTo ?? []) : [];
+    const targets = starting.map(({ source }) => source.place).filter((place) => images.includes(place));
+    return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
+  }
+
+  /** An overlay that the guest has left is no obstacle, unless it was written again, as by the next night's backup. */
+  *#newerOverlays(
+    record: StateRecord | undefined,
+    path: string,
+    known: ReadonlySet<string>,
+  ): Task<readonly string[] | undefined> {
+    const found = (yield* this.#ports.newerOverlays(path, known))?.filter(
+      (each) => !record?.extension?.backupFiles?.includes(each),
+    );
+    const retired = record?.extension?.retired?.filter((each) => found?.includes(each.path)) ?? [];
+    if (retired.length === 0) return found;
+    const inspected = yield* this.#ports.inspectDisks(retired.map((each) => sourceAt(each.path)));
+    const unused = retired.filter(
+      ({ modifiedMs }, index) =>
+        (inspected[index]?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY) <= modifiedMs + closingMs,
+    );
+    return found?.filter((overlay) => !unused.some((each) => each.path === overlay));
+  }
+
+  /** Returns why a guest without a record of its own is not a new one. */
+  *#stateElsewhere(guest: GuestId): Task<string | undefined> {
+    const { records, renames, localStates } = this.#ports;
+    // The register of a name that another guest has had does not require the record of the former name.
+    const [former] =
+      records.get(guest) === undefined || this.#ports.promisedUuid(guest) === records.get(guest)?.uuid
+        ? []
+        : renames.formerNames([guest]);
+    if (former === undefined) return yield* localStates.obstacle(guest);
+    return `it was renamed from ${former}, and that guest's record has not reached this host from ${records.get(former)?.host}`;
   }
 
   *#pathsOf(disks: readonly WrittenDisk[]): Task<Set<string>> {
@@ -286,27 +390,32 @@ export class StartCheck {
   *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
     if (subjects.every(({ record }) => record.disks.length + record.firmware.length === 0))
       return subjects.map(({ record }) => ({ record, starting: [], disks: [], firmware: [] }));
-    const sources = subjects.flatMap(({ record, moves }) =>
-      record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
-    );
+    const sources = subjects.flatMap(({ record, moves }) => [
+      ...record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
+      ...(record.extension?.bases ?? []).map(({ path }) => sourceAt(path)),
+    ]);
     const places = subjects.flatMap(({ record }) => record.firmware);
     const [[...disks], [...firmware]] = yield* all([
       this.#ports.inspectDisks(sources),
       this.#ports.inspectFirmware(places),
     ]);
-    return subjects.map(({ record, moves }) => {
+    const facts: StartFacts[] = [];
+    for (const { record, moves } of subjects) {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
-      return {
+      // Marking a replica before a start gives another host's description of the disks this host's name.
+      const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
+      facts.push({
         record,
         starting,
         moves,
-        // Marking a replica before a start gives another host's description of the disks this host's name.
-        isOwn: record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined),
+        isOwn,
         disks: disks.splice(0, record.disks.length),
+        bases: yield* baseObstacles(this.#ports, record, disks.splice(0, record.extension?.bases?.length ?? 0), isOwn),
         firmware: firmware.splice(0, record.firmware.length),
-      };
-    });
+      });
+    }
+    return facts;
   }
 }
 

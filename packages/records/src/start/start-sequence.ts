@@ -1,6 +1,7 @@
 /** Takes a guest from a won claim to a running process: checks its data, restores its recorded state and starts it. */
+
 import type { GuestId, StateVersion } from "@berth/claims";
-import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
+import { parseXml, withDomainName, withOverlay, writeXml } from "@berth/domain-xml";
 import { operands } from "@berth/model";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -8,12 +9,17 @@ import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { canInstall, hasOriginal } from "./firmware.ts";
+import type { DefinedDomain } from "./leftovers.ts";
 import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
 
 export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly startCheck: StartCheck;
   readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
-  readonly recorder: { recordStart(guest: GuestId): Task };
+  readonly recorder: {
+    recordStart(guest: GuestId): Task;
+    readonly home: { record(guest: GuestId): Task };
+    readonly history: { restore(record: StoredRecord): Task };
+  };
   readonly diskAccess: { use(guest: GuestId, purpose: "start", work: (acquire: Acquire) => Task): Task };
   readonly replicas: { guard(guest: GuestId, acquire: Acquire): Acquire };
   /** Whether the guest runs outside the fleet, as in a cloud. */
@@ -25,6 +31,10 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   /** The hypervisor's current inactive XML. */
   definitionOf(guest: GuestId): Task<string | undefined>;
   define(guest: GuestId, xml: string, reason: string): Task;
+  /** Saves a copy of an inactive domain's definition and history, and undefines it. Its files stay. */
+  removeDefinition(domain: DefinedDomain): Task;
+  /** Lifts the stop of a name that policy no longer has. */
+  endStop(guest: GuestId): void;
   /** Tells convergence which policy text produced the guest's definition, or that none is known. */
   setAppliedPolicy(uuid: string, policy: { readonly stated: string; readonly applied: string } | undefined): void;
   /** Applies policy to the guest's networks, disks and definition. */
@@ -49,7 +59,9 @@ export class StartSequence {
 
   /** Must end before the guest executes its first instruction. */
   *onStarted(guest: GuestId): Task {
+    const formerName = this.#ports.startCheck.recordOf(guest)?.extension?.renamedFrom;
     yield* this.#ports.recorder.recordStart(guest);
+    if (formerName !== undefined) this.#ports.endStop(formerName);
     this.#ports.startCheck.onStarted(guest);
   }
 
@@ -62,6 +74,12 @@ export class StartSequence {
     const ports = this.#ports;
     const { startCheck } = ports;
     if (ports.isManaged(guest)) return;
+    for (const domain of startCheck.leftovers(guest).superseded)
+      if (domain.name !== guest) yield* this.#rename(domain, guest);
+    if (startCheck.homeOf(guest) !== undefined) {
+      yield* ports.recorder.home.record(guest);
+      yield* startCheck.awaitHome(guest);
+    }
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const own = record?.applied === true ? yield* ports.definitionOf(guest) : undefined;
@@ -71,6 +89,7 @@ export class StartSequence {
     if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
       return yield* this.#prepare(guest, required, acquire);
     startCheck.enforce(guest, verdict);
+    for (const domain of startCheck.leftovers(guest).superseded) yield* ports.removeDefinition(domain);
     if (current !== undefined) yield* this.#restore(current, verdict, own);
     yield* ports.converge(guest);
     if (verdict.facts?.moves !== undefined) {
@@ -79,6 +98,17 @@ export class StartSequence {
       startCheck.enforce(guest, yield* startCheck.checkData(guest, required, converged, acquire));
     }
     if (ports.runsLocally(guest)) yield* this.#checkChain(guest, acquire);
+  }
+
+  /** The definition under the former name may be newer than the record. libvirt 9 renames no domain with snapshots. */
+  *#rename(domain: DefinedDomain, guest: GuestId): Task {
+    const ports = this.#ports;
+    const [xml, record] = [yield* ports.definitionOf(domain.name), ports.startCheck.recordOf(guest)];
+    // Another guest's leftover may have the new name. Both are then replaced from the record.
+    if (xml === undefined || record === undefined || (yield* ports.definitionOf(guest)) !== undefined) return;
+    yield* ports.removeDefinition(domain);
+    yield* ports.define(guest, withDomainName(xml, guest), `it was renamed from ${domain.name}`);
+    yield* ports.recorder.history.restore(record);
   }
 
   *#restore(record: StoredRecord, { facts }: StartVerdict, own: string | undefined): Task {
@@ -126,6 +156,7 @@ export class StartSequence {
     const ports = this.#ports;
     const { guest, uuid, policy, xml } = record;
     yield* ports.define(guest, xml, `${record.host} recorded this definition in epoch ${record.epoch}`);
+    yield* ports.recorder.history.restore(record);
     const applied = policy?.applied ?? (yield* ports.definitionOf(guest)) ?? xml;
     try {
       ports.setAppliedPolicy(uuid, policy && { stated: policy.stated, applied });

@@ -1,7 +1,9 @@
 import type { Configuration, GuestView, HostEvent } from "@berth/claims";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { LogEntry } from "../../src/ports.ts";
+import type { GuestHistory } from "../../src/record-extension.ts";
 import { RecordStore } from "../../src/record-store.ts";
+import type { RunningJobs } from "../../src/recorder/describe-images.ts";
 import { Recorder } from "../../src/recorder/recorder.ts";
 import type { StateRecord, StoredRecord } from "../../src/state-record.ts";
 import { immediately, run, sleep, type Task } from "../../src/task.ts";
@@ -29,10 +31,16 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     hasMemory: true,
     needsDefinition: false,
     isDisposable: false,
-    failing: new Set<"libvirt" | "write" | "watch">(),
+    failing: new Set<"history" | "libvirt" | "write" | "watch">(),
     writeMs: 0,
     inspectMs: 0,
     leaseRemainingMs: 1_000,
+    wanted: "running" as "running" | "down" | "removed",
+    /** Files other than `disk`. */
+    files: new Map<string, FoundDisk>(),
+    digests: new Map<string, string>(),
+    history: undefined as GuestHistory | undefined,
+    jobs: undefined as RunningJobs | undefined,
   };
   const seen = {
     steps: [] as string[],
@@ -44,7 +52,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     read: new Set<string>(),
     watches: new Map<() => void, readonly string[]>(),
   };
-  const failIf = (part: "libvirt" | "write" | "watch") => {
+  const failIf = (part: "history" | "libvirt" | "write" | "watch") => {
     if (world.failing.has(part)) throw new Error(`${part} fails`);
   };
   function* write(): Task {
@@ -82,13 +90,26 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
         failIf("libvirt");
         return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
       }),
+    wantedState: () => world.wanted,
+    promisedUuid: () => undefined,
+    isRenamed: () => false,
+    endStop: () => seen.steps.push("stop ended"),
+    backingChain: () => immediately(() => undefined),
+    imageDigest: (path) => immediately(() => world.digests.get(path)),
+    runningJobs: () => immediately(() => world.jobs),
+    readHistory: () => immediately(() => world.history),
+    installHistory: (_guest, history) =>
+      immediately(() => {
+        failIf("history");
+        world.history = history;
+      }),
     appliedPolicy: () => world.applied,
     digest: (text) => `${text.length}`,
     ownAddresses: () => ["192.0.2.1"],
     *inspectDisks(sources) {
       if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);
       seen.inspections += 1;
-      return sources.map(() => world.disk);
+      return sources.map(({ place }) => world.files.get(place) ?? world.disk);
     },
     readFirmware: (locations) =>
       immediately(() => {

@@ -1,6 +1,7 @@
 import type { StateVersion } from "@berth/claims";
 import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
 import type { LogEntry } from "../../src/ports.ts";
+import type { DefinedDomain } from "../../src/start/leftovers.ts";
 import { type Acquire, StartCheck } from "../../src/start/start-check.ts";
 import { StartSequence } from "../../src/start/start-sequence.ts";
 import type { RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
@@ -46,6 +47,10 @@ export function startingHost(first?: StoredRecord) {
     needsDefinition: false,
     runsLocally: true,
     isStateDiskFull: false,
+    digests: new Map<string, string>(),
+    inactive: [] as DefinedDomain[],
+    reachable: ["h1"],
+    localState: undefined as string | undefined,
     onInspect: () => {},
     onConverge: () => {},
   };
@@ -89,6 +94,12 @@ export function startingHost(first?: StoredRecord) {
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
     promisedUuid: () => world.uuid,
+    wantedState: (guest) => (guest === "db1" ? "running" : "removed"),
+    renames: { formerNames: () => (world.records.has("old") ? ["old"] : []) },
+    inactiveDomains: () => world.inactive,
+    reachablePeers: () => world.reachable,
+    imageDigest: (path) => immediately(() => world.digests.get(path)),
+    localStates: { obstacle: () => immediately(() => world.localState) },
     statedXml: () => world.stated,
     isDisposable: () => world.isDisposable,
     newerOverlays: (path, known) =>
@@ -104,7 +115,13 @@ export function startingHost(first?: StoredRecord) {
       earlierFirmware: () => world.earlierFirmware,
       markApplied: (applied) => world.records.set(applied.guest, { ...applied, applied: true }),
     },
-    recorder: { recordStart: () => step("record") },
+    recorder: {
+      recordStart: () => step("record"),
+      home: { record: () => step("record at home") },
+      history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },
+    },
+    removeDefinition: ({ name }) => step(`undefine ${name}`),
+    endStop: (guest) => seen.steps.push(`end stop of ${guest}`),
     diskAccess: { use: (_guest, _purpose, work) => work(acquire) },
     replicas: {
       guard: (_guest, unguarded) => (xml) => {

@@ -23,7 +23,7 @@ export function domainText({ name, uuid, revision, nvram, path, device, running 
     `<domain type='kvm'${running === undefined ? "" : ` id='${running.id}'`}>`,
     `<name>${name}</name><uuid>${uuid}</uuid><description>${revision}</description>`,
     nvram === undefined ? "" : `<os><nvram>${nvram}</nvram></os>`,
-    `<devices><disk type='file'><source file='${path}'/>${backing}<target dev='vda'/></disk>`,
+    `<devices><disk type='file'><driver type='qcow2'/><source file='${path}'/>${backing}<target dev='vda'/></disk>`,
     device === undefined ? "" : `<disk type='block'><source dev='${device}'/><target dev='vdb'/></disk>`,
     "</devices></domain>",
   ].join("");

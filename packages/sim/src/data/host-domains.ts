@@ -2,6 +2,7 @@
 
 import type { RequirementPorts } from "@berth/records/readiness/readiness-check";
 import type { Task } from "@berth/records/task";
+import { immediately } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import { uuidOf } from "../world/guest-uuid.ts";
@@ -67,6 +68,18 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
   };
   return {
     requirements,
+    inactiveDomains: (guest: string, uuid: string) =>
+      [...dataOf(guest).on(node).definitions.keys()]
+        .filter((name) => !hypervisor.processes.has(name))
+        .map((name) => ({ name, uuid })),
+    removeDefinition: ({ name }: { readonly name: string }) =>
+      callLibvirt(defineMs, () => {
+        if (!hypervisor.processes.has(name)) dataOf(name).on(node).definitions.delete(name);
+      }),
+    // The model has no snapshot metadata and no block jobs. The differential test covers them on real libvirt.
+    readHistory: () => immediately(() => undefined),
+    installHistory: () => immediately(() => {}),
+    runningJobs: () => immediately(() => undefined),
     definition: (guest: string, which: "active" | "inactive") => callLibvirt(readMs, () => textOf(guest, which)),
     definitionOf: (guest: string) => callLibvirt(readMs, () => textOf(guest, "inactive")),
     define: (guest: string, xml: string) =>

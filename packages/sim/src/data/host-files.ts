@@ -8,6 +8,7 @@ import { sleep, type Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData, Image } from "./guest-data.ts";
+import { chainOf } from "./guest-data.ts";
 import type { PortCalls } from "./port-calls.ts";
 import { PortError } from "./port-error.ts";
 
@@ -16,6 +17,8 @@ const probeMs = 4;
 const probeDeadlineMs = 10_000;
 const probePollMs = 250;
 const installMs = 10;
+/** The time between two writes, as a file's modification time shows it. */
+const writeMs = 10_000;
 
 const missing: FoundDisk = { status: { is: "missing" }, shared: false, ids: [] };
 const silent: FoundDisk = { status: { is: "unknown", why: "/shared does not respond" }, shared: true, ids: [] };
@@ -44,7 +47,12 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
     if (mirror?.on(node) !== undefined) return { status: { is: "present" }, path, shared: true, ids: [path] };
     const image = imageAt(path);
     if (image === undefined) return missing;
-    return image.isShared && storage.lostMs !== undefined ? silent : found(path, image.inode, image.isShared);
+    if (image.isShared && storage.lostMs !== undefined) return silent;
+    const file = {
+      mount: image.isShared ? "/shared" : "/",
+      stamp: { bytes: 1, modifiedMs: image.generation * writeMs },
+    };
+    return { ...found(path, image.inode, image.isShared), ...file };
   }
 
   function inspectNvram({ path }: FirmwareLocation): FoundDisk {
@@ -80,6 +88,8 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
       const paths = sources.map(({ place }) => place);
       return probe(paths, () => paths.map(inspectDisk));
     },
+    backingChain: (path) => probe([path], () => chainOf(imageAt(path)?.backing).map((image) => image.path)),
+    imageDigest: (path) => probe([path], () => imageAt(path)?.generation.toString()),
     inspectFirmware: (locations) => calls.perform(probeMs, () => locations.map(inspectNvram)),
     readFirmware: (locations) => calls.perform(probeMs, () => locations.flatMap(readNvram)),
     installFirmware: (nvram) =>

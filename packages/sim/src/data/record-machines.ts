@@ -64,7 +64,10 @@ export function createRecordMachines(
     self: identity,
     guest: (guest) => core.guest(guest),
     handle: (event) => agent.handle(event),
-    log: ({ text }) => ports.log(machine.name, text),
+    log({ code, guest = "", text }) {
+      if (code === "HOME_UNCONFIRMED") ports.unconfirmed(node, guest);
+      ports.log(machine.name, text);
+    },
   };
   const sources = {
     ...base,
@@ -81,13 +84,16 @@ export function createRecordMachines(
     recordChanged,
     isActive: (guest: string) => known.active?.has(guest) === true,
     replicasOf: (guest: string) => replicasOf(sources, guest),
+    reachablePeers: () => ports.connectedPeers(node),
+    // Only an operator lifts a stop in the model, so that the oracle can judge stops by the answers to commands.
+    endStop() {},
     storage: drbd.storage,
     backends: drbd.backends,
   };
   const exchange = new RecordExchange({
     ...host,
     isHypervisor: (name) => ports.members().some((member) => member.host === name && member.hypervisor),
-    reachablePeers: () => ports.connectedPeers(node),
+
     send(to, notice) {
       ports.notify(node, to, notice);
       return true;
@@ -98,8 +104,21 @@ export function createRecordMachines(
         .gossipEntries(machine.now())
         .flatMap(({ entry: { body } }) => (body?.kind === "guest" && body.epoch > 0 ? body.guest : [])),
   });
-  const recorder = new Recorder({ ...host, publish: (record) => exchange.publish(record) });
-  const startCheck = new StartCheck({ ...host, recordExchange: exchange, onAccepted: recordChanged });
+  const { renames } = exchange;
+  const recorder = new Recorder({
+    ...host,
+    isRenamed: (guest) => renames.successorOf(records.get(guest)) !== undefined,
+    publish: (record) => exchange.publish(record),
+  });
+  // No simulated guest with data has run before Berth and is off.
+  const localStates = { obstacle: () => immediately(() => undefined) };
+  const startCheck = new StartCheck({
+    ...host,
+    localStates,
+    renames,
+    recordExchange: exchange,
+    onAccepted: recordChanged,
+  });
   const diskKeeper = new DiskKeeper({ ...host, admit: () => immediately(() => {}) });
   const replicas = new ReplicaKeeper({
     ...host,
@@ -126,7 +145,7 @@ export function createRecordMachines(
     publish: publishReadiness,
     ...(runsOldRelease(ports.mirrors, node) && { publish() {}, handle() {} }),
   });
-  const events = new RecordEvents({ recorder, exchange, replicas, readiness });
+  const events = new RecordEvents({ recorder, exchange, renames, replicas, readiness });
   return { exchange, recorder, startCheck, diskKeeper, replicas, rejoiner, sequence, readiness, events };
 }
 
@@ -141,6 +160,11 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     promisedGuests: () => promises().map(({ guest }) => guest),
     candidates: () => promises().flatMap(({ guest, eligible, wanted }) => (eligible && wanted !== "down" ? guest : [])),
     promisedUuid: (guest: string) => promiseOf(guest)?.uuid,
+    wantedState(guest: string) {
+      const wanted = promiseOf(guest)?.wanted ?? "removed";
+      return known.promised && (wanted === "suspended" ? "running" : wanted);
+    },
+    guestsWithUuid: (uuid: string) => promises().flatMap((each) => (each.uuid === uuid ? each.guest : [])),
     modeOf: (guest: string) => promiseOf(guest)?.mode,
     statedXml: () => undefined,
     needsDefinition: () => false,

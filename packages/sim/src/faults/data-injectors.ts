@@ -18,9 +18,11 @@ export const dataFaults = {
     const name = guestName(fleet, guest);
     const oracle = fleet.oracle.data.get(name);
     const { machine, image } = oracle?.lastWrite ?? {};
-    const isOff = fleet.machines.every(({ hypervisor }) => !hypervisor.processes.has(name));
+    const names = [...fleet.oracle.data].flatMap(([alias, each]) => (each === oracle ? alias : []));
+    const isOff = fleet.machines.every(({ hypervisor }) => names.every((alias) => !hypervisor.processes.has(alias)));
     if (oracle === undefined || image === undefined || machine?.hypervisor.libvirtdUp !== true || !isOff) return;
     const { data } = oracle;
+    if (!data.on(machine.node).definitions.has(name)) return;
     if (what === "disk") oracle.changedWhileOff(machine, data.moveIdleDisk(machine.node, name, image));
     else if (data.spec.firmware) {
       data.replaceFirmware(machine.node, fleet.queue.scheduled);

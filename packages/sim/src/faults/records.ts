@@ -42,7 +42,7 @@ export function withRecordFaults(spec: FleetSpec, window: RecordWindow): FleetSp
   };
 }
 
-/** Adds changes to guests that are off and overlays on other storage than their base. Berth records neither yet. */
+/** Adds changes to guests that are off and overlays on other storage than their base. */
 export function withOfflineChanges(spec: FleetSpec, window: RecordWindow): FleetSpec {
   return withEpisodes(spec, window, Prng.stream(spec.seed, "offline changes"), [changeWhileOff, overlayElsewhere]);
 }

@@ -87,6 +87,8 @@ export interface HostPorts {
   readonly mirrors: ReadonlyMap<string, Mirror>;
   /** Reports that an agent has created or received a state record, before the record is durable. */
   offered(node: number, record: StoredRecord): void;
+  /** The host has warned that it starts the guest without a word from its home. */
+  unconfirmed(node: number, guest: string): void;
   /** Reports that an agent has published what keeps it from starting guests. */
   reported(node: number, obstacles: readonly StartObstacle[]): void;
   log(where: string, text: string): void;

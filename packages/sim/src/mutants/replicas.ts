@@ -98,7 +98,8 @@ export const replicaMutants: readonly Mutant[] = [
     // and h1's messages are lost once it has started the guest again.
     [
       mirrored([
-        ...[cut(15_000, 12_000), policy(16_000, "down"), allowed(30_000, 1), policy(40_000, "running")],
+        ...[cut(15_000, 12_000), allowed(16_000), allowed(40_000, 1)],
+        { atMs: 19_000, kind: "power-loss", host: 0, forMs: 1_000 },
         { atMs: 39_000, kind: "slow-disk", host: 1, slowMs: 2_000, forMs: 10_000 },
         { atMs: 46_000, kind: "mute", host: 1, forMs: 34_000 },
         ...[cut(52_000), allowed(52_000, 0, 1)],

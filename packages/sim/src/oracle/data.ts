@@ -55,9 +55,6 @@ interface Write {
   readonly firmware: number;
 }
 
-/** How long an agent may take to record a change to a guest that is off. */
-const offlineRecordMs = 10_000;
-
 export class DataOracle {
   readonly data: GuestData;
   readonly #deps: Dependencies;
@@ -157,14 +154,25 @@ export class DataOracle {
     this.#write(machine, this.data.imageOf(machine.node, process), process);
   }
 
-  /** No claim carries a record of this change, so its window closes if the host's agent stays up for a while. */
+  /**
+   * A change at the home that the register names has no window, because a start asks that host first. The register
+   * names no home if the guest's last run ended in a failure.
+   */
   changedWhileOff(machine: Machine, image: Image): void {
-    const write = this.#write(machine, image);
-    const close = (): void => {
-      if (this.#last === write && machine.agent === write.agent && machine.isResponsive) this.#changedMs = [];
-    };
-    this.#changedMs.push(undefined);
-    this.#deps.queue.after(offlineRecordMs, close, undefined);
+    const required = this.records.filter(
+      (record) => this.#required !== undefined && isRecordCurrent(record, this.#required),
+    );
+    const isHome =
+      required.length > 0 &&
+      required.every(({ host, extension }) => host === machine.identity && extension?.off === "stopped");
+    this.#write(machine, image);
+    if (!isHome) this.#changedMs.push(undefined);
+  }
+
+  /** The warning excuses only the loss of a change to the stopped guest that has not reached the machine. */
+  unconfirmed(machine: Machine): void {
+    if (this.#last?.process === undefined && !this.#given.of(machine).some((record) => this.#describesLast(record)))
+      this.#changedMs.push(undefined);
   }
 
   /** Called when the executing copy switches to another disk or changes its firmware state. */

@@ -101,7 +101,7 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
   const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
   const isExplained = reasons.some((reason) =>
-    /missing|(data|disk \S+) is on|newer overlay|out of date|only on|has not reached|last start here failed/.test(
+    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed/.test(
       reason,
     ),
   );

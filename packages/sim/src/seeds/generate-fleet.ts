@@ -140,6 +140,7 @@ function randomOptions(seed: number): GeneratorOptions {
     former: random.chance(0.25),
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
+    offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     stores: Prng.stream(seed, "mix stores").chance(0.1),
     replicas: Prng.stream(seed, "mix replicas").chance(0.15),
   };

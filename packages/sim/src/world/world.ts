@@ -303,6 +303,7 @@ export class World implements Fleet {
         if (this.oracle.data.get(record.guest)?.offered(machine, record) !== true) return;
         if (this.verbose) this.log(machine.name, recordText(record));
       },
+      unconfirmed: (node, guest) => this.oracle.data.get(guest)?.unconfirmed(this.machineAt(node)),
       reported: (node, obstacles) => this.oracle.obstacles?.reported(this.machineAt(node), obstacles),
       log: (where, text) => this.log(where, text),
       verbose: this.verbose,

@@ -1,5 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { IncomingMigration, MigrationDriver } from "@berth/drivers/migration-driver";
+import { uuidIn } from "@berth/records/written-disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { markUnfinished } from "@berth/storage";
@@ -106,8 +107,14 @@ export class Arrival {
     return this.#ending;
   }
 
-  async #prepare({ terms, disks, ...offer }: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
-    const { config, links, ownStarts } = this.#context;
+  async #prepare({
+    terms,
+    disks,
+    history,
+    policy,
+    ...offer
+  }: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+    const { config, links, ownStarts, startCheck, metadata } = this.#context;
     const mover = await openMover(this.#context, this.guest);
     this.#mover = mover;
     await this.#makeDisks(
@@ -117,11 +124,16 @@ export class Arrival {
     const endpoint = await links.admit(this.id, this.from, await mover.sockets());
     const direct = terms.direct && (await links.direct.reserve(this.id));
     this.#requireOpen();
+    for (const domain of startCheck.leftovers(this.guest).superseded) await metadata.removeDefinition(domain);
     // Forget the definition applied during the guest's last stay here. It would make a policy change that the source
     // applied long ago look new, and move the disks back.
-    const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
-    if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
-    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer, direct));
+    const [uuid, applied] = [uuidIn(offer.definition ?? ""), new AppliedDefinitions(config)];
+    if (uuid !== "") applied.forget(uuid);
+    const onDefined = async () => {
+      if (policy !== undefined) applied.put(uuid, policy);
+      if (history !== undefined) await metadata.installHistory(this.guest, history, "replace");
+    };
+    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, { ...offer, onDefined }, direct));
     return { ticket: this.ticket, cookie: this.#receiving.cookie, door: endpoint, direct };
   }
 

@@ -54,6 +54,13 @@ export class Arrivals {
     });
   }
 
+  /** Removes leftovers of the guest's last stay. Only a source that records snapshots knows that it has none. */
+  async forgetHistory(from: HostId, { id, snapshots }: CallRequest<"forgetCheckpoints">): Promise<void> {
+    await this.withCheckpoints(from, id, (checkpoints) => checkpoints.forget());
+    const guest = this.#find(from, id)?.guest;
+    if (snapshots === true && guest !== undefined) await this.#context.metadata.installHistory(guest, "", "replace");
+  }
+
   /** Ends an incoming migration or a link test. */
   drop(from: HostId, id: string): Promise<void> {
     return this.#find(from, id)?.end(true) ?? this.#context.links.close(id);

@@ -32,6 +32,12 @@ export async function examine(
     return { obstacle, copied: [], lacksDisk: true, hasImages: false };
   }
   const copied = disks.filter((_, index) => methods[index] === "copy");
+  const opened = disks.flatMap(({ below }, index) => (methods[index] === "there" ? below.map(({ path }) => path) : []));
+  const base = (await promiseOf(context.startCheck.baseObstacles(guest))).find(({ path }) => opened.includes(path));
+  if (base !== undefined) {
+    const remedy = base.isUnknown ? "try again later" : "put a copy of the guest's image there";
+    return { obstacle: { why: base.why, remedy }, copied: [], lacksDisk: true, hasImages: true };
+  }
   const obstacle =
     methods.find((method) => typeof method !== "string") ??
     (await directoryObstacle(copied)) ??
@@ -43,7 +49,7 @@ export async function examine(
   );
   const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
   const direct = xml === undefined ? undefined : await incomingOffer(context, guest);
-  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages, direct };
+  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages, direct, acceptsHistory: true };
 }
 
 async function incomingOffer(context: MigrationContext, guest: string): Promise<CallResponse<"examine">["direct"]> {

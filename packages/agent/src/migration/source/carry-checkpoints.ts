@@ -9,12 +9,14 @@ import type { Departure } from "./departure.ts";
  *
  * @param validate whether the destination can check the bitmaps immediately; those of a shared disk are loaded only
  * when the guest resumes
+ * @param isInstalled whether the destination receives them before the migration, so that only that check remains
  * @returns a function that transfers the checkpoints once the guest has left
  */
 export async function readCheckpoints(
   { context, id, guest, to }: Pick<Departure, "context" | "id" | "guest" | "to">,
   { checkpoints }: Pick<MigrationDriver, "checkpoints">,
   validate: boolean,
+  isInstalled = false,
 ): Promise<() => Promise<void>> {
   if (checkpoints === undefined) return async () => {};
   const warn = (text: string) => context.eventLog.write({ level: "warning", code: "CHECKPOINTS_LOST", guest, text });
@@ -32,8 +34,8 @@ export async function readCheckpoints(
     let broken = 0;
     try {
       // Needed even if the guest has no checkpoints: those from its last stay there may have been deleted since.
-      await context.rpc.call(to, "forgetCheckpoints", { id });
-      for (const xml of texts)
+      if (!isInstalled) await context.rpc.call(to, "forgetCheckpoints", { id, snapshots: true });
+      for (const xml of isInstalled && !validate ? [] : texts)
         if (!(await context.rpc.call(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
     } catch (error) {
       // The checkpoints stay on this host, so that an operator can redefine them manually.

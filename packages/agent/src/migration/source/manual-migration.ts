@@ -21,7 +21,10 @@ export async function followManualMigration(
   const { context, guest, to, signal } = departure;
   const disks = await offeredDisks((await mover.describe()).disks);
   // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
-  if ((await context.rpc.call(to, "examine", { guest, disks }, signal)).lacksDisk)
+  const { lacksDisk, obstacle } = await context.rpc.call(to, "examine", { guest, disks }, signal);
+  if (obstacle?.why.startsWith("its backing image"))
+    throw new AgentError("OPERATION_INVALID", `on ${to}: ${obstacle.why}`);
+  if (lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",
       `its disks are not shared: \`berth move ${guestWord(guest)} --to ${to}\` copies them`,

@@ -6,7 +6,7 @@ import { isMovable, type MigrationContext, withMover } from "../context.ts";
 import { copyBytes } from "../disks/disk-images.ts";
 import { bootObstacle } from "./boot-obstacle.ts";
 import { whyHeld } from "./held.ts";
-import { preflight } from "./preflight.ts";
+import { preflight, runningJob } from "./preflight.ts";
 
 const triedMax = 4;
 
@@ -56,7 +56,15 @@ async function planTo(
     if (method.how !== "live") return { how: method.how, reason: method.why, remedy: method.remedy };
     const disk_bytes = method.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
     const { transport } = method;
-    const reason = transport.kind === "relay" ? (transport.why ?? null) : null;
+    const job = await runningJob(context, guest);
+    const remarks = [
+      job && `${job} is running, and it migrates only after that has ended`,
+      ...(method.running.privateNetworks ?? []).map(
+        (name) => `network ${name} has no uplink, so it reaches only the guests that are on ${to} too`,
+      ),
+      transport.kind === "relay" && transport.why,
+    ];
+    const reason = remarks.filter(Boolean).join("; ") || null;
     return { how: "live", memory_bytes: method.running.memoryBytes, disk_bytes, transport: transport.kind, reason };
   } catch (error) {
     return { how: "stay", reason: reasonOf(error) };

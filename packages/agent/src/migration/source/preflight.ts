@@ -15,6 +15,7 @@ export interface LiveMethod {
   readonly disks: OfferedDisk[];
   readonly copied: readonly OfferedDisk[];
   readonly transport: Transport;
+  readonly acceptsHistory: boolean;
 }
 
 /** `boot`: the guest must restart on the destination. `stay`: it could not start there either. */
@@ -50,18 +51,39 @@ export async function preflight(
   if (reported !== undefined && (kindOn(context, guest, to) ?? "unknown") === "unknown")
     return { how: "stay", ...reported, ...(there.obstacle && { remedy: there.obstacle.remedy }) };
   const obstacle =
-    (await mover.sourceObstacle()) ??
+    // libvirt would hold its own check back until the job has ended.
+    ((await runningJob(context, guest)) === undefined ? await mover.sourceObstacle() : undefined) ??
+    (running.hasSnapshots
+      ? snapshotObstacle(to, copied, there.acceptsHistory ?? there.obstacle !== undefined)
+      : undefined) ??
     on(to, there.obstacle) ??
     on(self, await directoryObstacle(copied)) ??
     (await links.testLink(to, rpc));
   if (obstacle === undefined) {
     const offers = { here: await directOffer(context, mover), there: there.direct };
-    return { how: "live", running, disks, copied, transport: await chooseTransport(context, to, offers) };
+    const transport = await chooseTransport(context, to, offers);
+    return { how: "live", running, disks, copied, transport, acceptsHistory: there.acceptsHistory === true };
   }
   const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
   // An older release does not distinguish obstacles to a live migration from those that also prevent a restart.
   const isUncertain = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
   return { how: reported !== undefined || lacksData || isUncertain ? "stay" : "boot", ...obstacle };
+}
+
+/** Names a job that a migration or a restart would break off. */
+export async function runningJob({ hypervisors }: MigrationContext, guest: GuestId): Promise<string | undefined> {
+  return (await hypervisors.of(guest)).histories?.jobs(guest)?.name;
+}
+
+function snapshotObstacle(to: HostId, [copied]: readonly OfferedDisk[], isAccepted: boolean): Obstacle | undefined {
+  if (copied !== undefined)
+    return {
+      why: `a copy of ${copied.path} would lose its snapshots`,
+      remedy: "delete the snapshots, or stop the guest and move its images to shared storage",
+    };
+  return isAccepted
+    ? undefined
+    : { why: `the release on ${to} cannot receive its snapshots`, remedy: `upgrade Berth on ${to}` };
 }
 
 function kindOn({ readiness }: MigrationContext, guest: GuestId, to: HostId) {

@@ -1,12 +1,15 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { MigrationDriver, OutgoingMigration } from "@berth/drivers/migration-driver";
+import type { MigrationDriver, Obstacle, OutgoingMigration } from "@berth/drivers/migration-driver";
+import { uuidIn } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
+import { promiseOf } from "../../core/tasks.ts";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { CallRequest } from "../calls.ts";
 import { channelCount } from "../link/transport.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
-import { type LiveMethod, preflight } from "./preflight.ts";
+import { type LiveMethod, preflight, runningJob } from "./preflight.ts";
 import { ProgressTracker, stalledMs } from "./progress-tracker.ts";
 
 /** Ending the local process is delayed, so that the handover has the machine's resources while the guest is paused. */
@@ -20,17 +23,42 @@ interface SendOptions {
 }
 
 /** Migrates a guest live. If this throws before the handover, the guest keeps running here, except in post-copy. */
-export async function sendGuest(
+export async function sendGuest(departure: Departure, mover: MigrationDriver, options: SendOptions): Promise<void> {
+  const { context, guest, to } = departure;
+  const refusal = (how: "boot" | "stay", { why, remedy }: Obstacle) => {
+    const Failure = how === "boot" && options.boots !== false ? MustBoot : AgentError;
+    return new Failure("OPERATION_INVALID", `${why}; to migrate it live, ${remedy}`);
+  };
+  const job = await runningJob(context, guest);
+  if (job !== undefined) throw new AgentError("OPERATION_INVALID", `${job} is running, and must end first`);
+  const method = await preflight(context, mover, guest, to);
+  if (method.how !== "live") throw refusal(method.how, method);
+  const { histories } = await context.hypervisors.of(guest);
+  let history = method.acceptsHistory ? await histories?.read(guest) : undefined;
+  try {
+    if (history?.packed) {
+      history = await promiseOf(context.recorder.machine.detachHistory(guest));
+      await histories?.forgetSnapshots(guest, history.packed);
+      const obstacle = await mover.sourceObstacle();
+      if (obstacle !== undefined) throw refusal("boot", obstacle);
+    }
+    await transfer(departure, mover, method, { ...options, history: history?.packed });
+  } finally {
+    void departure.over.then(() => promiseOf(context.recorder.machine.reattachHistory(guest)));
+  }
+  for (const { target, below } of method.copied.filter((disk) => disk.below.length > 0)) {
+    const text = `the disk ${target} of ${guest} was copied to ${to} as one image, which no longer depends on ${below[0]?.path}`;
+    context.eventLog.write({ level: "info", code: "DISK_FLATTENED", guest, text });
+  }
+}
+
+async function transfer(
   departure: Departure,
   mover: MigrationDriver,
-  { tuning, boots, pausedByHand }: SendOptions,
+  method: LiveMethod,
+  { tuning, pausedByHand, history }: SendOptions & { readonly history: string | undefined },
 ): Promise<void> {
   const { context, id, guest, to, signal } = departure;
-  const method = await preflight(context, mover, guest, to);
-  if (method.how !== "live") {
-    const Failure = method.how === "boot" && boots !== false ? MustBoot : AgentError;
-    throw new Failure("OPERATION_INVALID", `${method.why}; to migrate it live, ${method.remedy}`);
-  }
   const { definition, memoryBytes } = method.running;
   const terms = termsOf(departure, method, tuning);
   departure.updateStatus({
@@ -42,13 +70,21 @@ export async function sendGuest(
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
   const copiesAll = method.disks.every((disk) => disk.access === "read" || method.copied.includes(disk));
-  const carryCheckpoints = await readCheckpoints(departure, mover, copiesAll && method.copied.length > 0);
+  const carryCheckpoints = await readCheckpoints(
+    departure,
+    mover,
+    copiesAll && method.copied.length > 0,
+    history !== undefined && definition !== undefined,
+  );
+  const applied = new AppliedDefinitions(context.config).get(uuidIn(definition ?? ""));
   const offer = {
     id,
     guest,
     pausedByHand,
     terms,
     definition,
+    history,
+    policy: applied && { stated: applied.stated, applied: applied.applied },
     disks: method.disks,
     xml: sending.xml,
     cookie: sending.cookie,

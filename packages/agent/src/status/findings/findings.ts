@@ -9,6 +9,7 @@
 import type { FindingItem } from "../items/status-items.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
+
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
 import * as memory from "./memory-findings.ts";
@@ -269,10 +270,17 @@ export const findingRules = {
     whatToDo: "Run `berth check FILE` to see them with their line numbers. A policy with errors is not applied.",
     find: policy.policyFindings,
   },
+  FAILOVER_UNCHECKED: {
+    level: "note",
+    title: "Guests with needs that Berth cannot check",
+    whatToDo:
+      "Make sure that the other hosts provide what these elements need. `berth release GUEST` tries it, with a restart.",
+    find: guests.uncheckedFailover,
+  },
   POLICY_DRIFTED: {
     level: "today",
-    title: "Policy has drifted from the disks in use",
-    whatToDo: "The guests keep their current images. Update the policy as each line says; no restart is needed.",
+    title: "Policy has drifted from the guests",
+    whatToDo: "The guests stay as they are. Update the policy as each line says; no restart is needed.",
     find: policy.policyDrifted,
   },
   NO_POLICY: {

@@ -261,3 +261,19 @@ export function unreachedStores({ status }: FindingInput): FindingResult | undef
     command: "berth doctor",
   };
 }
+
+export function uncheckedFailover({ guests }: FindingInput): FindingResult | undefined {
+  const found = new Map(
+    guests.flatMap(({ name, failover }) =>
+      failover?.unchecked && failover.ready.length > 0 ? [[name, failover.unchecked]] : [],
+    ),
+  );
+  if (found.size === 0) return undefined;
+  const names = [...found.keys()];
+  return {
+    headline: `${listed(names)} may need something that other hosts lack`,
+    lines: atMost([...found].map(([name, elements]) => `${name}: not checked: ${elements.join(", ")}`)),
+    guests: names,
+    isQuiet: true,
+  };
+}

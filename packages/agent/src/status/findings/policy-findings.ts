@@ -48,7 +48,7 @@ export function policyDrifted({ status: { drifted = [] } }: FindingInput): Findi
   const names = [...new Set(drifted.map(({ name }) => name))];
   if (names.length === 0) return undefined;
   return {
-    headline: `Policy no longer describes the disks of ${listed(names)}`,
+    headline: `Policy no longer describes ${listed(names)}`,
     lines: atMost(drifted.map(({ name, host, what, remedy }) => `${name} on ${host}: ${what}; ${remedy}`)),
     guests: names,
   };

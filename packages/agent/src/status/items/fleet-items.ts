@@ -46,12 +46,16 @@ export interface GuestItem {
   } | null;
   /** Absent if the responding host's policy does not want the guest to run. */
   readonly failover?: Failover;
+  /** Set for a guest without an owner whose disks are on this host only. */
+  readonly data_only_on?: string;
   /** Age of the information in this item. */
   readonly age_seconds: number;
 }
 
 /** The hosts that policy allows for a guest, excluding its owner and hosts that are unreachable or being drained. */
 export interface Failover {
+  /** The elements of the definition that no readiness check examines. They block nothing. */
+  readonly unchecked?: readonly string[];
   readonly ready: readonly string[];
   /** Hosts that have not reported their readiness, such as those of older releases. Placement counts them as ready. */
   readonly unknown: readonly string[];

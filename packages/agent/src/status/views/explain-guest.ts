@@ -44,7 +44,7 @@ function runsThere({ known, snapshot, reachability, on }: ExplainContext): Expla
 }
 
 function isNowhere({ known, snapshot, reachability }: ExplainContext): boolean {
-  return known !== undefined && runsNowhere(itemsOf(known, snapshot, reachability));
+  return known !== undefined && runsNowhere(itemsOf(known, snapshot, reachability), snapshot);
 }
 
 function conclusion(

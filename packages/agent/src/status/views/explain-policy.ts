@@ -156,7 +156,17 @@ function readinessSteps({ guest, on: { host, isReachable }, snapshot }: ExplainC
   if (!isReachable || snapshot.readiness === undefined) return [];
   if (!reportsReadiness(snapshot, host))
     return [{ check, verdict: "unknown", text: `${host} has not reported whether it could start it` }];
-  if (obstacle === undefined) return [];
+  const unchecked = snapshot.recordOf?.(guest)?.extension?.unchecked?.join(", ");
+  if (obstacle === undefined)
+    return unchecked
+      ? [
+          {
+            check: "unchecked",
+            verdict: "yes",
+            text: `Berth does not check whether ${host} has what ${unchecked} needs`,
+          },
+        ]
+      : [];
   const isUnknown = obstacle.kind === "unknown" || obstacle.kind === "unchecked";
   return [{ check, verdict: isUnknown ? "unknown" : "no", text: obstacle.why }];
 }

@@ -1,4 +1,4 @@
-import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
+import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle, versionHost } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
 import { stoppedOf } from "../../membership/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
@@ -50,5 +50,24 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
     if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
     else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
   }
-  return { ready, unknown, obstacles };
+  const unchecked = snapshot.recordOf?.(guest)?.extension?.unchecked;
+  return { ready, unknown, obstacles, ...(unchecked && { unchecked }) };
+}
+
+/** Returns the last host of a guest without an owner, if only that host is known to have the guest's data. */
+export function soleDataHost({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): HostId | undefined {
+  const record =
+    typeof claim?.claim.owner === "string" || promise?.state === "delete" ? undefined : snapshot.recordOf?.(guest);
+  if (record === undefined) return undefined;
+  const images = [...record.disks, ...(record.extension?.bases ?? []).filter(({ isWritten }) => isWritten)];
+  if (images.every(({ shared }) => shared)) return undefined;
+  const home = snapshot.members.members.find(({ hostId }) => versionHost(hostId) === record.host)?.hostId;
+  // A directory that the home exports looks local there. Hosts check only the guests that policy wants to run.
+  const others =
+    promise === undefined || promise.state === "down"
+      ? []
+      : hostsByClass(snapshot).get(placementKey(promise.hostClass));
+  const isReady = (host: HostId) =>
+    reportsReadiness(snapshot, host) && startObstacle(snapshot, host, guest) === undefined;
+  return others?.some(({ on }) => on.host !== home && isReady(on.host)) ? undefined : home;
 }

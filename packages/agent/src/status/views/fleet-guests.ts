@@ -27,7 +27,7 @@ import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
-import { failoverOf } from "./failover.ts";
+import { failoverOf, soleDataHost } from "./failover.ts";
 import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
@@ -247,7 +247,8 @@ function missingCopy(
   { upMs }: AgentSnapshot,
   reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
-  if (promise === undefined && claim === undefined) return [];
+  const isFormer = (claim?.claim.owner ?? null) === null && !adverts.some(({ advert }) => advert.promised);
+  if (promise === undefined && (claim === undefined || isFormer)) return [];
   const uuid = adverts[0]?.advert.uuid ?? "";
   const owner = claim?.claim.owner ?? null;
   const unobserved = unobservedHosts(reachability);
@@ -324,6 +325,8 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   if (isManaged) result.place = places?.get(promise.type) ?? promise.type;
   const failover = failoverOf(known, snapshot);
   if (failover !== undefined) result.failover = failover;
+  const dataHost = soleDataHost(known, snapshot);
+  if (dataHost !== undefined) result.data_only_on = dataHost;
   const stopped = stoppedOf(snapshot, guest);
   if (stopped !== undefined) result.stopped = stopped;
   const condition = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);

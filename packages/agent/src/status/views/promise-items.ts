@@ -20,7 +20,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
     const copies = promise.kind === "guest" ? (guests.get(promise.name) ?? []) : [];
     const fault =
       copies.find(({ condition }) => condition !== undefined)?.condition_reason ??
-      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++explained <= explainedMax) : undefined);
+      (runsNowhere(copies, snapshot) ? nowhereText(snapshot, copies, ++explained <= explainedMax) : undefined);
     return {
       name: promise.name,
       kind: promise.kind,

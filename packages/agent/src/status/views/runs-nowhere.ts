@@ -3,7 +3,7 @@ import { shellWord } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, Obstacle } from "../items/status-items.ts";
 import { explainPolicy } from "./explain-policy.ts";
-import { copyText, knownGuests } from "./fleet-guests.ts";
+import { copyText, knownGuests, unobservedHosts } from "./fleet-guests.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
 /** A list explains only this many guests, since each requires evaluating every host. `berth explain` has the rest. */
@@ -19,7 +19,9 @@ export function isNotRunning(items: readonly GuestItem[]): boolean {
 }
 
 /** Whether a guest should run, and every host that could have it has reported that it does not. */
-export function runsNowhere(items: readonly GuestItem[]): boolean {
+export function runsNowhere(items: readonly GuestItem[], snapshot: AgentSnapshot): boolean {
+  // A host without a lease has paused its copy, and the hosts that it cannot see may have taken the guest over.
+  if (snapshot.claims.leaseRemainingMs <= 0 && unobservedHosts(reachabilityByHost(snapshot)).length > 0) return false;
   return isNotRunning(items) && !items.some(({ state }) => state === "unknown");
 }
 

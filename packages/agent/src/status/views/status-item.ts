@@ -156,7 +156,7 @@ function counts(values: readonly string[]): Record<string, number> {
 function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"] {
   const missing = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
   return missing.map(([name, items], index) => {
-    const isNowhere = runsNowhere(items);
+    const isNowhere = runsNowhere(items, snapshot);
     const isExplained = isNowhere && index < explainedMax;
     const reason = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : (items[0]?.here?.reason ?? "");
     return { name, state: items.map(copyText).join("; "), reason, is_nowhere: isNowhere };

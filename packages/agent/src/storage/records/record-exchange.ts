@@ -1,13 +1,16 @@
 /** Connects the record exchange of `@berth/records` to the peer network. */
+
 import type { GuestId, HostId } from "@berth/claims";
 import { RecordExchange as Exchange, exchangeTickMs, type RecordNotice } from "@berth/records/record-exchange";
 import type { StateRecord } from "@berth/records/state-record";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { NoticeHandlers, Service } from "../../core/service.ts";
 import { realTimers } from "../../core/tasks.ts";
+import { hostPolicyPorts } from "./policy-ports.ts";
+import { decodeRecord, encodeRecord } from "./record-encoding.ts";
 import type { StateRecordStore } from "./state-record-store.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "network" | "policy" | "eventLog" | "events"> {
+interface Dependencies extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "eventLog" | "events"> {
   readonly ownership: Pick<HostContext["ownership"], "gossip" | "guest">;
   readonly membership: Pick<Membership, "members">;
   readonly records: StateRecordStore;
@@ -18,9 +21,10 @@ export class RecordExchange implements Service {
   readonly handlers: NoticeHandlers;
   readonly machine: Exchange;
 
-  constructor({ home, network, policy, eventLog, events, ownership, membership, records }: Dependencies) {
+  constructor({ home, network, policy, domains, eventLog, events, ownership, membership, records }: Dependencies) {
     this.machine = new Exchange({
       ...realTimers,
+      ...hostPolicyPorts({ policy, domains }),
       self: home.self,
       records: records.machine,
       guest: (guest) => ownership.guest(guest),
@@ -31,7 +35,10 @@ export class RecordExchange implements Service {
           : membership.members.members.some(({ hostId, hypervisor }) => hostId === host && hypervisor),
       reachablePeers: () => network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
       send: (to, notice) => {
-        const outcome = network.sendNotice(to, notice);
+        const outcome = network.sendNotice(
+          to,
+          notice.kind === "state-record" ? { ...notice, record: encodeRecord(notice.record) } : notice,
+        );
         return outcome.kind !== "dropped" || outcome.reason !== "unsupported";
       },
       random: Math.random,
@@ -44,7 +51,11 @@ export class RecordExchange implements Service {
           .flatMap(({ entry: { body } }) => (body?.kind === "guest" && body.epoch > 0 ? body.guest : [])),
       recordChanged: (guest) => events.emit("record-changed", guest),
     });
-    const handle = (from: HostId, notice: RecordNotice) => this.machine.onNotice(from, notice);
+    const handle = (from: HostId, notice: RecordNotice) =>
+      this.machine.onNotice(
+        from,
+        notice.kind === "state-record" ? { ...notice, record: decodeRecord(notice.record) } : notice,
+      );
     this.handlers = { "state-record": handle, "state-want": handle, definition: handle, "definition-want": handle };
     for (const { file, why } of records.damaged)
       eventLog.write({ level: "warning", code: "DEFINITION", text: `${file} is not used: ${why}` });

@@ -2,27 +2,28 @@ import { StartCheck, type StartCheckPorts } from "@berth/records/start/start-che
 import { diskHost, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
-import { promisedDefinition } from "../../policy/promised-definition.ts";
 import { guestRule } from "../../policy/promised-guests.ts";
-import { hostDiskPorts } from "./disk-ports.ts";
+import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
+import { hostPolicyPorts } from "./policy-ports.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "agent" | "home" | "policy" | "events" | "eventLog">,
-    Pick<StartCheckPorts, "records" | "recordExchange"> {}
+  extends Pick<HostContext, "agent" | "domains" | "network" | "events" | "eventLog">,
+    DiskDependencies,
+    Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {}
 
 export function hostStartCheck(dependencies: Dependencies): StartCheck {
-  const { agent, home, policy, events, eventLog, records, recordExchange } = dependencies;
+  const { agent, home, policy, events, eventLog, records, recordExchange, localStates, network } = dependencies;
   return new StartCheck({
     ...realTimers,
     ...hostDiskPorts(dependencies),
+    ...hostPolicyPorts(dependencies),
     self: home.self,
     records,
     recordExchange,
     log: (entry) => eventLog.write(entry),
-    promisedUuid(guest) {
-      const promise = policy.promises.get(guest);
-      return promise && promisedDefinition(promise).uuid;
-    },
+    localStates,
+    renames: dependencies.renames,
+    reachablePeers: () => network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
     statedXml: (guest) => policy.promises.get(guest)?.resources.spec?.xml,
     isDisposable(guest) {
       const promise = policy.promises.get(guest);

@@ -10,6 +10,7 @@ import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/check
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { definitionsPath } from "../../store/definitions-path.ts";
+import { decodeRecord, encodeRecord } from "./record-encoding.ts";
 
 export type { StoredRecord };
 
@@ -97,7 +98,7 @@ export class StateRecordStore {
       const kept: KeptFirmware = { version: 1, uuid: record.uuid, firmware: earlierFirmware };
       await this.#replace(file + firmwareSuffix, kept);
     }
-    await this.#replace(file, record);
+    await this.#replace(file, encodeRecord(record));
     if (earlierFirmware === undefined && record.firmware.length > 0) await rm(file + firmwareSuffix, { force: true });
   }
 
@@ -130,7 +131,7 @@ export class StateRecordStore {
         const kept = names.has(name + firmwareSuffix) ? readChecked<KeptFirmware>(file + firmwareSuffix) : undefined;
         const earlierFirmware = kept?.version === 1 && kept.uuid === record?.uuid ? kept.firmware : [];
         if (record === undefined) damaged.push({ file, why: "its checksum does not match" });
-        else stored.push({ ...olderDefaults, ...record, earlierFirmware });
+        else stored.push(decodeRecord({ ...olderDefaults, ...record, earlierFirmware }));
       }
     } catch (cause) {
       const message = `${this.#directory} cannot be used: ${reasonOf(cause)}`;

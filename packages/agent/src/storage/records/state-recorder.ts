@@ -1,4 +1,5 @@
 /** Connects the recorder of `@berth/records` to the hypervisor, the file system and the protocol. */
+
 import { hash } from "node:crypto";
 import { type FSWatcher, watch } from "node:fs";
 import type { GuestId, RecordedReplicas } from "@berth/claims";
@@ -6,7 +7,6 @@ import { isActive, type Observation } from "@berth/model";
 import { Recorder, recorderTickMs } from "@berth/records/recorder/recorder";
 import { AgentError } from "@berth/runtime/agent-error";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { diskHost, inspectDisks } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { ownIpAddresses } from "../../core/host-facts/ip-addresses.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
@@ -15,16 +15,20 @@ import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { guestRule } from "../../policy/promised-guests.ts";
-import { readFirmware } from "./firmware-state.ts";
+import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
+import type { GuestMetadata } from "./guest-metadata.ts";
+import { hostPolicyPorts } from "./policy-ports.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore } from "./state-record-store.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events"> {
+  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events">,
+    DiskDependencies {
+  readonly metadata: Pick<GuestMetadata, "ports">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: StateRecordStore;
-  readonly recordExchange: Pick<RecordExchange, "publish">;
+  readonly recordExchange: Pick<RecordExchange, "publish" | "machine">;
 }
 
 export class StateRecorder implements Service {
@@ -38,6 +42,9 @@ export class StateRecorder implements Service {
     this.#deps = dependencies;
     this.machine = new Recorder({
       ...realTimers,
+      ...hostDiskPorts(dependencies),
+      ...hostPolicyPorts(dependencies),
+      ...dependencies.metadata.ports,
       self: home.self,
       records: dependencies.records.machine,
       guest: (guest) => ownership.guest(guest),
@@ -57,9 +64,11 @@ export class StateRecorder implements Service {
       appliedPolicy: (uuid) => applied.get(uuid),
       digest: (text) => hash("sha256", text, "base64"),
       ownAddresses: ownIpAddresses,
-      inspectDisks: (sources) => taskOf(() => inspectDisks(sources, diskHost(policy.resolveVolume), home.self)),
-      readFirmware: (locations) => taskOf(() => readFirmware(locations, diskHost(), home.self)),
+      runningJobs: (guest) => taskOf(async () => (await hypervisors.of(guest)).histories?.jobs(guest)),
+      isRenamed: (guest) =>
+        dependencies.recordExchange.machine.renames.successorOf(dependencies.records.get(guest)) !== undefined,
       watch: watchPaths,
+      endStop: (guest) => this.endStop(guest),
       publish: (record) => dependencies.recordExchange.publish(record),
       recordChanged: (guest) => events.emit("record-changed", guest),
     });
@@ -71,6 +80,14 @@ export class StateRecorder implements Service {
 
   onArrived(guest: GuestId): void {
     this.machine.onArrived(guest);
+  }
+
+  /** Lifts the stop of a guest that has been renamed or deleted. */
+  endStop(guest: GuestId): void {
+    const { ownership, protocol } = this.#deps;
+    const by = ownership.guest(guest)?.stoppedBy;
+    if (by !== undefined)
+      protocol.handle({ kind: "operator", command: { kind: "stop", guest, by, forMs: 0, stamp: Date.now() } });
   }
 
   onPolled(): void {

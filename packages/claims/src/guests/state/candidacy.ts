@@ -40,3 +40,7 @@ export function avoidAfterRelease(g: Fields, untilMs: number): void {
   g.claimRequested = false;
   g.avoidUntilMs = Math.max(g.avoidUntilMs, untilMs);
 }
+
+export function endAvoidance(g: Fields): void {
+  g.avoidUntilMs = 0;
+}

@@ -1,7 +1,7 @@
 /** Each agent calls the migration phases on its own libvirtd, so no host needs access to another's libvirtd. */
 
 import { isIPv6 } from "node:net";
-import { domainSize, writeXml } from "@berth/domain-xml";
+import { domainSize, hasUplink, writeXml, type XmlElement } from "@berth/domain-xml";
 import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
 import type {
   DirectEndpoint,
@@ -24,7 +24,7 @@ import { writeSeed } from "../seed-image.ts";
 import { hostObstacle, obstacleOf, withExplicitCpu } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { createEmptyDisk, migrationSockets } from "./migration-files.ts";
-import { rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
+import { childAttribute, devicesOf, rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
 
 const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT */
@@ -61,13 +61,23 @@ class LibvirtMover implements MigrationDriver {
       definition: isDefined ? await domains.xml(domain, { inactive: true, secure: true }) : undefined,
       memoryBytes: 1024 * (domainSize(root).memoryKib ?? 0),
       disks: await runningDisks(this.#libvirt, domain, root),
+      hasSnapshots: (await this.#libvirt.snapshots.list(domain)).length > 0,
+      privateNetworks: await privateNetworks(this.#libvirt, root),
     };
   }
 
   /** Without `changeProtection`, the begin phase only validates. Disks are checked later, with the destination. */
   async sourceObstacle(): Promise<Obstacle | undefined> {
-    const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
-    return obstacleOf(checked, "detach it from the guest first");
+    const { migration, snapshots, domains } = this.#libvirt;
+    const [domain, remedy] = [await this.#domain(), "detach it from the guest first"];
+    if ((await snapshots.list(domain)).length === 0)
+      return obstacleOf(migration.begin(domain, [], { live: true, unsafe: true }), remedy);
+    const root = rootOf(await domains.xml(domain));
+    const device = [
+      ...devicesOf(root, "hostdev").filter(({ attributes }) => attributes.get("type") !== "usb"),
+      ...devicesOf(root, "filesystem"),
+    ][0];
+    return device && { why: `libvirt cannot migrate its <${device.name}> device`, remedy };
   }
 
   destinationObstacle(xml: string): Promise<Obstacle | undefined> {
@@ -115,6 +125,7 @@ class LibvirtMover implements MigrationDriver {
     if (offer.definition !== undefined) {
       const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, options.copied));
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
+      await offer.onDefined?.();
     }
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(options);
@@ -162,6 +173,18 @@ class LibvirtMover implements MigrationDriver {
     this.#handle ??= await this.#libvirt.domains.lookupByName(this.#guest);
     return this.#handle;
   }
+}
+
+async function privateNetworks({ networks }: Connection, domain: XmlElement): Promise<string[]> {
+  const used = devicesOf(domain, "interface").flatMap((nic) => childAttribute(nic, "source", "network") ?? []);
+  const found: string[] = [];
+  for (const network of used.length === 0 ? [] : await networks.list({ active: true })) {
+    const own = used.filter((name) => name === network.name).length;
+    const root = own === 0 ? undefined : rootOf(await networks.xml(network));
+    if (root !== undefined && !hasUplink(root) && Number(root.attributes.get("connections")) > own)
+      found.push(network.name);
+  }
+  return found;
 }
 
 async function unlessOff<Result>(call: () => Promise<Result>): Promise<Result | undefined> {

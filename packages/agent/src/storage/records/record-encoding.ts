@@ -1,0 +1,56 @@
+/**
+ * Earlier releases reject a record with an unknown field, but store and forward a comment at the end of its definition.
+ * A record's extension is therefore such a comment on disk and on the wire, and is complete whichever host relayed it.
+ */
+import type { RecordExtension } from "@berth/records/record-extension";
+import type { StateRecord } from "@berth/records/state-record";
+import { z } from "zod";
+
+/** The number is the format's version. */
+const [opening, closing] = ["<!--berth-state 1 ", "-->"];
+
+const text = z.string();
+const texts = z.array(text);
+const flag = z.literal(true).exactOptional();
+const base = z.object({
+  path: text,
+  shared: z.boolean(),
+  ids: texts,
+  inode: text.exactOptional(),
+  stamp: z.object({ bytes: z.number(), modifiedMs: z.number() }).exactOptional(),
+  isWritten: flag,
+  digest: text.exactOptional(),
+});
+const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
+  mounts: z.record(text, text).exactOptional(),
+  bases: z.array(base).exactOptional(),
+  isCommitting: flag,
+  retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
+  backupFiles: texts.exactOptional(),
+  history: z.object({ packed: text, revertsTo: texts }).exactOptional(),
+  isHistoryDetached: flag,
+  off: z.enum(["stopped", "removed", "wanted", "deleted"]).exactOptional(),
+  unchecked: texts.exactOptional(),
+  formerUuids: texts.exactOptional(),
+  formerNames: texts.exactOptional(),
+  renamedFrom: text.exactOptional(),
+});
+
+export function encodeRecord<Record extends StateRecord>({ extension, ...record }: Record) {
+  if (extension === undefined) return record;
+  // A comment may not contain two hyphens in a row, and a quoted element must not look like one of the definition.
+  const json = JSON.stringify(extension).replaceAll("--", "\\u002d\\u002d").replaceAll("<", "\\u003c");
+  return { ...record, xml: record.xml + opening + json + closing };
+}
+
+/** A comment that is not a valid extension stays a comment. */
+export function decodeRecord<Record extends StateRecord>(record: Record): Record {
+  const at = record.xml.endsWith(closing) ? record.xml.lastIndexOf(opening) : -1;
+  if (at < 0) return record;
+  try {
+    const extension = extensionSchema.parse(JSON.parse(record.xml.slice(at + opening.length, -closing.length)));
+    return { ...record, xml: record.xml.slice(0, at), extension };
+  } catch {
+    return record;
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * A guest that Berth has never run has no record, but it may have run on plain libvirt. Each host reports the local
+ * state of such guests even before policy names them, so that no other host starts one of them blank.
+ */
+import type { GuestId, HostId } from "@berth/claims";
+import { firmwareLocations, parseXml, writtenDisks } from "@berth/domain-xml";
+import { type FoundDisk, fingerprintOf, isFound, isSameDisk } from "./disks.ts";
+import type { BasePorts, DiskPorts, HistoryPorts, PolicyPorts } from "./ports.ts";
+import { isSameValue } from "./same-value.ts";
+import type { RecordedDisk } from "./state-record.ts";
+import { attempt, run, sleep, type Task } from "./task.ts";
+import { uuidIn } from "./written-disks.ts";
+
+/** Sent between hosts, so its field names are fixed. */
+export interface LocalState {
+  readonly guest: GuestId;
+  readonly uuid: string;
+  /** The disks on local storage. */
+  readonly disks: readonly RecordedDisk[];
+  /** A digest of the local firmware state, snapshots and checkpoints. Absent if there are none. */
+  readonly digest?: string;
+}
+
+export interface LocalStatePorts
+  extends Pick<BasePorts, "after" | "guest">,
+    Pick<DiskPorts, "inspectDisks" | "readFirmware">,
+    Pick<HistoryPorts, "readHistory">,
+    Pick<PolicyPorts, "promisedUuid"> {
+  hasRecord(guest: GuestId): boolean;
+  /** The guests that another host has claimed and runs. */
+  runningElsewhere(): ReadonlySet<GuestId>;
+  /** The inactive definition. Undefined if there is none, or if the guest writes no data. */
+  definitionOf(guest: GuestId): Task<string | undefined>;
+  digest(text: string): string;
+  publish(states: readonly LocalState[]): void;
+  onChanged(guests: readonly GuestId[]): void;
+}
+
+const batchMs = 50;
+
+export class LocalStates {
+  readonly #ports: LocalStatePorts;
+  readonly #own = new Map<GuestId, LocalState>();
+  readonly #peers = new Map<HostId, ReadonlyMap<GuestId, LocalState>>();
+  readonly #due = new Set<GuestId>();
+  #defined: ReadonlyMap<GuestId, unknown> = new Map();
+  #isWorking = false;
+
+  constructor(ports: LocalStatePorts) {
+    this.#ports = ports;
+  }
+
+  /** The domains may have changed. What a failed start of Berth's own leaves behind is not state, and is skipped. */
+  request(guests: Iterable<GuestId>): void {
+    const ports = this.#ports;
+    for (const guest of guests)
+      if (!ports.hasRecord(guest) && (this.#own.has(guest) || !ports.guest(guest)?.claim?.epoch)) this.#due.add(guest);
+    if (this.#due.size > 0 && !this.#isWorking) run(this.#work());
+  }
+
+  onPolled(defined: ReadonlyMap<GuestId, unknown>): void {
+    const before = this.#defined;
+    this.#defined = defined;
+    this.request([...defined.keys()].filter((guest) => !before.has(guest)));
+  }
+
+  /** Withdraws the reports that a record has superseded, or a run on a release that keeps no records. */
+  tick(): void {
+    if (this.#own.size > 0) {
+      const elsewhere = this.#ports.runningElsewhere();
+      this.#update(
+        [...this.#own.keys()].flatMap((guest) =>
+          this.#ports.hasRecord(guest) || elsewhere.has(guest) ? [[guest, undefined]] : [],
+        ),
+      );
+    }
+    this.request([]);
+  }
+
+  onReport(from: HostId, states: readonly LocalState[]): void {
+    const before = this.#peers.get(from)?.keys() ?? [];
+    this.#peers.set(from, new Map(states.map((state) => [state.guest, state])));
+    this.#ports.onChanged([...before, ...states.map(({ guest }) => guest)]);
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    for (const host of this.#peers.keys()) if (!members.has(host)) this.onReport(host, []);
+  }
+
+  /** Returns why a guest without a record must not start here. */
+  *obstacle(guest: GuestId): Task<string | undefined> {
+    const ports = this.#ports;
+    for (const [host, states] of this.#peers) {
+      const state = states.get(guest);
+      if (state === undefined || state.uuid !== (ports.promisedUuid(guest) ?? state.uuid)) continue;
+      const found = state.disks.length === 0 ? [] : yield* ports.inspectDisks(state.disks.map(({ source }) => source));
+      const disk = state.disks.find((each, index) => !isSameDisk(each, found[index] as FoundDisk));
+      const own = this.#own.get(guest);
+      if (disk === undefined && (state.digest === undefined || state.digest === own?.digest)) continue;
+      const what = disk === undefined ? "its UEFI variables, TPM state or snapshots" : `its disk ${disk.source.place}`;
+      return own === undefined
+        ? `Berth has not run it yet, and ${host} has ${what}`
+        : `Berth has not run it yet, and ${host} has another version of ${what}; undefine it where it is outdated`;
+    }
+    return undefined;
+  }
+
+  *#work(): Task {
+    this.#isWorking = true;
+    yield* sleep(this.#ports, batchMs);
+    const found: [GuestId, LocalState | undefined][] = [];
+    const failed: GuestId[] = [];
+    for (const guest of this.#due) {
+      this.#due.delete(guest);
+      const outcome = yield* attempt(this.#read(guest));
+      if (outcome.ok) found.push([guest, outcome.value]);
+      else failed.push(guest);
+    }
+    for (const guest of failed) this.#due.add(guest);
+    this.#isWorking = false;
+    this.#update(found);
+  }
+
+  #update(found: readonly (readonly [GuestId, LocalState | undefined])[]): void {
+    const changed = [...new Map(found)].filter(([guest, state]) => !isSameValue(state, this.#own.get(guest)));
+    if (changed.length === 0) return;
+    for (const [guest, state] of changed) {
+      if (state === undefined) this.#own.delete(guest);
+      else this.#own.set(guest, state);
+    }
+    this.#ports.publish([...this.#own.values()]);
+    this.#ports.onChanged(changed.map(([guest]) => guest));
+  }
+
+  *#read(guest: GuestId): Task<LocalState | undefined> {
+    const ports = this.#ports;
+    const xml = ports.hasRecord(guest) ? undefined : yield* ports.definitionOf(guest);
+    const parse = xml === undefined ? undefined : parseXml(xml);
+    if (xml === undefined || parse?.ok !== true) return undefined;
+    const written = writtenDisks(parse.root);
+    const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
+    const disks = written.flatMap((disk, index) => {
+      const here = inspected[index] as FoundDisk;
+      return isFound(here) && !here.shared && here.ids.length > 0 ? [{ ...disk, ...fingerprintOf(here) }] : [];
+    });
+    const firmware = (yield* ports.readFirmware(firmwareLocations(parse.root))).filter(({ shared }) => !shared);
+    const history = (yield* ports.readHistory(guest))?.packed;
+    const contents = [...firmware.map(({ files, ids }) => files ?? ids), ...(history ? [history] : [])];
+    if (disks.length + contents.length === 0) return undefined;
+    return {
+      guest,
+      uuid: uuidIn(xml),
+      disks,
+      ...(contents.length > 0 && { digest: ports.digest(JSON.stringify(contents)) }),
+    };
+  }
+}

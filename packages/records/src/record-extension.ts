@@ -1,0 +1,68 @@
+/** The parts of a state record that releases up to 0.2.0+e1c7737 do not know. They are stored and sent. */
+import type { DiskFingerprint, FileStamp } from "./disks.ts";
+
+export interface RecordedBase extends DiskFingerprint {
+  readonly path: string;
+  readonly stamp?: FileStamp;
+  /** The guest has written to the image, so no copy can take its place. */
+  readonly isWritten?: true;
+  /** A hash of the whole file. Absent while it is being computed. */
+  readonly digest?: string;
+}
+
+/** libvirt's metadata of a guest's snapshots and backup checkpoints. */
+export interface GuestHistory {
+  /** In the driver's encoding. Empty if the guest has neither. */
+  readonly packed: string;
+  /** The images that the guest would write to after a revert to one of its internal snapshots. */
+  readonly revertsTo: readonly string[];
+}
+
+/**
+ * Why a guest has not run since its last host, its home, made the record. `stopped`: an operator or policy keeps it
+ * off. `removed`: policy deletes it or no longer names it. `wanted`: it is to run again, and the record has every
+ * change made while it was off. `deleted`: its definition and disks are gone too, so its name is free for a new guest.
+ */
+export type OffState = "stopped" | "removed" | "wanted" | "deleted";
+
+export interface RecordExtension {
+  /** The mount point of each image file, by the image's path or name. */
+  readonly mounts?: Readonly<Record<string, string>>;
+  /** The backing images of all disks. */
+  readonly bases?: readonly RecordedBase[];
+  /** A block job is writing to one of the backing images. */
+  readonly isCommitting?: true;
+  /** Overlays that the guest has left by a commit or a revert, and when each was last written. */
+  readonly retired?: readonly { readonly path: string; readonly modifiedMs: number }[];
+  /** The files of recent backups. They look like overlays, and outlast a power cut. */
+  readonly backupFiles?: readonly string[];
+  /** Absent if it is unknown. */
+  readonly history?: GuestHistory;
+  /** The author's hypervisor may lack the history, as it must during a migration. */
+  readonly isHistoryDetached?: true;
+  readonly off?: OffState;
+  /** The elements of the definition that no readiness check examines. */
+  readonly unchecked?: readonly string[];
+  /** Earlier guests of this name, whose definitions other hosts may still have. */
+  readonly formerUuids?: readonly string[];
+  readonly formerNames?: readonly string[];
+  /** The record is a copy of the one with this name, and the guest has not run under its new name yet. */
+  readonly renamedFrom?: string;
+}
+
+export type ExtensionChange = { readonly [Key in keyof RecordExtension]?: RecordExtension[Key] | undefined };
+
+/** The length of the lists that would otherwise grow for as long as a guest lives. */
+export const rememberedMax = 16;
+
+/** Empty values are dropped, so that equal records compare as equal. */
+export function extended<Base extends { readonly guest: string; readonly extension?: RecordExtension }>(
+  record: Base,
+  change: ExtensionChange,
+): Base {
+  const { extension, ...rest } = record;
+  const entries = Object.entries({ ...extension, ...change }).filter(
+    ([, value]) => value !== undefined && (typeof value !== "object" || Object.keys(value).length > 0),
+  );
+  return entries.length > 0 ? { ...record, extension: Object.fromEntries(entries) } : (rest as Base);
+}

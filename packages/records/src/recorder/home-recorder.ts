@@ -1,0 +1,185 @@
+/**
+ * A guest that is kept off has no owner, but it has a home: the host that made its newest record. The home goes on
+ * recording, so that what an operator restores or repairs there counts. These records keep the epoch of the last run,
+ * so none of them can outrank the record of a later one.
+ */
+
+import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
+import { type FoundDisk, isSameDisk } from "../disks.ts";
+import type { PolicyPorts } from "../ports.ts";
+import { extended, type OffState } from "../record-extension.ts";
+import type { StoredRecord } from "../state-record.ts";
+import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
+import { uuidIn } from "../written-disks.ts";
+import { type Content, describe } from "./describe.ts";
+import { isOnSameMount } from "./describe-images.ts";
+import type { HistoryKeeper } from "./history-keeper.ts";
+import type { RecordWriter, RecordWriterPorts } from "./record-writer.ts";
+
+export interface HomePorts extends RecordWriterPorts, PolicyPorts {
+  /** Whether the last poll found the guest active. */
+  isActive(guest: GuestId): boolean;
+  /** Whether policy promises the guest's UUID under another name. */
+  isRenamed(guest: GuestId): boolean;
+  endStop(guest: GuestId): void;
+  /** Calls `changed` whenever one of the paths changes. Throws if it cannot. @returns a function that ends the watch */
+  watch(paths: readonly string[], changed: () => void): () => void;
+}
+
+interface RecorderParts {
+  readonly queues: TaskQueues<GuestId>;
+  readonly writer: RecordWriter;
+  readonly history: HistoryKeeper;
+  /** Whether the hypervisor has been polled, and the agent is not stopping. */
+  isRunning(): boolean;
+  report(guest: GuestId, error: unknown): void;
+}
+
+/** Longer than for a running guest, because an operator's tools write files in several steps. */
+const debounceMs = 100;
+const concurrency = 4;
+
+export class HomeRecorder {
+  readonly #ports: HomePorts;
+  readonly #parts: RecorderParts;
+  readonly #due = new Set<GuestId>();
+  readonly #watches = new Map<GuestId, () => void>();
+  #workers = 0;
+
+  constructor(ports: HomePorts, parts: RecorderParts) {
+    this.#ports = ports;
+    this.#parts = parts;
+  }
+
+  request(guest: GuestId): void {
+    if (this.#offState(guest) === undefined || this.#ports.guest(guest)?.owned === true) {
+      this.#unwatch(guest);
+      return;
+    }
+    this.#due.add(guest);
+    if (this.#workers < concurrency) run(this.#work());
+  }
+
+  /** Records the guests that have been stopped, removed or started since their last record. */
+  onPolled(guests: readonly GuestId[]): void {
+    for (const guest of guests) {
+      const recorded = this.#ports.records.get(guest)?.extension?.off;
+      if (recorded !== "deleted" && this.#offState(guest) !== recorded && !this.#parts.queues.has(guest))
+        this.request(guest);
+    }
+  }
+
+  isKeptOff(guest: GuestId): boolean {
+    return (
+      (this.#ports.wantedState(guest) ?? "running") !== "running" || this.#ports.guest(guest)?.stoppedBy !== undefined
+    );
+  }
+
+  /** Records the guest now, if this host is its home. */
+  record(guest: GuestId): Task {
+    return this.#parts.queues.inTurn(guest, this.#record(guest));
+  }
+
+  stop(): void {
+    for (const guest of [...this.#watches.keys()]) this.#unwatch(guest);
+  }
+
+  *#work(): Task {
+    this.#workers += 1;
+    yield* sleep(this.#ports, debounceMs);
+    for (const guest of this.#due) {
+      this.#due.delete(guest);
+      const outcome = yield* attempt(this.record(guest));
+      if (!outcome.ok) this.#parts.report(guest, outcome.error);
+    }
+    this.#workers -= 1;
+  }
+
+  /** Undefined unless this host is the guest's home, and the guest has been kept off since its last run. */
+  #offState(guest: GuestId): OffState | undefined {
+    const ports = this.#ports;
+    const held = ports.records.get(guest);
+    if (held?.applied !== true || held.host !== versionHost(ports.self) || ports.isActive(guest)) return undefined;
+    const [view, wanted] = [ports.guest(guest), ports.wantedState(guest)];
+    if (wanted === undefined || !this.#parts.isRunning() || ports.isRenamed(guest)) return undefined;
+    if (!isRecordCurrent(held, view?.record?.version ?? view?.requiredRecord)) return undefined;
+    const { off, renamedFrom } = held.extension ?? {};
+    // The guest may still run under its former name.
+    if (renamedFrom !== undefined && off === undefined) return undefined;
+    const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
+    if (isClaimed || !this.isKeptOff(guest)) return off && "wanted";
+    // An earlier release's record of a removed guest may be older than one under another name (renames.ts).
+    return wanted === "removed" ? held.extension && "removed" : "stopped";
+  }
+
+  *#record(guest: GuestId): Task {
+    const ports = this.#ports;
+    const [held, off] = [ports.records.get(guest), this.#offState(guest)];
+    if (held === undefined || off === undefined) return;
+    this.#watch(held);
+    const content = yield* this.#describe(held, off);
+    if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
+    yield* this.#parts.writer.commitAtHome(held, content);
+    // The stop was meant for the deleted guest, and not for the next one of its name.
+    if (content !== held && content.extension?.off === "deleted") ports.endStop(guest);
+    for (const disk of content.disks) {
+      if (disk.ids.length === 0 || held.disks.some((earlier) => isSameDisk(earlier, disk))) continue;
+      const text = `${guest} was given another image on ${ports.self} while it was off, and will start from it: ${disk.source.place}`;
+      ports.log({ level: "info", code: "GUEST_CHANGED_OFF", guest, text });
+    }
+  }
+
+  *#describe(held: StoredRecord, off: OffState): Task<Content> {
+    const ports = this.#ports;
+    const { guest } = held;
+    const inactive = yield* ports.definition(guest, "inactive");
+    if (inactive === undefined) return yield* this.#withoutDefinition(held, off);
+    const uuid = uuidIn(inactive);
+    if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
+    const history = yield* this.#parts.history.read(guest);
+    const { content } = yield* describe(ports, guest, { inactive, active: inactive }, { images: "at home" });
+    return extended(content, { ...history, off });
+  }
+
+  /** A guest whose disks still exist can be promised again, so it keeps its state. */
+  *#withoutDefinition(held: StoredRecord, off: OffState): Task<Content> {
+    const { guest, uuid, xml, disks, extension } = held;
+    if (extension?.off === "deleted") return held;
+    if (![off, extension?.off].includes("removed") || disks.length === 0) return extended(held, { off });
+    const found = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
+    // A new guest's disks may already be at the same paths. They may also be restored ones, which need their firmware.
+    const isGone = disks.every((disk, index) => {
+      const here = found[index] as FoundDisk;
+      const isReplaced = here.status.is === "present" && here.shared === disk.shared && !isSameDisk(disk, here);
+      return (
+        (here.status.is === "missing" || (isReplaced && held.firmware.length === 0)) &&
+        isOnSameMount(held, disk.source.place, here)
+      );
+    });
+    if (!isGone) return extended(held, { off });
+    return extended<Content>(
+      { guest, uuid, xml, disks: [], firmware: [] },
+      { off: "deleted", formerUuids: extension?.formerUuids },
+    );
+  }
+
+  /** A replaced file loses its watch, so each recording begins a new one. */
+  #watch({ guest, firmware }: StoredRecord): void {
+    this.#unwatch(guest);
+    const paths = firmware.flatMap(({ path, shared }) => (shared ? [] : [path]));
+    try {
+      if (paths.length > 0)
+        this.#watches.set(
+          guest,
+          this.#ports.watch(paths, () => this.request(guest)),
+        );
+    } catch {
+      // The file is being replaced. The next tick finds the new one, and so does a start.
+    }
+  }
+
+  #unwatch(guest: GuestId): void {
+    this.#watches.get(guest)?.();
+    this.#watches.delete(guest);
+  }
+}

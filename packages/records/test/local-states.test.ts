@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { LocalStates } from "../src/local-states.ts";
+import { immediately } from "../src/task.ts";
+import { domainXml } from "./recorder/recording-host.ts";
+import { present } from "./start/starting-host.ts";
+import { virtualTime } from "./start/virtual-time.ts";
+
+/** Two hosts. Each defines db1 if it is given `variables`. */
+function hosts(...each: { variables?: string; disk?: string; epoch?: number }[]) {
+  const time = virtualTime();
+  const world = { hasRecord: false, elsewhere: new Set<string>(), changed: [] as string[] };
+  const machines: LocalStates[] = each.map(
+    ({ variables, disk, epoch }, index) =>
+      new LocalStates({
+        ...time.timers,
+        guest: () => ({ claim: { epoch } }) as never,
+        promisedUuid: () => undefined,
+        hasRecord: () => world.hasRecord,
+        runningElsewhere: () => world.elsewhere,
+        definitionOf: () => immediately(() => (variables === undefined ? undefined : domainXml())),
+        inspectDisks: () => immediately(() => [present(disk ?? "share", disk === undefined)]),
+        readFirmware: (all) =>
+          immediately(() =>
+            variables ? all.map((at) => ({ ...at, shared: false, ids: [], files: { variables } })) : [],
+          ),
+        readHistory: () => immediately(() => undefined),
+        digest: (text) => text,
+        publish: (states) => machines[1 - index]?.onReport(`h${index + 1}`, states),
+        onChanged: (guests) => world.changed.push(...guests),
+      }),
+  );
+  for (const machine of machines) machine.onPolled(new Map([["db1", {}]]));
+  time.advance(100);
+  return { world, machines, obstacles: () => machines.map((machine) => time.finish(machine.obstacle("db1"))) };
+}
+
+test("a guest starts only where its firmware state or local disk is", () => {
+  const { obstacles, world } = hosts({ variables: "boot entry" }, {});
+  expect(obstacles()).toEqual([undefined, expect.stringContaining("h1 has its UEFI variables")]);
+  expect(world.changed).toEqual(["db1", "db1"]);
+  expect(hosts({ variables: "", disk: "a" }, { disk: "b" }).obstacles()).toEqual([
+    undefined,
+    expect.stringContaining("h1 has its disk /vm/db"),
+  ]);
+});
+
+test("a guest with different state on two hosts starts on neither", () => {
+  expect(hosts({ variables: "one" }, { variables: "other" }).obstacles()).toEqual(
+    Array(2).fill(expect.stringContaining("another version")),
+  );
+});
+
+test.each([
+  ["has equal state on both", { variables: "one" }, { variables: "one" }],
+  ["has only shared state", { variables: "" }, {}],
+  ["is on a directory that both see", { variables: "", disk: "a" }, { disk: "a" }],
+  ["was claimed before", { variables: "one", epoch: 1 }, {}],
+])("a guest that %s starts anywhere", (_, one, other) => {
+  expect(hosts(one, other).obstacles()).toEqual([undefined, undefined]);
+});
+
+test.each([{ hasRecord: true }, { elsewhere: new Set(["db1"]) }])(
+  "a report ends with a record or a run elsewhere (%#)",
+  (change) => {
+    const { world, machines, obstacles } = hosts({ variables: "one" }, {});
+    Object.assign(world, change);
+    machines[0]?.tick();
+    expect(obstacles()).toEqual([undefined, undefined]);
+  },
+);
+
+test("a report ends with its host's membership", () => {
+  const { machines, obstacles } = hosts({ variables: "one" }, {});
+  machines[1]?.onMembersChanged(new Set(["h2"]));
+  expect(obstacles()).toEqual([undefined, undefined]);
+});

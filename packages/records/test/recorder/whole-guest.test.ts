@@ -1,0 +1,206 @@
+import { describe, expect, test } from "vitest";
+import type { FoundDisk } from "../../src/disks.ts";
+import { domainXml, recordingHost } from "./recording-host.ts";
+
+const file = (id: string, modifiedMs = 1, mount = "/vm"): FoundDisk => ({
+  status: { is: "present" },
+  shared: false,
+  ids: [id],
+  mount,
+  stamp: { bytes: 9, modifiedMs },
+});
+const chain = (disk: string, ...below: string[]) =>
+  domainXml({
+    disk,
+    more: below.reduceRight(
+      (rest, path) => `<backingStore type="file"><source file="${path}"/>${rest}</backingStore>`,
+      "",
+    ),
+  });
+const snapshots = { packed: "two snapshots", revertsTo: [] };
+const noHistory = { packed: "", revertsTo: [] };
+
+function running(xml = domainXml()) {
+  const host = recordingHost();
+  const { world } = host;
+  for (const name of ["db", "base", "overlay"]) world.files.set(`/vm/${name}`, file(name));
+  const use = (next: string) => {
+    Object.assign(world, { inactive: next, active: next });
+    host.change();
+  };
+  const tick = () => {
+    host.recorder.tick();
+    host.change();
+    host.advance(200);
+  };
+  use(xml);
+  host.poll();
+  return {
+    ...host,
+    use,
+    tick,
+    record: () => host.records.get("db1"),
+    extension: () => host.records.get("db1")?.extension,
+  };
+}
+
+function stopped(xml?: string) {
+  const host = running(xml);
+  host.world.wanted = "down";
+  host.poll("off");
+  host.world.view = { owned: false };
+  host.tick();
+  return host;
+}
+
+describe("backing images", () => {
+  test("an image that the guest wrote keeps its fingerprint below an overlay", () => {
+    const { use, extension } = running();
+    use(chain("/vm/overlay", "/vm/db"));
+    expect(extension()?.bases).toEqual([{ path: "/vm/db", shared: false, ids: ["db"], isWritten: true }]);
+  });
+
+  test("a template gets its digest once that is known, and keeps it when the file is replaced", () => {
+    const { world, use, tick, extension } = running(chain("/vm/db", "/vm/base"));
+    expect(extension()?.bases?.[0]?.digest).toBeUndefined();
+    world.digests.set("/vm/base", "old");
+    tick();
+    world.files.set("/vm/base", file("download", 2));
+    world.digests.set("/vm/base", "new");
+    use(chain("/vm/overlay", "/vm/db", "/vm/base"));
+    expect(extension()?.bases?.[1]).toMatchObject({ ids: ["base"], digest: "old" });
+  });
+
+  test.each([true, false])(
+    "a template that changes in place counts as written only during a commit: %s",
+    (isCommitting) => {
+      const { world, change, extension } = running(chain("/vm/db", "/vm/base"));
+      world.files.set("/vm/base", file("base", 2));
+      world.jobs = { isCommitting, backupFiles: ["/vm/scratch"] };
+      change();
+      expect(extension()?.bases?.[0]?.isWritten === true).toBe(isCommitting);
+      expect(extension()?.backupFiles).toEqual(["/vm/scratch"]);
+    },
+  );
+
+  test.each([true, false])("a guest that stops below its overlay has left it only after a commit: %s", (isMerged) => {
+    const { world, recorder, poll, record } = running(chain("/vm/overlay", "/vm/db"));
+    world.inactive = domainXml();
+    if (isMerged) recorder.onMerged("db1");
+    poll("off");
+    expect(record()?.disks.map(({ source }) => source.place)).toEqual([isMerged ? "/vm/db" : "/vm/overlay"]);
+  });
+
+  test("a committed overlay is retired until the guest uses it again", () => {
+    const { use, extension } = running(chain("/vm/overlay", "/vm/db"));
+    use(domainXml());
+    expect(extension()?.retired).toEqual([{ path: "/vm/overlay", modifiedMs: 1 }]);
+    use(chain("/vm/overlay", "/vm/db"));
+    expect(extension()?.retired).toBeUndefined();
+  });
+});
+
+describe("snapshots and checkpoints", () => {
+  function detached() {
+    const host = running();
+    host.world.history = snapshots;
+    expect(host.finish(host.recorder.detachHistory("db1"))).toEqual(snapshots);
+    host.world.history = noHistory;
+    host.change();
+    return host;
+  }
+
+  test("stay in the record during a migration, and return when it fails", () => {
+    const { world, recorder, finish, extension } = detached();
+    expect([extension()?.history, world.history]).toEqual([snapshots, noHistory]);
+    finish(recorder.reattachHistory("db1"));
+    expect([extension()?.isHistoryDetached, world.history]).toEqual([undefined, snapshots]);
+  });
+
+  test("return after the agent has crashed in a migration", () => {
+    const next = recordingHost([detached().record() ?? []].flat());
+    next.world.history = noHistory;
+    next.poll();
+    expect(next.world.history).toEqual(snapshots);
+  });
+
+  test("are not removed for a migration unless they are recorded", () => {
+    const { recorder, finish } = running();
+    expect(() => finish(recorder.detachHistory("db1"))).toThrow("could not be recorded");
+  });
+
+  test("stay in the record, with a warning, while libvirt refuses them", () => {
+    const { world, recorder, finish, change, record, extension, seen } = running();
+    world.history = snapshots;
+    change();
+    world.history = noHistory;
+    world.failing.add("history");
+    finish(recorder.history.restore(record() as never));
+    change();
+    expect(extension()).toMatchObject({ history: snapshots, isHistoryDetached: true });
+    expect(seen.logged.at(-1)?.text).toContain("history fails");
+  });
+});
+
+describe("the home of a stopped guest", () => {
+  test("records a restored disk under the epoch of the last run, and says so", () => {
+    const { world, tick, seen } = stopped();
+    world.files.set("/vm/db", file("restored"));
+    tick();
+    expect(seen.published.at(-1)).toMatchObject({
+      epoch: 4,
+      disks: [{ ids: ["restored"] }],
+      extension: { off: "stopped" },
+    });
+    expect(seen.logged.map(({ code }) => code)).toEqual(["GUEST_CHANGED_OFF"]);
+  });
+
+  test("records restored firmware state as soon as the file changes", () => {
+    const { world, seen, advance, variables, recorder } = stopped();
+    world.variables = "restored";
+    for (const changed of [...seen.watches.keys()]) changed();
+    advance(200);
+    expect([variables(), seen.watches.size]).toEqual(["restored", 1]);
+    recorder.stop();
+    expect(seen.watches.size).toBe(0);
+  });
+
+  test("does not take a file below an unmounted file system for the disk, or a new template for the old", () => {
+    const { world, tick, record } = stopped(chain("/vm/db", "/vm/base"));
+    const before = record();
+    world.files.set("/vm/db", file("old copy", 1, "/"));
+    world.files.set("/vm/base", file("download"));
+    tick();
+    expect(record()).toBe(before);
+  });
+
+  test.each([{ wanted: "running" }, { view: { claim: { owner: "h2", epoch: 6 } } }])(
+    "confirms its last changes at %j",
+    (change) => {
+      const { world, poll, extension, variables } = stopped();
+      Object.assign(world, change, { variables: "repaired" });
+      poll();
+      expect([extension()?.off, variables()]).toEqual(["wanted", "repaired"]);
+    },
+  );
+
+  test("records nothing once the register names a later record", () => {
+    const { world, tick, variables } = stopped();
+    Object.assign(world, { variables: "stale", view: { requiredRecord: { epoch: 6, serial: 9, host: "h2" } } });
+    tick();
+    expect(variables()).toBe("first");
+  });
+
+  test.each([
+    ["removed", "/vm", "deleted"],
+    ["removed", "/", "removed"],
+    ["down", "/vm", "stopped"],
+  ])("takes a guest that is %s, undefined and without its disk on %s as %s", (wanted, mount, off) => {
+    const { world, tick, extension, seen } = stopped();
+    Object.assign(world, { wanted, inactive: undefined });
+    world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount });
+    tick();
+    expect(extension()?.off).toBe(off);
+    expect(seen.steps.includes("stop ended")).toBe(off === "deleted");
+  });
+});
