@@ -189,8 +189,12 @@ export class RecordExchange {
     if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
     if (!defines(record))
       return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);
+    // A home that could not write its last record before a restart is still the home.
+    const held = ports.records.get(guest);
+    const isSameRun = held?.applied === true && held.host === record.host && held.epoch === record.epoch;
+    const applied = isSameRun && record.host === versionHost(ports.self) && record.extension?.off !== undefined;
     try {
-      if (yield* ports.records.offer({ ...record, applied: false })) ports.recordChanged(guest);
+      if (yield* ports.records.offer({ ...record, applied })) ports.recordChanged(guest);
     } catch (error) {
       logProblem(reasonOf(error));
       ports.recordChanged(guest);

@@ -32,6 +32,7 @@ interface RecorderParts {
   readonly history: HistoryKeeper;
   /** Whether the hypervisor has been polled, and the agent is not stopping. */
   isRunning(): boolean;
+  onFirmwareChanged(guest: GuestId): void;
   report(guest: GuestId, error: unknown): void;
 }
 
@@ -52,8 +53,9 @@ export class HomeRecorder {
   }
 
   request(guest: GuestId): void {
-    if (this.#offState(guest) === undefined || this.#ports.guest(guest)?.owned === true) {
-      this.#unwatch(guest);
+    const isOwned = this.#ports.guest(guest)?.owned === true;
+    if (isOwned || this.#offState(guest) === undefined) {
+      if (!isOwned || this.#ports.isActive(guest)) this.#unwatch(guest);
       return;
     }
     this.#due.add(guest);
@@ -116,7 +118,7 @@ export class HomeRecorder {
     const ports = this.#ports;
     const [held, off] = [ports.records.get(guest), this.#offState(guest)];
     if (held === undefined || off === undefined) return;
-    this.#watch(held);
+    this.watch(guest);
     const content = yield* this.#describe(held, off);
     if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
     yield* this.#parts.writer.commitAtHome(held, content);
@@ -163,15 +165,16 @@ export class HomeRecorder {
     );
   }
 
-  /** A replaced file loses its watch, so each recording begins a new one. */
-  #watch({ guest, firmware }: StoredRecord): void {
+  /** Watches the firmware state of a guest that is off. A replaced file loses its watch, so each recording calls this. */
+  watch(guest: GuestId): void {
+    const firmware = this.#ports.records.get(guest)?.firmware ?? [];
     this.#unwatch(guest);
     const paths = firmware.flatMap(({ path, shared }) => (shared ? [] : [path]));
     try {
       if (paths.length > 0)
         this.#watches.set(
           guest,
-          this.#ports.watch(paths, () => this.request(guest)),
+          this.#ports.watch(paths, () => this.#parts.onFirmwareChanged(guest)),
         );
     } catch {
       // The file is being replaced. The next tick finds the new one, and so does a start.

@@ -94,6 +94,10 @@ export class Recorder {
       queues: this.#queues,
       writer: this.#writer,
       history: this.history,
+      onFirmwareChanged: (guest) => {
+        this.#inputs.delete(guest);
+        this.request(guest);
+      },
       isRunning: () => this.#hasPolled && !this.#isStopped,
       report,
     });
@@ -306,6 +310,7 @@ export class Recorder {
     if (isKnown && occasion === "change" && merged === undefined) return;
     this.#inputs.set(guest, inputs);
     try {
+      if (!inputs.isLive && occasion !== "surrender") this.home.watch(guest);
       const isSameRun = this.#continuesRecordedRun(guest, inputs.epoch, occasion);
       const images = inputs.isLive && this.#origins.has(guest) ? "new run" : "same run";
       const {
@@ -384,6 +389,7 @@ export class Recorder {
       this.#inputs.delete(guest);
       this.request(guest);
     };
+
     const paths = firmware.flatMap(({ path, shared }) => (shared ? [] : [path]));
     try {
       this.#watches.set(guest, this.#ports.watch(paths, changed));

@@ -130,7 +130,7 @@ describe("a stop", () => {
     advance(1_000);
     poll("off");
     expect(seen.steps).toEqual(["held", "written", "published", "changed", "announced", "free"]);
-    expect([variables(), seen.watches.size]).toEqual(["last", 0]);
+    expect([variables(), seen.watches.size]).toEqual(["last", 1]);
   });
 
   it.each([true, false])("while no agent ran is recorded at the first poll (policy loaded: %s)", (isHosted) => {
@@ -164,7 +164,7 @@ describe("a stop", () => {
     world.variables = "last";
     poll("off");
     expect(records.get("db1")).toMatchObject({ host: "h1", firmware: [{ files: { variables: "last" } }] });
-    expect([seen.inspections, seen.watches.size]).toEqual([1, 0]);
+    expect([seen.inspections, seen.watches.size]).toEqual([1, 1]);
   });
 
   it.each([{ host: "h2" }, { applied: false, replicas: [] }, { epoch: 3 }])(

@@ -204,3 +204,14 @@ describe("the home of a stopped guest", () => {
     expect(seen.steps.includes("stop ended")).toBe(off === "deleted");
   });
 });
+
+test("an owner records firmware state that is restored while its guest is off", () => {
+  const { world, poll, seen, settle, variables } = running();
+  poll("off");
+  world.variables = "restored";
+  const [watcher] = seen.watches.keys();
+  watcher?.();
+  settle();
+  expect(variables()).toBe("restored");
+  expect([...seen.watches.keys()].map((each) => each === watcher)).toEqual([false]);
+});

@@ -166,7 +166,9 @@ export class DataOracle {
       required.length > 0 &&
       required.every(({ host, extension }) => host === machine.identity && extension?.off === "stopped");
     this.#write(machine, image);
-    if (!isHome) this.#changedMs.push(undefined);
+    // A host whose disk has no record of the last run cannot know after a restart that it is the home.
+    const stored = storedRecord(machine.disk, required[0]?.guest ?? "");
+    if (!isHome || stored?.applied !== true || stored.epoch !== required[0]?.epoch) this.#changedMs.push(undefined);
   }
 
   /** The warning excuses only the loss of a change to the stopped guest that has not reached the machine. */
@@ -204,7 +206,7 @@ export class DataOracle {
         ({ identity, hypervisor }) => identity === now.value.next && hypervisor.processes.has(this.data.name),
       );
     const isSameClaim = [released.value?.epoch, last?.epoch].every((epoch) => epoch === before?.value.epoch);
-    if (isByWriter && isSameClaim && !hasMigrated) this.#released = last;
+    if (isByWriter && isSameClaim && !hasMigrated && last?.process !== undefined) this.#released = last;
   }
 
   /**
@@ -275,7 +277,7 @@ export class DataOracle {
   /** Closes the window if all records from this version on describe the last write, since a start may use any. */
   #confirm(version: ReturnType<typeof stateVersionOf>): void {
     if (version === undefined || !this.isInWindow || this.#isUninformed(version)) return;
-    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
+    if (!this.records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
     for (const atMs of this.#changedMs)
       if (atMs !== undefined) this.#figures.windowsMs.push(this.#deps.queue.nowMs - atMs);
     this.#changedMs = [];

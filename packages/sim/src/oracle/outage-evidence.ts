@@ -9,7 +9,7 @@ import type { StopOracle } from "./stops.ts";
 
 export interface HostHistory {
   readonly instructions: Instructions;
-  /** The latest sample at which no request could have been delayed by the disk or by a stopped agent. */
+  /** The latest sample at which no request could have been delayed by the disk, or by a stopped agent or dead-man. */
   promptMs: number;
   stalledMs: number;
   /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */

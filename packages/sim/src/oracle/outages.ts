@@ -242,7 +242,7 @@ export class OutageOracle implements OutageEvidence {
       const host = this.host(machine);
       const { disk, hypervisor } = machine;
       const isDiskSlow = disk.slowMs > 0 || disk.settledAtMs(nowMs) > nowMs + decisionMs / 5;
-      if (isDiskSlow || machine.agent?.halted === true) host.stalledMs = nowMs;
+      if (isDiskSlow || machine.agent?.halted === true || machine.deadMan?.halted === true) host.stalledMs = nowMs;
       if (nowMs - host.stalledMs > decisionMs) host.promptMs = nowMs;
       if (!hypervisor.libvirtdUp || hypervisor.isSlow || machine.deadMan?.halted !== false) host.impairedMs = nowMs;
       if (machine.storage.lostMs !== undefined) host.impairedMs = nowMs;
