@@ -115,15 +115,22 @@ export class Operator {
   }
 
   /** Resets the quorum from one host's voter when no majority is left. Retries until the new voter set is active. */
-  resetQuorum(target: Machine, among: readonly Machine[], dead: readonly Machine[]): void {
+  resetQuorum(
+    target: Machine,
+    among: readonly Machine[],
+    dead: readonly Machine[],
+    acceptedBy?: Machine["agent"],
+  ): void {
     const fleet = this.#fleet;
-    const host = this.#resetHost(target, dead);
+    // While the agent that has accepted the reset lives, a second reset elsewhere would split the fleet.
+    const isInProgress = acceptedBy?.alive === true;
+    const host = isInProgress ? target : this.#resetHost(target, dead);
     const voters = among.includes(host) ? among : among.map((machine) => (machine === target ? host : machine));
     if (fleet.oracle.claims.wasReset && this.#isActive(voterOf(host) ?? "")) return;
     for (const machine of voters) this.#createVoter(machine);
-    fleet.queue.after(retryMs, () => this.resetQuorum(host, voters, dead), undefined);
+    fleet.queue.after(retryMs, () => this.resetQuorum(host, voters, dead, agent), undefined);
     const set = voters.map((machine) => ({ voter: voterOf(machine) ?? "", host: machine.name }));
-    this.request(host, { ...resetWithout(dead), voters: set });
+    const agent = this.request(host, { ...resetWithout(dead), voters: set }) ? host.agent : acceptedBy;
   }
 
   /** Consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending. */

@@ -37,9 +37,29 @@ export const resetQuorum = operation({
         `${self} has a quorum (${votersHeard} voters reachable, ${votersNeeded} needed): there is nothing to reset`,
         "To change the voters safely, use `berth fleet voters`.",
       );
+    const other = resettingHost(snapshot, deadHosts);
+    if (other !== undefined)
+      throw refusal(
+        `${other} has already begun to reset the quorum; a second reset would split the fleet`,
+        `Wait for it, or repeat the command on ${other}.`,
+      );
     return { steps: [{ kind, voters: voters ?? [bootstrapVoter(deadHosts, snapshot)], deadHosts, operator, reason }] };
   },
 });
+
+/** Long enough for a reset on a slow disk, and for the quarantine that follows it. */
+const resetMs = 10 * 60_000;
+
+/** A reset takes effect only once it is stored, but its event reaches the other survivors at once. */
+export function resettingHost(
+  { journals, wallClockMs }: Pick<AgentSnapshot, "journals" | "wallClockMs">,
+  dead: readonly HostId[],
+): HostId | undefined {
+  return [...(journals ?? [])].find(
+    ([host, events]) =>
+      !dead.includes(host) && events.some(({ code, atMs }) => code === "QUORUM_RESET" && wallClockMs - atMs < resetMs),
+  )?.[0];
+}
 
 /** The voters store the claims, so this must be a surviving voter. Any host qualifies only if all voters are lost. */
 function bootstrapVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
