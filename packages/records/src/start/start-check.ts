@@ -16,7 +16,7 @@ import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts"
 
 export interface StartCheckPorts
   extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
-    Pick<DiskPorts, "inspectDisks" | "inspectFirmware" | "imageDigest">,
+    Pick<DiskPorts, "inspectDisks" | "inspectFirmware" | "imageDigest" | "backingChain">,
     LeftoverPorts {
   readonly records: {
     get(guest: GuestId): StoredRecord | undefined;
@@ -303,13 +303,20 @@ export class StartCheck {
     if (replaced.length === 0) return false;
     const [below, tops] = yield* all([this.#pathsOf(replaced), this.#pathsOf(onlyIn(defined, recorded))]);
     const known = new Set(this.#ports.records.places(record.guest));
+    const recordedPaths = new Set(below);
     // The iteration also visits the overlays that are added meanwhile.
     for (const path of below) {
       const found = yield* this.#newerOverlays(record, path, known);
       if (found === undefined) this.enforce(record.guest, { obstacle: silentStorage(path) });
       for (const overlay of found ?? []) below.add(overlay);
     }
-    return [...tops].some((path) => below.has(path));
+    for (const top of tops) {
+      if (below.has(top)) return true;
+      // The search above misses an overlay in another directory, but finds the newer one below it.
+      const chain = below.size > recordedPaths.size ? yield* this.#ports.backingChain(top) : undefined;
+      if (chain?.some((path) => below.has(path) && !recordedPaths.has(path))) return true;
+    }
+    return false;
   }
 
   /**

@@ -96,6 +96,7 @@ export function startingHost(first?: StoredRecord) {
     promisedUuid: () => world.uuid,
     wantedState: (guest) => (guest === "db1" ? "running" : "removed"),
     renames: { formerNames: () => (world.records.has("old") ? ["old"] : []) },
+    backingChain: () => immediately(() => []),
     inactiveDomains: () => world.inactive,
     reachablePeers: () => world.reachable,
     imageDigest: (path) => immediately(() => world.digests.get(path)),
