@@ -1,4 +1,5 @@
 /** Checks that the images below a guest's disks have the content on which it last ran. */
+import type { WrittenDisk } from "@berth/domain-xml";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
 import type { DiskPorts } from "../ports.ts";
 import type { RecordedBase } from "../record-extension.ts";
@@ -38,6 +39,28 @@ export function* baseObstacles(
     }
   }
   return obstacles;
+}
+
+/**
+ * A definition may name a disk that its record has not identified, in the place of one that it has. The recorded disk
+ * still counts if the new one is an overlay on it, or if that is unknown.
+ */
+export function* withUnrecordedChains(
+  ports: Pick<DiskPorts, "inspectDisks" | "backingChain">,
+  { disks }: StateRecord,
+  starting: readonly WrittenDisk[],
+): Task<readonly WrittenDisk[]> {
+  const completed: WrittenDisk[] = [];
+  for (const disk of starting) {
+    const replaced = disks.filter(({ target, source }) => target === disk.target && source.place !== disk.source.place);
+    const isKnown =
+      disk.backing.length > 0 || disks.some(({ source, ids }) => source.place === disk.source.place && ids.length > 0);
+    const [here] = isKnown || replaced.length === 0 ? [] : yield* ports.inspectDisks([disk.source]);
+    let backing = here?.status.is === "unknown" ? undefined : disk.backing;
+    if (here?.stamp !== undefined && here.path !== undefined) backing = yield* ports.backingChain(here.path);
+    completed.push({ ...disk, backing: backing ?? replaced.map(({ source }) => source.place) });
+  }
+  return completed;
 }
 
 function isOriginal(base: RecordedBase, here: FoundDisk, isOwn: boolean): boolean {

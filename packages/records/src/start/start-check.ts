@@ -9,7 +9,7 @@ import { Refusal } from "../refusal.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, attempt, sleep, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
-import { type BaseObstacle, baseObstacles } from "./base-check.ts";
+import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
@@ -391,7 +391,7 @@ export class StartCheck {
       if (this.waiver(subject.record.guest) === undefined) throw error;
     }
     const [facts] = (yield* this.#gather([subject])) as [StartFacts];
-    return { ...facts, starting: disksOf(xml) };
+    return xml === subject.record.xml ? facts : { ...facts, starting: disksOf(xml) };
   }
 
   *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
@@ -414,7 +414,7 @@ export class StartCheck {
       const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
       facts.push({
         record,
-        starting,
+        starting: isOwn ? starting : yield* withUnrecordedChains(this.#ports, record, starting),
         moves,
         isOwn,
         disks: disks.splice(0, record.disks.length),

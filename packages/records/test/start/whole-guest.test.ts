@@ -135,3 +135,10 @@ test("a guest that takes another one's name waits for its own record", () => {
   world.records.set("old", onDisk({ guest: "old" }));
   expect(start).toThrow("it was renamed from old");
 });
+
+test("a recorded disk is checked while it may be below an overlay that only the definition names", () => {
+  const { world, start } = startingHost(onDisk({ xml: definition("/share/overlay") }));
+  world.files.set("/vm/db", present("old copy"));
+  world.files.set("/share/overlay", silent);
+  expect(start).toThrow("/vm/db is not the disk that it last wrote");
+});
