@@ -282,8 +282,8 @@ export class Pair {
     );
     const isResumed =
       guest?.includes("already running") &&
-      (await this.#site.eventsOf(this.name)).some((event) => event.includes("within a minute of the agent's start"));
-    if (isResumed) this.reported.add("a pause just after the agent's start is ended");
+      (await this.#site.eventsOf(this.name)).some((event) => event.includes("`virsh suspend` keeps it paused"));
+    if (isResumed) this.reported.add("a pause just after a start is ended");
     else if ((guest === "succeeds") !== (twin === "succeeds"))
       throw new Error(`for the guest it ${guest}; for the twin it ${twin}`);
     if (twin !== "succeeds") this.refused.push(this.sequence.steps[this.begun - 1] ?? "");

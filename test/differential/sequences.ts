@@ -38,6 +38,8 @@ function mayFollow(before: Sequence, step: string): boolean {
   const { steps, firmware, storage } = before;
   // A local disk can leave its host only by live migration.
   if (storage === "local" && ["release", "start-elsewhere", "drain", "power-cut"].includes(step)) return false;
+  // libvirt 9.0 itself forgets the checkpoints of a renamed guest when it restarts.
+  if (step === "libvirtd-restart" && /(checkpoint|backup).* rename/.test(steps.join(" "))) return false;
   if (step === "rename-in-policy" && before.policy !== "full") return false;
   if (hostFaults.includes(step)) return faultOf(before) === undefined;
   if (interrupted.includes(steps.at(-1) ?? "")) return false;

@@ -131,7 +131,8 @@ function isPausedManually(context: ControllerContext, g: GuestState, now: Now): 
     if (claim === undefined || deadManStoppedMs === undefined || runs.runningMs === undefined) return false;
     const stoppedMs = Math.max(runs.suspendedMs, deadManStoppedMs);
     if (!context.rules.isPausedByHand(Math.max(stoppedMs, startedMs + lateSuspendMs), runs.runningMs)) {
-      if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) logUncertainResume(context, g);
+      if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) logUncertainResume(context, g, afterAgentStart);
+      else if (runs.runningMs > stoppedMs) logUncertainResume(context, g, afterOwnPause);
       return false;
     }
     if (deadManSeenMs < runs.pausedMs + heartbeatMs) {
@@ -146,11 +147,24 @@ function isPausedManually(context: ControllerContext, g: GuestState, now: Now): 
   return true;
 }
 
+const afterAgentStart = [
+  "within a minute of the agent's start, possibly by the previous agent run",
+  "that minute",
+] as const;
+const afterOwnPause = [
+  "within seconds of a start or pause by Berth, possibly by a late request",
+  "those seconds",
+] as const;
+
 /** Logs the resume, because an operator may have paused the guest after all. */
-function logUncertainResume(context: ControllerContext, g: GuestState): void {
-  const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
+function logUncertainResume(
+  context: ControllerContext,
+  g: GuestState,
+  [when, period]: readonly [string, string],
+): void {
+  const why = `${g.guest} was paused ${when}: resuming it`;
   if (g.reason !== why)
-    logWarning(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
+    logWarning(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after ${period}`);
   setPhase(g, "starting", why);
 }
 
