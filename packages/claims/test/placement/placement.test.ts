@@ -170,6 +170,7 @@ test("balance never makes the fullest host fuller, and terminates", () => {
 test("a stopped guest returns to its home, although another host is emptier", () => {
   const { hosts } = snapshotOf([64, 64], []);
   const home = hosts[1]?.host ?? "";
-  const fleet = settled(snapshotOf([64, 64], [guest("large", 32, home), { ...guest("stopped", 1, null), home }]));
-  expect(fleet.guests.map(({ host }) => host)).toEqual([home, home]);
+  const stopped = { ...guest("stopped", 1, null), home };
+  const placed = plan(snapshotOf([64, 64], [guest("large", 32, home), stopped]), [stopped]);
+  expect(placed.get("stopped")).toEqual({ host: home, why: "it last ran on that host" });
 });

@@ -65,7 +65,7 @@ describe("attribute value validation", () => {
   test.each(values)("rejects %s but accepts %s (%s)", (wrong, right, code) => {
     const codesOf = (text: string) => errorCodes(evaluate(`bundle agent main {}\n${text}`));
     // Berth never applies these bodies, so their values are for CFEngine to refuse.
-    const isApplied = !/^body (?!common |agent |file |action |classes |environment_)/.test(wrong);
+    const isApplied = !/^body (?!control |common |agent |file |action |classes |environment_)/.test(wrong);
     expect(codesOf(wrong)).toEqual(isApplied ? [code] : []);
     expect(evaluate(`bundle agent main {}\n${wrong}`).diagnostics).toContainEqual(expect.objectContaining({ code }));
     expect(codesOf(right)).toEqual([]);
