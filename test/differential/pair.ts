@@ -267,8 +267,12 @@ export class Pair {
     const says = (code: string, word = "") => events.some((event) => event.startsWith(code) && event.includes(word));
     if (element === "disk" && !value?.includes("backingStore") && says("DISK_FLATTENED", target)) return flattened;
     const revert = `${element} is reverted to policy`;
+    // A guest without a balloon runs with all of its memory.
+    const followsMemory = aspect === "live currentMemory" && says("DEFINITION_REVERTED", "memory:");
     const isAsStated = this.sequence.policy === "full" && value === this.#imported[aspect];
-    return isAsStated && (this.reported.has(revert) || says("DEFINITION_REVERTED", element)) ? revert : undefined;
+    return isAsStated && (this.reported.has(revert) || says("DEFINITION_REVERTED", element) || followsMemory)
+      ? revert
+      : undefined;
   }
 
   async #mark(): Promise<void> {

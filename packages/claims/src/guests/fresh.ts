@@ -24,18 +24,11 @@ export function awaitsOthers(context: ControllerContext, placementKey: string, n
   const named = startupBarrier.namedBy(placementKey);
   return startupBarrier.others.some(({ host }) => {
     if (named?.has(host) === false) return false;
-    if (isStillStarting(context, host, now)) return true;
     return (
       (startupBarrier.awaits(host, now) && mayMatch(context, host, placementKey)) ||
       (isSpreading && lags(context, host, now))
     );
   });
-}
-
-/** An advert from before a host has read its policy does not show which guests already run there. */
-function isStillStarting({ gossip, startupBarrier }: ControllerContext, host: HostId, now: Now): boolean {
-  const hostAdvert = gossip.store.hosts.get(host);
-  return now.bootMs < startupBarrier.endsMs && hostAdvert !== undefined && hostTags(hostAdvert).policy === "";
 }
 
 /** A live host lags if it has a different policy, or is late with a renewal, as while it evaluates a large policy. */
