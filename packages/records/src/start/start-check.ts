@@ -4,45 +4,38 @@ import { type GuestId, type HostId, isRecordCurrent, type StateVersion, versionH
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
-import type { BasePorts, DiskPorts } from "../ports.ts";
+import type { DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
-import { all, attempt, sleep, type Task, unwrap } from "../task.ts";
+import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
-import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
+import { type ChainPorts, checkChain, isAboveRecord, type Overlay } from "./chain-check.ts";
+import { dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
+import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
 export interface StartCheckPorts
-  extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
-    Pick<DiskPorts, "inspectDisks" | "inspectFirmware" | "imageDigest" | "backingChain">,
+  extends WaitPorts,
+    ChainPorts,
+    Pick<DiskPorts, "inspectFirmware" | "imageDigest">,
     LeftoverPorts {
-  readonly records: {
-    get(guest: GuestId): StoredRecord | undefined;
-    /** The disks of all other guests. */
-    places(except: GuestId): readonly string[];
-  };
-  readonly recordExchange: { request(guests: readonly GuestId[]): void };
+  readonly records: WaitPorts["records"] & ChainPorts["records"];
+
   readonly renames: { formerNames(guests: readonly GuestId[]): readonly GuestId[] };
   readonly localStates: { obstacle(guest: GuestId): Task<string | undefined> };
-  reachablePeers(): readonly HostId[];
+
   /** The definition that policy states for the guest, if any. */
   statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
-  /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
-  newerOverlays(path: string, known: ReadonlySet<string>): Task<readonly string[] | undefined>;
+
   /** An operator has accepted other data, so the guest's readiness may have changed. */
   onAccepted(guest: GuestId): void;
 }
 
 /** Makes a definition's disks available, since an inactive volume cannot be inspected. */
 export type Acquire = (xml: string) => Task;
-
-export interface Overlay {
-  readonly target: string;
-  readonly path: string;
-}
 
 export interface DataObstacle {
   readonly why: string;
@@ -70,13 +63,6 @@ type Subject = Pick<StartFacts, "record" | "moves">;
 const acceptanceMs = 10 * 60_000;
 /** Looking for overlays reads directories, so the readiness check does it only for this long after a refused start. */
 const overlayWatchMs = 10 * 60_000;
-/** How long a start waits for a requested record to arrive. */
-const recordWaitMs = 1_000;
-const recordPollMs = 20;
-/** How long a start waits for a reachable home to record what was changed while the guest was off. */
-const homeWaitMs = 10_000;
-/** QEMU may still update an overlay's header while it closes the file. */
-const closingMs = 2_000;
 
 export class StartCheck {
   readonly #ports: StartCheckPorts;
@@ -111,27 +97,8 @@ export class StartCheck {
     return leftoversOf(this.#ports, guest);
   }
 
-  /** Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not. */
-  *awaitHome(guest: GuestId): Task {
-    const ports = this.#ports;
-    const pendingHome = () => {
-      const { host, extension } = this.recordOf(guest) ?? {};
-      return host !== versionHost(ports.self) && ["stopped", "removed"].includes(extension?.off ?? "")
-        ? host
-        : undefined;
-    };
-    if (pendingHome() === undefined) return;
-    const beganMs = ports.nowMs();
-    // Another peer may have a later record from a home that is unreachable.
-    const limitMs = () =>
-      ports.reachablePeers().some((host) => versionHost(host) === pendingHome()) ? homeWaitMs : recordWaitMs;
-    for (let polls = 0; pendingHome() !== undefined && ports.nowMs() - beganMs < limitMs(); polls += 1) {
-      if (polls % (recordWaitMs / recordPollMs) === 0) ports.recordExchange.request([guest]);
-      yield* sleep(ports, recordPollMs);
-    }
-    const home = pendingHome();
-    const text = `${guest} starts from the last state that ${home} reported. ${home} does not respond, so any later change to the stopped guest there is not included`;
-    if (home !== undefined) ports.log({ level: "warning", code: "HOME_UNCONFIRMED", guest, text });
+  awaitHome(guest: GuestId): Task {
+    return awaitHome(this.#ports, guest, () => this.recordOf(guest));
   }
 
   /** Serves a live migration, which opens the backing images of the disks that it does not copy. */
@@ -183,18 +150,8 @@ export class StartCheck {
     this.#ports.log({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
   }
 
-  /** Requests the required records that are not here, and waits briefly. Returns the obstacles that remain. */
-  *awaitRecords(required: ReadonlyMap<GuestId, StateVersion | undefined>): Task<ReadonlyMap<GuestId, string>> {
-    const { records, recordExchange } = this.#ports;
-    const stale = () =>
-      [...required].flatMap(([guest, version]) => {
-        const why = staleRecord(records.get(guest), version);
-        return why === undefined ? [] : [[guest, why] as const];
-      });
-    if (stale().length > 0) recordExchange.request(stale().map(([guest]) => guest));
-    for (let waitedMs = 0; stale().length > 0 && waitedMs < recordWaitMs; waitedMs += recordPollMs)
-      yield* sleep(this.#ports, recordPollMs);
-    return new Map(stale());
+  awaitRecords(required: ReadonlyMap<GuestId, StateVersion | undefined>): Task<ReadonlyMap<GuestId, string>> {
+    return awaitRecords(this.#ports, required);
   }
 
   /** The newest required version that a start here would satisfy. Undefined if it would satisfy any. */
@@ -265,58 +222,13 @@ export class StartCheck {
     return { obstacle: stale ?? dataObstacle(facts), facts };
   }
 
-  /**
-   * Checks whether the final definition would write to an image below a snapshot. The check works without a record,
-   * because an overlay may be known only to the old owner's libvirt: after a power cut between a snapshot and its
-   * record, with an owner on an earlier release, or in a restored fleet.
-   */
-  *checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
-    const [record, starting] = [this.recordOf(guest), disksOf(xml)];
-    const reverted = record === undefined ? [] : this.#revertedDisks(record, starting);
-    const below =
-      record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
-    if (below !== undefined || starting.length === 0) return { obstacle: below };
-    const known = new Set([
-      ...this.#ports.records.places(guest),
-      ...starting.map(({ source }) => source.place),
-      ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
-    ]);
-    const inspected = yield* this.#ports.inspectDisks(starting.map(({ source }) => source));
-    const overlays: Overlay[] = [];
-    for (const [index, { target }] of starting.entries()) {
-      const { path, inode } = inspected[index] ?? {};
-      const found = path === undefined || inode === undefined ? [] : yield* this.#newerOverlays(record, path, known);
-      if (found === undefined) return { obstacle: silentStorage(path) };
-      overlays.push(...found.map((overlay) => ({ target, path: overlay })));
-    }
-    const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
-    return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
+  checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
+    return checkChain(this.#ports, guest, this.recordOf(guest), xml);
   }
 
-  /**
-   * Whether `xml` has a disk on a newer overlay, or a chain of them, above a disk that the record names.
-   * @throws Refusal if that is unknown and not waived
-   */
-  *isAboveRecord(record: StateRecord, xml: string): Task<boolean> {
-    const [recorded, defined] = [disksOf(record.xml), disksOf(xml)];
-    const replaced = onlyIn(recorded, defined);
-    if (replaced.length === 0) return false;
-    const [below, tops] = yield* all([this.#pathsOf(replaced), this.#pathsOf(onlyIn(defined, recorded))]);
-    const known = new Set(this.#ports.records.places(record.guest));
-    const recordedPaths = new Set(below);
-    // The iteration also visits the overlays that are added meanwhile.
-    for (const path of below) {
-      const found = yield* this.#newerOverlays(record, path, known);
-      if (found === undefined) this.enforce(record.guest, { obstacle: silentStorage(path) });
-      for (const overlay of found ?? []) below.add(overlay);
-    }
-    for (const top of tops) {
-      if (below.has(top)) return true;
-      // The search above misses an overlay in another directory, but finds the newer one below it.
-      const chain = below.size > recordedPaths.size ? yield* this.#ports.backingChain(top) : undefined;
-      if (chain?.some((path) => below.has(path) && !recordedPaths.has(path))) return true;
-    }
-    return false;
+  /** @throws Refusal if the answer is unknown and not waived */
+  isAboveRecord(record: StateRecord, xml: string): Task<boolean> {
+    return isAboveRecord(this.#ports, record, xml, (obstacle) => this.enforce(record.guest, { obstacle }));
   }
 
   /**
@@ -336,32 +248,6 @@ export class StartCheck {
     this.onStarted(guest);
   }
 
-  /** The recorded disks that the last owner leaves for one of their backing images, as a revert to a snapshot does. */
-  #revertedDisks({ host, applied, disks, extension }: StoredRecord, starting: readonly WrittenDisk[]) {
-    const images = applied && host === versionHost(this.#ports.self) ? (extension?.history?.revertsTo ?? []) : [];
-    const targets = starting.map(({ source }) => source.place).filter((place) => images.includes(place));
-    return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
-  }
-
-  /** An overlay that the guest has left is no obstacle, unless it was written again, as by the next night's backup. */
-  *#newerOverlays(
-    record: StateRecord | undefined,
-    path: string,
-    known: ReadonlySet<string>,
-  ): Task<readonly string[] | undefined> {
-    const found = (yield* this.#ports.newerOverlays(path, known))?.filter(
-      (each) => !record?.extension?.backupFiles?.includes(each),
-    );
-    const retired = record?.extension?.retired?.filter((each) => found?.includes(each.path)) ?? [];
-    if (retired.length === 0) return found;
-    const inspected = yield* this.#ports.inspectDisks(retired.map((each) => sourceAt(each.path)));
-    const unused = retired.filter(
-      ({ modifiedMs }, index) =>
-        (inspected[index]?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY) <= modifiedMs + closingMs,
-    );
-    return found?.filter((overlay) => !unused.some((each) => each.path === overlay));
-  }
-
   /** Returns why a guest without a record of its own is not a new one. */
   *#stateElsewhere(guest: GuestId): Task<string | undefined> {
     const { records, renames, localStates } = this.#ports;
@@ -372,11 +258,6 @@ export class StartCheck {
         : renames.formerNames([guest]);
     if (former === undefined) return yield* localStates.obstacle(guest);
     return `it was renamed from ${former}, and that guest's record has not reached this host from ${records.get(former)?.host}`;
-  }
-
-  *#pathsOf(disks: readonly WrittenDisk[]): Task<Set<string>> {
-    const inspected = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
-    return new Set(inspected.flatMap(({ path, inode }) => (inode === undefined ? [] : (path ?? []))));
   }
 
   #movesOf({ guest, policy }: StateRecord, xml: string): DiskMoves | undefined {
@@ -424,12 +305,4 @@ export class StartCheck {
     }
     return facts;
   }
-}
-
-function silentStorage(path: string | undefined): string {
-  return `the storage of its disk ${path} does not respond`;
-}
-
-function onlyIn(disks: readonly WrittenDisk[], others: readonly WrittenDisk[]): readonly WrittenDisk[] {
-  return disks.filter((disk) => !others.some(({ source }) => source.place === disk.source.place));
 }

@@ -1,0 +1,135 @@
+/** Keeps a guest from starting on an image that has a newer overlay. */
+
+import { type GuestId, versionHost } from "@berth/claims";
+import type { WrittenDisk } from "@berth/domain-xml";
+import { sourceAt } from "../disks.ts";
+import type { BasePorts, DiskPorts } from "../ports.ts";
+import type { StateRecord, StoredRecord } from "../state-record.ts";
+import { all, type Task } from "../task.ts";
+import { disksOf } from "../written-disks.ts";
+import { belowOverlay } from "./data-check.ts";
+
+export interface ChainPorts extends Pick<BasePorts, "self">, Pick<DiskPorts, "inspectDisks" | "backingChain"> {
+  readonly records: {
+    /** The disks of all other guests. */
+    places(except: GuestId): readonly string[];
+  };
+  /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
+  newerOverlays(path: string, known: ReadonlySet<string>): Task<readonly string[] | undefined>;
+}
+
+export interface Overlay {
+  readonly target: string;
+  readonly path: string;
+}
+
+/** QEMU may still update an overlay's header while it closes the file. */
+const closingMs = 2_000;
+
+/**
+ * Checks whether the final definition would write to an image below a snapshot. The check works without a record,
+ * because an overlay may be known only to the old owner's libvirt: after a power cut between a snapshot and its
+ * record, with an owner on an earlier release, or in a restored fleet.
+ */
+export function* checkChain(
+  ports: ChainPorts,
+  guest: GuestId,
+  record: StoredRecord | undefined,
+  xml: string,
+): Task<{ readonly obstacle: string | undefined; readonly overlays?: readonly Overlay[] }> {
+  const starting = disksOf(xml);
+  const reverted = record === undefined ? [] : revertedDisks(ports, record, starting);
+  const below =
+    record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
+  if (below !== undefined || starting.length === 0) return { obstacle: below };
+  const known = new Set([
+    ...ports.records.places(guest),
+    ...starting.map(({ source }) => source.place),
+    ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
+  ]);
+  const inspected = yield* ports.inspectDisks(starting.map(({ source }) => source));
+  const overlays: Overlay[] = [];
+  for (const [index, { target }] of starting.entries()) {
+    const { path, inode } = inspected[index] ?? {};
+    const found = path === undefined || inode === undefined ? [] : yield* newerOverlays(ports, record, path, known);
+    if (found === undefined) return { obstacle: silentStorage(path) };
+    overlays.push(...found.map((overlay) => ({ target, path: overlay })));
+  }
+  const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
+  return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
+}
+
+/**
+ * Whether `xml` has a disk on a newer overlay, or a chain of them, above a disk that the record names.
+ * @param onUnknown called if storage that could hold such an overlay does not respond
+ */
+export function* isAboveRecord(
+  ports: ChainPorts,
+  record: StateRecord,
+  xml: string,
+  onUnknown: (why: string) => void,
+): Task<boolean> {
+  const [recorded, defined] = [disksOf(record.xml), disksOf(xml)];
+  const replaced = onlyIn(recorded, defined);
+  if (replaced.length === 0) return false;
+  const [below, tops] = yield* all([pathsOf(ports, replaced), pathsOf(ports, onlyIn(defined, recorded))]);
+  const known = new Set(ports.records.places(record.guest));
+  const recordedPaths = new Set(below);
+  // The iteration also visits the overlays that are added meanwhile.
+  for (const path of below) {
+    const found = yield* newerOverlays(ports, record, path, known);
+    if (found === undefined) onUnknown(silentStorage(path));
+    for (const overlay of found ?? []) below.add(overlay);
+  }
+  for (const top of tops) {
+    if (below.has(top)) return true;
+    // The search above misses an overlay in another directory, but finds the newer one below it.
+    const chain = below.size > recordedPaths.size ? yield* ports.backingChain(top) : undefined;
+    if (chain?.some((path) => below.has(path) && !recordedPaths.has(path))) return true;
+  }
+  return false;
+}
+
+/** The recorded disks that the last owner leaves for one of their backing images, as a revert to a snapshot does. */
+function revertedDisks(
+  ports: ChainPorts,
+  { host, applied, disks, extension }: StoredRecord,
+  starting: readonly WrittenDisk[],
+) {
+  const images = applied && host === versionHost(ports.self) ? (extension?.history?.revertsTo ?? []) : [];
+  const targets = starting.map(({ source }) => source.place).filter((place) => images.includes(place));
+  return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
+}
+
+/** An overlay that the guest has left is no obstacle, unless it was written again, as by the next night's backup. */
+function* newerOverlays(
+  ports: ChainPorts,
+  record: StateRecord | undefined,
+  path: string,
+  known: ReadonlySet<string>,
+): Task<readonly string[] | undefined> {
+  const found = (yield* ports.newerOverlays(path, known))?.filter(
+    (each) => !record?.extension?.backupFiles?.includes(each),
+  );
+  const retired = record?.extension?.retired?.filter((each) => found?.includes(each.path)) ?? [];
+  if (retired.length === 0) return found;
+  const inspected = yield* ports.inspectDisks(retired.map((each) => sourceAt(each.path)));
+  const unused = retired.filter(
+    ({ modifiedMs }, index) =>
+      (inspected[index]?.stamp?.modifiedMs ?? Number.POSITIVE_INFINITY) <= modifiedMs + closingMs,
+  );
+  return found?.filter((overlay) => !unused.some((each) => each.path === overlay));
+}
+
+function* pathsOf(ports: ChainPorts, disks: readonly WrittenDisk[]): Task<Set<string>> {
+  const inspected = yield* ports.inspectDisks(disks.map(({ source }) => source));
+  return new Set(inspected.flatMap(({ path, inode }) => (inode === undefined ? [] : (path ?? []))));
+}
+
+function silentStorage(path: string | undefined): string {
+  return `the storage of its disk ${path} does not respond`;
+}
+
+function onlyIn(disks: readonly WrittenDisk[], others: readonly WrittenDisk[]): readonly WrittenDisk[] {
+  return disks.filter((disk) => !others.some(({ source }) => source.place === disk.source.place));
+}

@@ -1,0 +1,56 @@
+/** The short waits of a start for records that other hosts have. */
+
+import { type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
+import type { BasePorts } from "../ports.ts";
+import type { StoredRecord } from "../state-record.ts";
+import { sleep, type Task } from "../task.ts";
+import { staleRecord } from "./data-check.ts";
+
+export interface WaitPorts extends Pick<BasePorts, "self" | "log" | "nowMs" | "after"> {
+  readonly records: { get(guest: GuestId): StoredRecord | undefined };
+  readonly recordExchange: { request(guests: readonly GuestId[]): void };
+  reachablePeers(): readonly HostId[];
+}
+
+/** How long a start waits for a requested record to arrive. */
+const recordWaitMs = 1_000;
+const recordPollMs = 20;
+/** How long a start waits for a reachable home to record what was changed while the guest was off. */
+const homeWaitMs = 10_000;
+
+/** Requests the required records that are not here, and waits briefly. Returns the obstacles that remain. */
+export function* awaitRecords(
+  ports: WaitPorts,
+  required: ReadonlyMap<GuestId, StateVersion | undefined>,
+): Task<ReadonlyMap<GuestId, string>> {
+  const { records, recordExchange } = ports;
+  const stale = () =>
+    [...required].flatMap(([guest, version]) => {
+      const why = staleRecord(records.get(guest), version);
+      return why === undefined ? [] : [[guest, why] as const];
+    });
+  if (stale().length > 0) recordExchange.request(stale().map(([guest]) => guest));
+  for (let waitedMs = 0; stale().length > 0 && waitedMs < recordWaitMs; waitedMs += recordPollMs)
+    yield* sleep(ports, recordPollMs);
+  return new Map(stale());
+}
+
+/** Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not. */
+export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => StoredRecord | undefined): Task {
+  const pendingHome = () => {
+    const { host, extension } = record() ?? {};
+    return host !== versionHost(ports.self) && ["stopped", "removed"].includes(extension?.off ?? "") ? host : undefined;
+  };
+  if (pendingHome() === undefined) return;
+  const beganMs = ports.nowMs();
+  // Another peer may have a later record from a home that is unreachable.
+  const limitMs = () =>
+    ports.reachablePeers().some((host) => versionHost(host) === pendingHome()) ? homeWaitMs : recordWaitMs;
+  for (let polls = 0; pendingHome() !== undefined && ports.nowMs() - beganMs < limitMs(); polls += 1) {
+    if (polls % (recordWaitMs / recordPollMs) === 0) ports.recordExchange.request([guest]);
+    yield* sleep(ports, recordPollMs);
+  }
+  const home = pendingHome();
+  const text = `${guest} starts from the last state that ${home} reported. ${home} does not respond, so any later change to the stopped guest there is not included`;
+  if (home !== undefined) ports.log({ level: "warning", code: "HOME_UNCONFIRMED", guest, text });
+}
