@@ -139,10 +139,12 @@ class HostProbe {
         case "machine":
           return this.#machine(requirement);
       }
-    }).catch((error: unknown) => {
-      // Any other libvirt error, such as from a restarting sub-daemon, does not prove that something is missing.
+    }).catch((error: unknown): Shortfall | undefined => {
       if (!isDaemonError(error)) throw error;
-      return undefined;
+      // A hypervisor that lacks the query will never answer it, and must not lose its failover for that reason.
+      if (isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) return undefined;
+      const why = `libvirt cannot check its ${requirement.kind.replace("-", " ")}: ${error.message}`;
+      return { why, remedy: "check libvirt's daemons on that host", isUnknown: true };
     });
   }
 
