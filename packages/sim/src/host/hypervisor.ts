@@ -38,6 +38,8 @@ export class Hypervisor {
   readonly processes = new Map<string, GuestProcess>();
   /** Guests with a managed save image on this host, and the process that was saved. */
   readonly saved = new Map<string, GuestProcess>();
+  /** For a guest on a replicated device: whether QEMU could open it for writing, which a secondary refuses. */
+  readonly canOpen = new Map<string, () => boolean>();
   slowness = 1;
   /** Disables random variation in timing. Failover measurements use it to fix starts at 0.4 s. */
   steady = false;
@@ -227,7 +229,7 @@ export class Hypervisor {
   #effect(call: Call): CallResult {
     const process = this.processes.get(call.guest);
     if (call.operation === "start" || call.operation === "restore") {
-      if (process !== undefined) return "failed";
+      if (process !== undefined || this.canOpen.get(call.guest)?.() === false) return "failed";
       // A plain start discards the managed save image.
       if (call.operation === "start") this.saved.delete(call.guest);
       const created = this.#create(call.guest, this.#queue.nowMs, call.isManual);

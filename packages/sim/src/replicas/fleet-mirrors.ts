@@ -29,6 +29,7 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
     });
     for (const replica of mirror.replicas) {
       replica.isPrimary = runsAlreadyOn.includes(replica.node);
+      fleet.machineAt(replica.node).hypervisor.canOpen.set(name, () => replica.isPrimary);
       fleet.machineAt(replica.node).onPowerOff.push(() => mirror.powerOff(replica.node));
     }
     oracle.replicas.set(name, new ReplicaOracle(mirror, oracle.claims, () => oracle.data.get(name)?.records ?? []));
