@@ -37,11 +37,8 @@ export function* awaitRecords(
 
 /** Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not. */
 export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => StoredRecord | undefined): Task {
-  const pendingHome = () => {
-    const { host, extension } = record() ?? {};
-    return host !== versionHost(ports.self) && ["stopped", "removed"].includes(extension?.off ?? "") ? host : undefined;
-  };
-  if (pendingHome() === undefined) return;
+  const home = () => (["stopped", "removed"].includes(record()?.extension?.off ?? "") ? record()?.host : undefined);
+  const pendingHome = () => (home() === versionHost(ports.self) ? undefined : home());
   const beganMs = ports.nowMs();
   // Another peer may have a later record from a home that is unreachable.
   const limitMs = () =>
@@ -50,7 +47,10 @@ export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => Store
     if (polls % (recordWaitMs / recordPollMs) === 0) ports.recordExchange.request([guest]);
     yield* sleep(ports, recordPollMs);
   }
-  const home = pendingHome();
-  const text = `${guest} starts from the last state that ${home} reported. ${home} does not respond, so any later change to the stopped guest there is not included`;
-  if (home !== undefined) ports.log({ level: "warning", code: "HOME_UNCONFIRMED", guest, text });
+  const [host, isOwn] = [home(), pendingHome() === undefined];
+  // A home whose record came back from a peer cannot tell a repair from an old copy.
+  if (host === undefined || (isOwn && record()?.applied === true)) return;
+  const cause = isOwn ? "has lost its own record" : "does not respond";
+  const text = `${guest} starts from the last state that ${host} reported. ${host} ${cause}, so any later change to the stopped guest there is not included`;
+  ports.log({ level: "warning", code: "HOME_UNCONFIRMED", guest, text });
 }

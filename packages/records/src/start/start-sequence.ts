@@ -85,8 +85,9 @@ export class StartSequence {
     const own = record?.applied === true ? yield* ports.definitionOf(guest) : undefined;
     const verdict = yield* startCheck.checkData(guest, required, own, acquire, true);
     const current = startCheck.recordOf(guest);
-    // Start over if a newer record arrived during the check.
-    if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
+    // Start over if a newer record arrived during the check, or one whose home has not been asked yet.
+    const isCheckEnough = own === undefined && startCheck.homeOf(guest) === undefined;
+    if (current !== (isCheckEnough ? (verdict.facts?.record ?? current) : record))
       return yield* this.#prepare(guest, required, acquire);
     startCheck.enforce(guest, verdict);
     for (const domain of startCheck.leftovers(guest).superseded) yield* ports.removeDefinition(domain);

@@ -90,6 +90,24 @@ describe("a guest that was stopped on another host", () => {
     ]);
     expect(timers.nowMs()).toBeLessThan(1_100);
   });
+
+  test("waits for that host also if its record arrives only during the start", () => {
+    const { world, start, seen, timers } = startingHost();
+    const stopped = onDisk({ extension: { off: "stopped" } });
+    world.reachable = [];
+    timers.after(100, () => world.records.set("db1", stopped));
+    start(stopped);
+    expect(seen.logs.map(({ code }) => code)).toEqual(["HOME_UNCONFIRMED"]);
+  });
+});
+
+test.each([
+  [true, []],
+  [false, [expect.stringContaining("h2 has lost its own record")]],
+])("a start at home, which has kept its record (%s), warns %j", (applied, warnings) => {
+  const { start, seen } = startingHost(onDisk({ host: "h2", applied, extension: { off: "stopped" } }));
+  start();
+  expect(seen.logs.map(({ text }) => text)).toEqual(warnings);
 });
 
 describe("a leftover definition", () => {
