@@ -251,7 +251,9 @@ export class Hypervisor {
       return "failed";
     }
     if (call.operation === "resume") process.refusedSinceMs = undefined;
-    process.isManual = call.isManual;
+    // A call that was queued for an earlier process does not make an operator's copy one that Berth runs.
+    const isForEarlier = (call.process ?? process) !== process;
+    process.isManual = call.isManual || (process.isManual && isForEarlier);
     if (call.operation === "resume") process.pausedManually = false;
     else process.pausedManually ||= call.isManual && !process.paused;
     process.resumedAtWake = call.overslept;

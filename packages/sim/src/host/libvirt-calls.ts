@@ -19,6 +19,8 @@ export interface Call {
   readonly operation: Operation;
   readonly guest: string;
   readonly isManual: boolean;
+  /** The guest's process when the call was made. */
+  readonly process: GuestProcess | undefined;
   readonly onResult: (result: CallResult) => void;
   timer: Scheduled | undefined;
   dropped: boolean;
@@ -63,6 +65,7 @@ export class LibvirtCalls {
       guest,
       isManual,
       onResult,
+      process: this.#host.processes.get(guest),
       timer: undefined,
       dropped: false,
       overslept: false,
