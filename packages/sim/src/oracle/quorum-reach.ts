@@ -95,7 +95,9 @@ export class QuorumReach {
       if (!machine.isResponsive || isNew) reach.downMs = nowMs;
       if (machine.agent?.stopped !== false || isNew) reach.stoppedMs = nowMs;
       // A new agent cannot tell the rest of a longer profile's lease from a hold's, so it keeps only T_fence of either.
-      if (isNew) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs + profile.fenceMs - profile.renewMs);
+      // A host that has missed a change applies the profile that it has stored.
+      const own = isNew ? [profile, oracle.claims.configNumbered(storedConfigNumber(machine))?.profile ?? profile] : [];
+      for (const { fenceMs, renewMs } of own) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs + fenceMs - renewMs);
       reach.agent = machine.agent;
       const identity = identityOf(machine);
       const inc = identity?.inc ?? 0;
