@@ -3,7 +3,7 @@ import type { HoldSubject, OperatorCommand, Voter } from "@berth/claims";
 import { endOf } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
-import { voterOf } from "../oracle/stored-identity.ts";
+import { storedConfigNumber, voterOf } from "../oracle/stored-identity.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { Fleet } from "./fleet.ts";
 import { nodeCount, type ProfileName } from "./fleet-spec.ts";
@@ -123,7 +123,7 @@ export class Operator {
   ): void {
     const fleet = this.#fleet;
     // While the agent that has accepted the reset lives, a second reset elsewhere would split the fleet.
-    const isInProgress = acceptedBy?.alive === true;
+    const isInProgress = acceptedBy?.alive === true && !this.#lacksClaims(target, dead);
     const host = isInProgress ? target : this.#resetHost(target, dead);
     const voters = among.includes(host) ? among : among.map((machine) => (machine === target ? host : machine));
     if (fleet.oracle.claims.wasReset && this.#isActive(voterOf(host) ?? "")) return;
@@ -143,6 +143,14 @@ export class Operator {
     const fleet = this.#fleet;
     if (fleet.oracle.claims.wasReset || !target.isResponsive) return target;
     return [target, ...fleet.members()].find((machine) => this.#accepts(machine, resetWithout(dead))) ?? target;
+  }
+
+  /** Such a host takes the request, but then answers that the reset belongs on a surviving voter. */
+  #lacksClaims(machine: Machine, dead: readonly Machine[]): boolean {
+    const { claims } = this.#fleet.oracle;
+    const voters = claims.configNumbered(storedConfigNumber(machine))?.voters ?? claims.latestConfig()?.voters ?? [];
+    const survives = (host: string) => ![machine, ...dead].some(({ name }) => name === host);
+    return !voters.some(({ voter }) => voter === voterOf(machine)) && voters.some(({ host }) => survives(host));
   }
 
   #accepts(machine: Machine, command: Command): boolean {
