@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { withoutUdev } from "./lab/iscsi.ts";
 import { type Machine, quote } from "./lab/machine.ts";
 import { serviceScript } from "./lab/unit.ts";
 import type { Reply, Request } from "./lvm-host.ts";
@@ -10,7 +9,7 @@ export async function startLvmHost(machine: Machine): Promise<void> {
   const unit = readFileSync(join(import.meta.dirname, "../../deploy/systemd/berth-agent.service"), "utf8");
   // PrivateTmp is off because the script runs from the checkout, which may be under /tmp.
   const start = `PrivateTmp=no\nExecStart=node ${join(import.meta.dirname, "lvm-host.ts")}`;
-  await machine.writeFile("/run/lvm-host.sh", serviceScript([unit, withoutUdev, start].join("\n")));
+  await machine.writeFile("/run/lvm-host.sh", serviceScript([unit, start].join("\n")));
   await machine.run(`
     mkdir -p /run/lvm
     setsid bash /run/lvm-host.sh >/run/lvm-host.log 2>&1 &

@@ -4,7 +4,7 @@ import { buildBundle } from "../../../packages/cli/build/bundle.ts";
 import { launcherIn } from "../../support/launcher.ts";
 import { hostNumbers, type Machine } from "./machine.ts";
 import { labPackages } from "./packages.ts";
-import { serviceScript } from "./unit.ts";
+import { startScript } from "./unit.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
 /** Probing QEMU's capabilities takes 10 s in the lab. libvirt discards outdated or incomplete cache entries. */
@@ -58,21 +58,18 @@ export async function startLibvirt(machine: Machine, berth: Installation): Promi
   await machine.run(`
     mkdir /var/cache/libvirt
     mount -t hostfs -o ${libvirtCache} hostfs /var/cache/libvirt
-    mount -t cgroup2 cgroup2 /sys/fs/cgroup
-    mount --make-rshared /
     virtlogd -d
     libvirtd -d
     virsh version`);
 }
 
-/** Applies the settings of the daemon's unit plus `dropIn`. The log is `NAME.log` in the machine's directory. */
+/** Starts the daemon's shipped unit, extended by `dropIn`. The log is `NAME.log` in the machine's directory. */
 export async function startService(
   machine: Machine,
   berth: Installation,
   name: "agent" | "dead-man",
   dropIn = "",
 ): Promise<void> {
-  const path = join(machine.directory, name);
-  writeFileSync(`${path}.sh`, serviceScript(`${berth.deployed(`systemd/berth-${name}.service`)}\n${dropIn}`));
-  await machine.run(`setsid bash ${path}.sh >>${path}.log 2>&1 &`);
+  const unit = `${berth.deployed(`systemd/berth-${name}.service`)}\n[Service]\n${dropIn}`;
+  await machine.run(startScript(`berth-${name}`, unit, join(machine.directory, `${name}.log`)));
 }

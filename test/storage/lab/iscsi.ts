@@ -24,28 +24,14 @@ export async function loginIscsi(client: Machine, server: Machine): Promise<stri
     for lun in {1..${server.diskFiles.length}}; do
       until path=$(echo /sys/class/scsi_disk/*:$lun/device/block/*); [ -b "/dev/\${path##*/}" ]; do sleep 0.2; done
       echo "/dev/\${path##*/}"
-    done`);
+    done
+    udevadm settle`);
   return devices.split("\n");
 }
 
-/** Drop-in line that lets the agent create device nodes on a machine without udev. See {@link enableLvm}. */
-export const withoutUdev = "CapabilityBoundingSet=CAP_MKNOD";
-
-/** LVM creates device nodes itself, because the machines have no udev. Nothing is activated automatically. */
+/** LVM keeps Debian's configuration, so udev activates every volume of a group that appears. */
 export async function enableLvm(machine: Machine): Promise<void> {
-  await machine.run(`
-    modprobe dm-mod
-    echo 'activation { udev_sync = 0 udev_rules = 0 monitoring = 0 }
-      devices { obtain_device_list_from_udev = 0 filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf`);
-}
-
-/** Configures LVM as on a stock host, where udev creates the device nodes and LVM waits for it. */
-export async function enableLvmWithUdev(machine: Machine): Promise<void> {
-  await machine.run(`
-    echo 'devices { filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf
-    mkdir -p /run/lvm
-    /usr/lib/systemd/systemd-udevd --daemon --resolve-names=never
-    modprobe dm-mod`);
+  await machine.run("systemd-tmpfiles --create lvm2.conf");
 }
 
 /** Creates a volume group with inactive volumes of 16 MiB, and returns their paths. */
@@ -59,4 +45,15 @@ export async function createVolumeGroup(
     vgcreate -q ${group} ${devices.join(" ")}
     for name in ${volumes.join(" ")}; do lvcreate -q -n $name -L 16M --activate n --zero n ${group}; done`);
   return volumes.map((name) => `/dev/${group}/${name}`);
+}
+
+/** Starts multipathd with Debian's defaults, and returns the map of the unit that `path` leads to. */
+export async function startMultipath(machine: Machine, path: string): Promise<string> {
+  return machine.run(`
+    rm /run/udev/rules.d/*; udevadm control --reload
+    modprobe dm-multipath
+    map=/dev/mapper/$(multipath -a ${path} | cut -d "'" -f 2)
+    systemctl start multipathd
+    until [ -b $map ]; do sleep 0.2; done
+    echo $map`);
 }

@@ -9,6 +9,7 @@ const packages = [
   "nfs-kernel-server nfs-common libnfsidmap1 rpcbind libwrap0 libevent-core-2.1-7 libtirpc3 libnsl2",
   "open-iscsi libisns0 libopeniscsiusr tgt libibverbs1 librdmacm1 sg3-utils libsgutils2-1.46-2",
   "lvm2 dmsetup libdevmapper-event1.02.1 libaio1 libedit2 udev libkmod2",
+  "dmeventd liblvm2cmd2.03 thin-provisioning-tools multipath-tools kpartx liburcu8 sg3-utils-udev",
   "drbd-utils",
   "openssh-server",
 ].join(" ");
@@ -21,8 +22,8 @@ const recipe = `
   ln -s uml/modules usr/lib/modules
   (exec -a depmod usr/bin/kmod --basedir "$PWD" "$(ls usr/lib/modules)")`;
 
-/** The directory is shared by all checkouts, so its name is a hash of the recipe. */
-export const labPackages = `/var/tmp/berth-lab/${createHash("sha256").update(recipe).digest("hex").slice(0, 12)}`;
+/** The directory is shared by all checkouts, so its name is a hash of the recipe. PrivateTmp would hide /var/tmp. */
+export const labPackages = `/var/local/berth-lab/${createHash("sha256").update(recipe).digest("hex").slice(0, 12)}`;
 
 export function unpackLabPackages(): void {
   mkdirSync(dirname(labPackages), { recursive: true });

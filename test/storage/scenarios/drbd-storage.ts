@@ -12,7 +12,7 @@ const [resourceFile = "", onBothHosts = "", onFirstHost = "", diskXml = ""] = [
   ...page.matchAll(/^```\w+\n(.*?)^```$/gms),
 ].map(([, block]) => block);
 
-/** Stands in for the LVM volume and its udev link, which the lab lacks. */
+/** Stands in for the manual's LVM volume. */
 const linkVolume = "mkdir /dev/vg0; ln -s /dev/ubda /dev/vg0/db";
 
 const machinesOf = new WeakMap<Testbed, Readonly<Record<Host, Machine>>>();
@@ -41,8 +41,8 @@ const setUp: LabStorageSetUp = async (lab, hosts, berth) => {
   return {
     // The test guest has a driver for IDE only.
     disk: diskXml.replace("dev='vda' bus='virtio'", "dev='hda' bus='ide'").replaceAll(/\n */g, ""),
-    // Run the same script as drbd.service.
-    attach: (host) => host.run(`${linkVolume}; INIT_VERSION=systemd /lib/drbd/scripts/drbd start`),
+
+    attach: (host) => host.run(`${linkVolume}; systemctl start drbd`),
     cutPath: () => lab.cut("h1", "h2", drbdPort()),
     read: (owner) => readSectors(owner, "/dev/drbd0", "iflag=direct"),
     async isWhole() {

@@ -1,13 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import {
-  createVolumeGroup,
-  enableLvm,
-  enableLvmWithUdev,
-  loginIscsi,
-  startIscsiTarget,
-  withoutUdev,
-} from "../lab/iscsi.ts";
+import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "../lab/iscsi.ts";
 import { startLioTarget } from "../lab/lio.ts";
 import type { Machine } from "../lab/machine.ts";
 import { mountNfs, nfsExport, startNfsServer } from "../lab/nfs.ts";
@@ -70,8 +63,7 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   return {
     disk: diskXml("block", `<source dev='${volume}'/>`),
     config: ["scsi_reservations: true"],
-    dropIn: withoutUdev,
-    isWhole: () => isActiveOnce([h1, h2]),
+
     attach,
     cutPath: (host) => lab.cut(host, "nas"),
     read: () => readSectors(nas, "/dev/ubda", `skip=${offset} iflag=skip_bytes,direct`),
@@ -82,7 +74,7 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
 const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   const nas = await lab.boot("nas");
   await startIscsiTarget(nas);
-  const login = (host: Machine) => enableLvmWithUdev(host).then(() => loginIscsi(host, nas));
+  const login = (host: Machine) => enableLvm(host).then(() => loginIscsi(host, nas));
   const startPool = (host: Machine) => host.run("virsh pool-create-as guests logical --source-name guests");
   const [luns] = await Promise.all([login(h1), login(h2)]);
   await createVolumeGroup(h1, "guests", luns, ["db"]);

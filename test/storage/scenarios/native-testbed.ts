@@ -31,6 +31,7 @@ export async function startNativeTestbed(
   const resources = stack.move();
   return {
     guest,
+    fleet,
     profile: fleet.profile,
     command: launcher,
     socketOf: (host) => fleet.host(host).socketPath,

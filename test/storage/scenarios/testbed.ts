@@ -1,5 +1,7 @@
 /** A fleet on one kind of storage, as the scenarios see it. The guest may run on `h1` and `h2`; `h3` only votes. */
+
 import type { Profile } from "@berth/claims";
+import type { Fleet } from "../../support/fleet/fleet.ts";
 import type { Host, WritingGuest } from "./writing-guest.ts";
 
 export interface Testbed extends AsyncDisposable {
@@ -15,6 +17,8 @@ export interface Testbed extends AsyncDisposable {
   /** Cuts only the host's path to the storage, or to the other replica. */
   cutStorage(host: Host): Promise<void>;
   heal(): Promise<void>;
+  /** Present if the hosts run natively. */
+  readonly fleet?: Fleet;
   /** Reads at least the written sectors directly from the storage. `owner` is the host that runs the guest. */
   readDisk(owner: Host): Promise<Buffer>;
   /** Whether the storage is ready for the next fault, for example because its replicas are in sync. */

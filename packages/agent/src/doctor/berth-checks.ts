@@ -1,8 +1,9 @@
-import { existsSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
-import { diskHost, isRemoteMount, locatePath } from "@berth/storage";
+import { readUtf8 } from "@berth/runtime/state/read-file";
+import { diskHost, isRemoteMount, locatePath, riskyMountOf } from "@berth/storage";
 import { agentClient } from "../api/client.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 import { libvirtChecks } from "./libvirt-checks.ts";
@@ -33,10 +34,34 @@ async function units({ root, isMember }: CheckedHost): Promise<readonly CheckRes
   const missing = ["berth-agent.service", "berth-dead-man.service"].filter((unit) => {
     return !existsSync(join(root, "/etc/systemd/system/multi-user.target.wants", unit));
   });
+  const shares = sharesInUnits(root);
+  if (missing.length === 0 && shares.length > 0) return shares;
   if (missing.length === 0) return ok("the agent and the dead-man start at boot");
   const text = `${missing.join(" and ")} will not start at boot`;
   const remedy = `\`systemctl enable --now ${missing.join(" ")}\``;
   return isMember ? failure(text, remedy) : warning(text, `${remedy}, or set Berth up (docs/installation.md)`);
+}
+
+/** The manual of earlier releases advised such drop-ins. */
+function sharesInUnits(root: string): readonly CheckResult[] {
+  return globSync("etc/systemd/system/berth-{agent,dead-man}.service.d/*.conf", { cwd: root || "/" }).flatMap(
+    (file) => {
+      const settings = [
+        ...readUtf8(join(root || "/", file), "state").matchAll(
+          /^\s*(?:ReadWrite|ReadOnly|Inaccessible)Paths\s*=(.*)/gm,
+        ),
+      ];
+      const paths = settings.flatMap(([, list = ""]) => list.match(/\/[^\s"]*/g) ?? []);
+      return paths
+        .filter((path) => riskyMountOf(path, diskHost()) !== undefined)
+        .flatMap((path) =>
+          warning(
+            `/${file} names ${path}, so the service cannot restart while that share hangs`,
+            "remove the path, which is writable without it, and run `systemctl daemon-reload`",
+          ),
+        );
+    },
+  );
 }
 
 async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {

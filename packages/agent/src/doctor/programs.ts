@@ -42,6 +42,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
   "drbd-utils": { programs: "drbdadm drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },
   genisoimage: { programs: "genisoimage", relation: "Suggests" },
+  kmod: { programs: "modprobe", relation: "Suggests", neededBy: "/sbin/lvm" },
   lvm2: { programs: "lvchange lvm", relation: "Suggests" },
   "openssh-client": { programs: "ssh", relation: "Suggests" },
   "sg3-utils": { programs: "sg_persist", relation: "Suggests" },
