@@ -59,6 +59,14 @@ groups:
           summary: "Guests in a crash loop (fleet {{ $labels.fleet }})"
           description: "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_crashing"
+      - alert: BerthReplicaSuspended
+        expr: 'max by (fleet) (berth_finding{code="REPLICA_SUSPENDED",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests whose DRBD I/O is suspended (fleet {{ $labels.fleet }})"
+          description: "Bring the other replica or the quorum back. A guest that is no longer in policy needs `drbdadm resume-io RESOURCE`; first make sure that nothing will start it from the other replica. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#replica_suspended"
       - alert: BerthGuestStorageLost
         expr: 'max by (fleet) (berth_finding{code="GUEST_STORAGE_LOST",level!="itself"}) > 0'
         for: 30s

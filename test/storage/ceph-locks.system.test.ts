@@ -101,6 +101,19 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await old.write()).toBe(false);
   });
 
+  it("evicts only the named client of this host", async () => {
+    await ceph.run("rbd create --size 16 crashed");
+    const { backend, location } = classifyDisk(diskOf("crashed"), diskHost());
+    const guest = await startWriter("crashed");
+    const [client = "", ...others] = (await backend.clients?.(location, host, [address])) ?? [];
+    expect([others, await backend.clients?.(location, host, ["10.77.0.1"])]).toEqual([[], []]);
+    const backup = await startWriter("crashed");
+    await backend.evict?.(location, host, client);
+    expect([await backup.write(), await guest.write()]).toEqual([true, true]);
+    await backend.evict?.(location, host, client);
+    expect(await locksOf("crashed")).toEqual([]);
+  });
+
   it("finds an image in a namespace, and a secret by its usage", async () => {
     await ceph.run("rbd namespace create rbd/tenant; rbd create --size 16 rbd/tenant/disk");
     await startWriter("tenant/disk");

@@ -1,14 +1,16 @@
 /** Tests role changes without agents. The fence-peer handler is a stub whose exit code the test sets. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { parseDrbdConfig } from "../../packages/storage/src/drbd/config.ts";
 import { DrbdReplica } from "../../packages/storage/src/drbd/replica.ts";
-import { unsafeSettings, unwiseSettings } from "../../packages/storage/src/drbd/settings.ts";
+import { unsafeSettings, unwiseSettings, usesQuorum } from "../../packages/storage/src/drbd/settings.ts";
 import { summarize } from "../../packages/storage/src/drbd/status.ts";
 import { drbdPort } from "./lab/drbd.ts";
 import { Lab } from "./lab/lab.ts";
 import { type Machine, quote } from "./lab/machine.ts";
+import { call, startLvmHost } from "./lvm-calls.ts";
 
 const resourceFile = `resource r0 {
   volume 0 { device minor 0; disk /dev/ubda; meta-disk internal; }
@@ -109,6 +111,27 @@ describe("a DRBD resource with two volumes", () => {
     await h1.replica.demote();
   });
 
+  it("cuts a former owner off even if somebody else has promoted this replica", async () => {
+    await start(h1);
+    await h2.replica.promoteForMigration();
+    await setHandlerExit(h2, 4);
+    await start(h2, ["h1"]);
+    expect(await stateOf(h2)).toBe("Primary/Unknown: StandAlone, UpToDate/Outdated");
+    await h1.replica.demote();
+    await rejoin(h1);
+  });
+
+  it("stays known while its address is missing or a configuration file is broken", async () => {
+    const { machine } = h2;
+    await startLvmHost(machine);
+    await machine.run("cp /etc/drbd.conf /run; sed -i s/10.78/10.79/ /etc/drbd.conf");
+    const known = { store: "DRBD resource r0 of h1 and h2" };
+    expect(await call(machine, "inspect", "/dev/drbd0")).toMatchObject(known);
+    await machine.run("echo resource >>/etc/drbd.conf");
+    expect(await call(machine, "inspect", "/dev/drbd0")).toMatchObject(known);
+    await machine.run("cp /run/drbd.conf /etc");
+  });
+
   it("recovers from a link failure between two primaries", async () => {
     await start(h1);
     await setHandlerExit(h1, 4);
@@ -195,4 +218,24 @@ describe("a DRBD resource with two volumes", () => {
     await rejoin();
     expect(await backingText(h1)).toBe("kept");
   });
+});
+
+it("the drbdadm of DRBD 9 accepts the manual's resource files, and Berth reads what it prints", async () => {
+  await using own = await Lab.start();
+  const machine = await own.boot("h1");
+  const page = readFileSync(join(import.meta.dirname, "../../docs/drbd.md"), "utf8");
+  const read = async (text = "") => {
+    await machine.writeFile("/etc/drbd.conf", `global { usage-count no; }\n${text}`);
+    const [resource] = parseDrbdConfig(
+      await machine.run("DRBD_DRIVER_VERSION_OVERRIDE=9.2.0 drbdadm --dry-run dump-xml all"),
+      "h1",
+    );
+    if (typeof resource !== "object") throw new Error("the configuration has no resource");
+    return resource;
+  };
+  const [, pairFile, quorumFile] = page.match(/^resource db .*?^}/gms) ?? [];
+  const [pair, three] = [await read(pairFile), await read(quorumFile)];
+  expect([...unsafeSettings(pair, new Map()), ...unwiseSettings(pair, new Map())]).toEqual([]);
+  expect(three).toMatchObject({ peers: ["h2", "h3"], replicas: ["h1", "h2"], volumes: new Map([[0, 0]]) });
+  expect(usesQuorum(three, new Map([["quorum", [three.options.get("quorum") ?? ""]]]))).toBe(true);
 });

@@ -1,10 +1,13 @@
 /** Runs on a lab machine in the agent's sandbox and makes its storage calls, one JSON request per connection. */
+
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { hostname } from "node:os";
 import { text } from "node:stream/consumers";
 import {
   type Acquisition,
+  acquireDisk,
+  cachedMetadataOf,
   classifyDisk,
   diskHost,
   findInactiveVolumes,
@@ -64,12 +67,13 @@ const calls = {
     };
     const { backend, location } = classify(path);
     const common = { ...host, guest: path, purpose, formerOwners: [], requireClaim, warn: () => {} };
-    await backend.acquire?.(location, { ...common, reserve: inc === undefined ? undefined : reserve });
+    await acquireDisk({ backend, location }, { ...common, reserve: inc === undefined ? undefined : reserve });
   },
   async maintain(path: string) {
     const { device } = classify(path).location;
     for (const unit of device ? scsiUnitsOf(device) : []) await reservations.maintain(unit);
   },
+  metadata: (path: string) => cachedMetadataOf(classify(path)),
   release: (path: string) => classify(path).backend.release?.(classify(path).location, host),
   probe: (path: string) => classify(path).backend.probe?.(classify(path).location, host),
   advise: (path: string) => classify(path).backend.advise?.(classify(path).location, host),

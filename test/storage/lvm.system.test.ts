@@ -76,14 +76,31 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
   });
 
   it("does not let two hosts share a snapshot or a thin pool", async () => {
-    await h1.run(`modprobe -a dm-snapshot dm-thin-pool; lvcreate -qy -s -n backup -L 4M ${db}`);
+    await h1.run(` lvcreate -qy -s -n backup -L 4M ${db}`);
     expect(await call(h2, "acquire", db, { purpose: "migration" })).toEqual(failure(/type snapshot.*two hosts/));
     expect(await call(h1, "advise", db)).toContainEqual(expect.stringMatching(/type snapshot.*cannot migrate/));
-    await h1.run(`lvcreate -qy --config 'global/thin_check_executable=""' -T my-vg/pool -L 8M -V 8M -n thin`);
+    await h1.run(`lvcreate -qy  -T my-vg/pool -L 8M -V 8M -n thin`);
     expect(await call(h2, "acquire", "/dev/my-vg/thin")).toEqual(failure(/type thin.*its pool/));
     expect([await isActive(h2, db), await isActive(h2, "/dev/my-vg/thin")]).toEqual([false, false]);
     // The thin volume stays active on h1, where the operator activated it.
     expect((await send(h1, { call: "release", paths: ["/dev/my-vg/thin"] })).commands).toEqual([]);
+  });
+
+  it("knows the pool of a thin volume, and whether this host has its metadata in memory", async () => {
+    expect(await call(h1, "metadata", "/dev/my-vg/thin")).toEqual({ unit: "my-vg/pool", isLoaded: true });
+    expect(await call(h2, "metadata", "/dev/my-vg/thin")).toEqual({ unit: "my-vg/pool", isLoaded: false });
+  });
+
+  it("checks the current layout of a volume that is already active", async () => {
+    await h1.run(`lvchange -ay ${log}; lvcreate -qy -s -n nightly -L 4M ${log}`);
+    expect(await isActive(h2, log)).toBe(true);
+    expect(await call(h2, "acquire", log, { purpose: "migration" })).toEqual(failure(/type snapshot.*two hosts/));
+    await h1.run("lvremove -y my-vg/nightly");
+  });
+
+  it("activates a volume with a snapshot on a host that has never used one", async () => {
+    expect([await call(h1, "release", db), await call(h2, "acquire", db)]).toEqual([null, null]);
+    expect([await isActive(h2, db), await call(h2, "release", db)]).toEqual([true, null]);
   });
 
   it("warns about autoactivation and a system ID", async () => {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "./lab/iscsi.ts";
+import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget, startMultipath } from "./lab/iscsi.ts";
 import { Lab } from "./lab/lab.ts";
 import { startLioTarget } from "./lab/lio.ts";
 import type { Machine } from "./lab/machine.ts";
@@ -12,16 +12,14 @@ const write = async (host: Machine, text: string, path = db) =>
   (await host.attempt(writeCommand(text, path))).status === 0;
 const read = (host: Machine) => host.run(`dd if=${db} bs=4k count=1 iflag=direct status=none | tr -d '\\0'`);
 
-/** Opens two iSCSI sessions under one multipath device, as multipathd would. */
+/** Opens two iSCSI sessions under one multipath device. */
 async function loginTwice(host: Machine, nas: Machine): Promise<string[]> {
   await loginIscsi(host, nas);
   await host.run(`
     iscsiadm -m session -r 1 -o new
     until [ -b /dev/sdb ]; do sleep 0.2; done
-    modprobe -a dm-multipath dm-round-robin
-    dmsetup create --noudevsync --uuid mpath-disk disk --table "0 $(blockdev --getsz /dev/sda) multipath 0 0 1 1 round-robin 0 2 1 /dev/sda 1 /dev/sdb 1"
-    dmsetup mknodes`);
-  return ["/dev/mapper/disk"];
+    udevadm settle`);
+  return [await startMultipath(host, "/dev/sda")];
 }
 
 describe.each([
@@ -85,6 +83,21 @@ describe.each([
     expect(await call(h1, "acquire", db, { ...takeover("h2", 1), inc: 2 })).toBeNull();
     expect([await writablePaths(h1), await writablePaths(h2)]).toEqual([paths, []]);
   });
+
+  if (paths.length > 1)
+    it("register a path that replaces another, whose key is still there", async () => {
+      await call(h1, "maintain", db, { inc: 2 });
+      await h1.run(`
+        iscsiadm -m session -r 2 --logout
+        while multipathd show paths | grep -q sdb; do sleep 0.2; done
+        iscsiadm -m iface -I new -o new
+        iscsiadm -m iface -I new -o update -n iface.initiatorname -v iqn.2026-01.test:h1-new
+        iscsiadm -m discovery -t sendtargets -p nas -I new -o new --login
+        until ls /sys/block/sdb/holders/dm-*; do sleep 0.2; done`);
+      expect(await writablePaths(h1)).toEqual(["/dev/sda"]);
+      expect(await call(h1, "maintain", db, { inc: 2 })).toBeNull();
+      expect(await writablePaths(h1)).toEqual(paths);
+    });
 
   it("fail the start if another program holds a reservation", async () => {
     const persist = "sg_turs /dev/sda || true; sg_persist -n -o -d /dev/sda";

@@ -19,6 +19,7 @@ export {
 } from "./hold/hold-messages.ts";
 export { stopOf, withoutStop } from "./hold/stop-field.ts";
 export type * from "./host.ts";
+export * from "./io-history.ts";
 export { fenceRefusal } from "./lease-extender/fence-refusal.ts";
 export * from "./lease-extender/types.ts";
 export { commonWake } from "./loop/common-wake.ts";

@@ -17,7 +17,7 @@ export interface RecordedReplicas {
   readonly only?: HostId;
   /** The host whose disk failed, so that the guest wrote only to the other replica. */
   readonly stale?: HostId;
-  /** No majority confirms this state, so a later stale mark may have been lost. */
+  /** A later stale mark may be missing, because no majority confirms this state or the resource is unmanaged. */
   readonly isUnverified?: true;
 }
 
@@ -26,6 +26,10 @@ export interface ObservedReplicas {
   readonly isPrimary: boolean;
   readonly isUpToDate: boolean;
   readonly isPeerInSync: boolean;
+  /** Somebody else promotes the resource, and it can write without its peer before any record says so. */
+  readonly isUnmanaged?: boolean;
+  /** Set if the storage acknowledges writes only with a majority of its own nodes. */
+  readonly hasQuorum?: boolean | undefined;
 }
 
 export interface ReplicaContext {
@@ -34,7 +38,9 @@ export interface ReplicaContext {
   readonly hasLease: boolean;
   readonly view: Pick<GuestView, "owned" | "claim" | "record" | "isOwnerLate"> | undefined;
   /** The newest state record on this host. */
-  readonly held: (StateVersion & { readonly replicas?: readonly RecordedReplicas[] }) | undefined;
+  readonly held:
+    | (StateVersion & { readonly replicas?: readonly RecordedReplicas[]; readonly applied?: boolean })
+    | undefined;
 }
 
 /** Evidence that this host's replica is current even if the state record does not list it as current. */
@@ -76,6 +82,7 @@ export class Replicas {
 
   /** A pair that appears to be in sync passes, and is checked again by {@link promoted}. */
   startObstacle(resource: string, observed: ObservedReplicas | undefined): string | undefined {
+    if (observed?.isUnmanaged === true) return this.#unmanagedObstacle(resource, observed);
     const pair = this.#pair(resource);
     if (this.#rules.mayStart(this.#isCurrent(pair))) return undefined;
     const isKnown = pair !== undefined && pair.isUnverified !== true;
@@ -94,6 +101,27 @@ export class Replicas {
     return `its replica on ${self} may be out of date: ${resource} is not in sync with its peer, and no quorum has recorded which replica is current${last}`;
   }
 
+  /** The record can rule an unmanaged replica out, but only the storage can show that it has another host's writes. */
+  #unmanagedObstacle(resource: string, observed: ObservedReplicas): string | undefined {
+    const { self, held } = this.#context;
+    const pair = this.#pair(resource);
+    const isStale = pair !== undefined && excludes(pair, self);
+    // Under a quorum, the peer that is in sync need not be the one that the record names.
+    const hasResynced = isInSync(observed) && observed.hasQuorum !== false;
+    if (hasResynced) return undefined;
+    if (isStale) return this.obstacle(resource);
+    if (this.wroteLast(resource) || (observed.hasQuorum === true && observed.isUpToDate)) return undefined;
+    const lack = observed.hasQuorum === false ? "has no quorum" : "is not in sync with its peer";
+    const last = held === undefined ? "" : `; the data was last known on ${held.host}`;
+    return `its replica on ${self} may be out of date: ${resource} ${lack}, and Berth does not manage it${last}`;
+  }
+
+  /** Whether the guest last ran on this host's replica, or a start here was cleared to use it alone. */
+  wroteLast(resource: string): boolean {
+    const { self, held } = this.#context;
+    return held?.host === versionHost(self) && (held.applied === true || this.#pair(resource)?.only === self);
+  }
+
   /** Whether a start that passed {@link startObstacle} has shown, by its promotion, that this replica is current. */
   promoted(observed: ObservedReplicas): boolean {
     return observed.isPrimary && isInSync(observed);
@@ -107,10 +135,12 @@ export class Replicas {
 
   /** The observation must be made inside the guest's queue. Returns undefined if the record needs no change. */
   observe(resource: string, observed: ObservedReplicas, evidence: ReplicaEvidence): RecordedReplicas | undefined {
-    if (!this.mayRecord || !this.#hasData(resource, evidence)) return undefined;
+    // A standby that somebody else has promoted looks just like the host that wrote alone.
+    const isBystander = observed.isUnmanaged === true && !evidence.isCleared;
+    if (!this.mayRecord || isBystander || !this.#hasData(resource, evidence)) return undefined;
     const { self, config } = this.#context;
     const both = { resource, config: config.number };
-    if (isInSync(observed)) return both;
+    if (isInSync(observed)) return observed.isUnmanaged === true ? { ...both, isUnverified: true } : both;
     if (!observed.isPrimary || !this.#rules.marksObserved()) return undefined;
     if (observed.isUpToDate) return { ...both, only: self };
     // The other replica cannot have become current through a disk that has failed.

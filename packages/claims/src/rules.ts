@@ -369,6 +369,8 @@ export const productionRules = Object.freeze({
    */
   leavesLostStore: (overlapMs: number | undefined, afterMs: number): boolean =>
     overlapMs !== undefined && overlapMs >= afterMs,
+  /** A failed probe moves no guest unless the guest's own I/O has stalled too, and for just as long. */
+  stalledMs: (observedMs: number | undefined): number | undefined => observedMs,
   /** A peer's report of working storage is taken to be as old as it can be, because it may predate a shared outage. */
   storeReportDelayMs: (longestMs: number): number => longestMs,
   /**

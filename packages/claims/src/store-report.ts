@@ -32,8 +32,13 @@ export interface StoreUser {
   readonly guest: GuestId;
   /** The fence devices do not cover one of the guest's disks, and `disk_fence` is `wait`. */
   readonly needsOperator?: boolean;
-  /** `store` is absent where a disk has none that can be probed. */
-  readonly disks: readonly { readonly store?: string; readonly lateWrites: LateWrites }[];
+  readonly disks: readonly {
+    /** Absent if the disk has no store that can be probed. */
+    readonly store?: string;
+    readonly lateWrites: LateWrites;
+    /** For how long the guest's own I/O to the store has stalled. Undefined if it is not known to have. */
+    readonly stalledMs?: number | undefined;
+  }[];
 }
 
 /** The probe interval, chosen so that at least three probes run before a guest fails over. */

@@ -7,18 +7,20 @@ import { attributeOf, childNamed, newElement, withAttribute, withChild, type Xml
 
 const qemuTypes: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
 
-export function withStopOnError(domain: XmlElement): XmlElement {
+/** @param hasReservations includes devices, whose writes fail on a new SCSI path until it is registered */
+export function withStopOnError(domain: XmlElement, hasReservations = false): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined || !qemuTypes.has(attributeOf(domain, "type") ?? "")) return domain;
+  const types = hasReservations ? ["network", "block", "volume"] : ["network"];
   const children = devices.children.map((node) => {
-    return typeof node !== "string" && isOverNetwork(node) ? stoppingOnError(node) : node;
+    return typeof node !== "string" && isDiskOf(types, node) ? stoppingOnError(node) : node;
   });
   return withChild(domain, { ...devices, children });
 }
 
-function isOverNetwork(device: XmlElement): boolean {
+function isDiskOf(types: readonly string[], device: XmlElement): boolean {
   const kind = attributeOf(device, "device") ?? "disk";
-  return device.name === "disk" && attributeOf(device, "type") === "network" && kind === "disk";
+  return device.name === "disk" && types.includes(attributeOf(device, "type") ?? "") && kind === "disk";
 }
 
 function stoppingOnError(disk: XmlElement): XmlElement {

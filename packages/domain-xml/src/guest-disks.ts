@@ -17,6 +17,8 @@ export interface GuestDisk {
   readonly exclusive: boolean;
   /** `<driver cache=...>`. @default undefined, which QEMU treats as `writeback` */
   readonly cache?: string;
+  /** A failed write pauses the guest, and is repeated when it resumes. */
+  readonly stopsOnError?: true;
   /** Offset of `<disk` in the XML, or -1 if unknown. */
   readonly offset: number;
 }
@@ -43,6 +45,7 @@ export function readDisk(disk: XmlElement): GuestDisk | undefined {
     ...(configFile === undefined ? {} : { configFile }),
     ...authOf(childNamed(source, "auth") ?? childNamed(disk, "auth")),
     exclusive: isExclusive(disk),
+    ...(driver !== undefined && attributeOf(driver, "error_policy") === "stop" && { stopsOnError: true }),
     ...(cache === undefined || cache === "default" ? {} : { cache }),
     offset: disk.offset,
   };

@@ -265,6 +265,13 @@ export const domainProcedures = {
   setMemoryParameters: procedure("DOMAIN_SET_MEMORY_PARAMETERS", 197, [domain, typedParameters, impact], nothing),
   /** Sets a disk's I/O limits, named as in `<iotune>`. Omitted parameters are unchanged. */
   setBlockIoTune: procedure("DOMAIN_SET_BLOCK_IO_TUNE", 252, [domain, text, typedParameters, impact], nothing),
+  /** Counts the successful requests of one disk, or of all disks for an empty target. It does not touch the storage. */
+  blockStats: procedure(
+    "DOMAIN_BLOCK_STATS",
+    64,
+    [domain, text],
+    struct({ reads: uint64, readBytes: uint64, writes: uint64, writtenBytes: uint64, errors: uint64 }),
+  ),
   blockInfo: procedure(
     "DOMAIN_GET_BLOCK_INFO",
     194,

@@ -202,7 +202,10 @@ function specifiedGuest(intent: GuestIntent, context: GuestContext): Preparation
   const { promise } = intent;
   const spec = specRoot(promise);
   if ("code" in spec) return { steps: [], pending: [], warnings: [], failure: spec };
-  const wanted = withStopOnError(withGuestIdentity(spec, promise.name, context.settings.identitySeed));
+  const wanted = withStopOnError(
+    withGuestIdentity(spec, promise.name, context.settings.identitySeed),
+    context.settings.scsiReservations,
+  );
   const taken = context.namesByUuid.get(normalUuid(textOf(childNamed(wanted, "uuid") ?? wanted)) ?? "");
   if (taken !== undefined) {
     const message = `The UUID of ${promise.name} is already used by ${taken}. Two guests cannot share one: if ${taken} is its old name, stop it and run \`virsh domrename ${operands(taken, promise.name)}\`.`;

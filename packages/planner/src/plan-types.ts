@@ -16,6 +16,7 @@ export interface PlannerSettings {
   readonly datastore: string;
   /** Mixed into derived UUIDs and MAC addresses, so that two fleets on one network differ. @default "" */
   readonly identitySeed: string;
+  readonly scsiReservations?: boolean | undefined;
 }
 
 export const defaultPlannerSettings: PlannerSettings = {

@@ -32,7 +32,9 @@ export interface FoundFirmware extends FoundDisk {
 }
 
 export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
-  if (one.ids.some((id) => other.ids.includes(id))) return true;
+  // A device's path counts only if one side knows nothing better.
+  const isWeak = (id: string) => id.startsWith("/") && one.ids.length > 1 && other.ids.length > 1;
+  if (one.ids.some((id) => other.ids.includes(id) && !isWeak(id))) return true;
   // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
   return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
 }

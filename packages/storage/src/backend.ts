@@ -78,6 +78,10 @@ export interface ReplicationState {
   readonly resyncProgress?: number;
   /** If set, the reason why Berth neither promotes nor reconnects these replicas, leaving that to the operator. */
   readonly unmanaged?: string;
+  /** The storage's own verdict, if it acknowledges writes only with a majority of its nodes. */
+  readonly hasQuorum?: boolean;
+  /** The longest time until this host notices a failed link. Set if the replicas are unmanaged. */
+  readonly linkTimeoutMs?: number;
 }
 
 /** One kind of storage. To add one, write a file in `backends/` and list it in `backend-table.ts`. */
@@ -100,6 +104,8 @@ export interface StorageBackend {
    * never change.
    */
   identity(location: DiskLocation, probe: StorageProbe): string | undefined;
+  /** Further names by which a state record recognizes the disk after its identity has changed. */
+  aliases?(location: DiskLocation): readonly string[];
   /** Makes the disk writable on this host. Idempotent. @throws AgentError with the tool's own error */
   acquire?(location: DiskLocation, acquisition: Acquisition): Promise<void>;
   /** Undoes `acquire` once the guest's process has exited. Idempotent. */
@@ -111,6 +117,18 @@ export interface StorageBackend {
    * probes that can still use a late result.
    */
   probe?(location: DiskLocation, host: StorageHost, deadlineMs?: number): Promise<StoreState>;
+  /**
+   * Whether a server port carries the disk's data. Required where QEMU is the storage client, because the probe is then
+   * another client, which can fail while the guest's connections work.
+   */
+  isDataPort?(location: DiskLocation, port: number): boolean;
+  /**
+   * Names the clients on this host that have the disk open. Implemented where the storage keeps a dead client's lock.
+   * @param addresses this host's IP addresses
+   */
+  clients?(location: DiskLocation, host: StorageHost, addresses: readonly string[]): Promise<readonly string[]>;
+  /** Frees what one of `clients` still holds after its process has exited, and nothing else. */
+  evict?(location: DiskLocation, host: StorageHost, client: string): Promise<void>;
   /** Returns the settings that would break a failover, each with its remedy, for `berth doctor`. Changes nothing. */
   advise?(location: DiskLocation, host: StorageHost): Promise<readonly string[]>;
   /** Returns the replication state. Implemented only by back ends in which each host has its own replica. */

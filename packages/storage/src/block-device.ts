@@ -20,6 +20,8 @@ export interface LogicalVolume extends VolumeName {
    * active. A `pooled` volume (thin, VDO, snapshot) shares that metadata with other volumes.
    */
   readonly layout: "plain" | "stacked" | "pooled";
+  /** The pool or origin of a `pooled` volume. */
+  readonly pool?: string | undefined;
   /** Device nodes of the volume's physical volumes, or of all those in its group while the volume is inactive. */
   readonly physical: readonly string[];
 }
@@ -36,11 +38,18 @@ export function readBlockDevice(path: string): BlockDevice | undefined {
 export function describeBlockDevice(sysfsPath: string): BlockDevice {
   const partition = readAttribute(`${sysfsPath}/partition`);
   const disk = partition === undefined ? sysfsPath : `${sysfsPath}/..`;
-  const wwid = readAttribute(`${disk}/device/wwid`) ?? readAttribute(`${disk}/wwid`);
+  const wwid = readAttribute(`${disk}/device/wwid`) ?? readAttribute(`${disk}/wwid`) ?? rbdImageOf(disk);
   const mapperId = readAttribute(`${sysfsPath}/dm/uuid`)?.replace(/^mpath-/, "");
   const id = mapperId ?? (wwid && partition ? `${wwid}-part${partition}` : wwid);
   const [node, volume] = [attempt(() => nodeOf(realpathSync(sysfsPath))), attempt(() => activeVolume(sysfsPath))];
   return { id, layers: attempt(() => layersOf(sysfsPath)), node, volume };
+}
+
+/** A kernel RBD device has no WWID, and its number depends on the order of mapping. */
+function rbdImageOf(disk: string): string | undefined {
+  const attribute = (name: string) => readAttribute(`${disk}/device/${name}`);
+  const cluster = attribute("cluster_fsid");
+  return cluster && `rbd ${cluster} ${["pool", "pool_ns", "name", "current_snap"].map(attribute).join("/")}`;
 }
 
 /** sysfs writes a slash in a device's name as `!`. */
@@ -68,7 +77,9 @@ function activeVolume(sysfsPath: string): LogicalVolume | undefined {
   const isPooled = internal.some((uuid) => /-(?:tpool|vpool|cow)$/.test(uuid));
   const layout = isPooled ? "pooled" : internal.length > 0 ? "stacked" : "plain";
   const physical = [...new Set(devices.filter((each) => !isInternal(each)).map(nodeOf))];
-  return { ...name, isActive: true, layout, physical };
+  const shared = devices.find((each) => isInternal(each) && /-(?:tpool|vpool|real)$/.test(uuidOf(each)));
+  const pool = shared && parseMapperName(readAttribute(`${shared}/dm/name`)?.replace(/-\w+$/, "") ?? "")?.name;
+  return { ...name, isActive: true, layout, physical, ...(isPooled && { pool }) };
 }
 
 function layersOf(sysfsPath: string): readonly string[] {

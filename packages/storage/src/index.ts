@@ -12,6 +12,7 @@ export type {
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
 export type { BlockDevice } from "./block-device.ts";
+export { acquireDisk, cachedMetadataOf } from "./cached-metadata.ts";
 export {
   type ClassifiedDisk,
   classifyDisk,
@@ -24,8 +25,10 @@ export {
   riskyMountOf,
   type VolumeResolver,
 } from "./classify.ts";
+export { type ClientConnection, listClientConnections, unansweredMs } from "./client-connections.ts";
 export { DiskAccessError } from "./disk-access-error.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
+export { drbdLeaveWarning } from "./drbd/leave-warning.ts";
 export { type AgentMetadata, parameterFaults, readAgentMetadata } from "./fencing/agent-metadata.ts";
 export { FenceCoverage, type FencedDisk, type FenceLevel } from "./fencing/coverage.ts";
 export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";

@@ -199,10 +199,12 @@ function fingerprint(
   // Fallback ids for storage whose back end provides no identity, or an identity that changes with the machine.
   const place = file && shared ? `${file.mount.type} ${file.mount.source} ${file.path}` : source.place;
   const onThisHost = file === undefined ? source.place : present && `${present.inode} ${present.birthNs}`;
-  const fallback = shared ? (file || identity === undefined) && place : onThisHost && `${self} ${onThisHost}`;
+  // Earlier releases know a kernel RBD device only by its path.
+  const isKnownByPath = identity === undefined || location.device?.id?.startsWith("rbd ") === true;
+  const fallback = shared ? (file || isKnownByPath) && place : onThisHost && `${self} ${onThisHost}`;
   return {
     shared,
-    ids: [identity, fallback || undefined].filter(isDefined),
+    ids: [identity, fallback || undefined, ...(backend.aliases?.(location) ?? [])].filter(isDefined),
     ...(file && present && { inode: present.inode }),
     ...(file && { mount: file.mount.point }),
     ...(present &&

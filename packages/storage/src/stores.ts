@@ -30,7 +30,15 @@ async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs?: n
   return probeByCommand({ key: `${id} ${point}`, path: point, command: ["stat", "-f", "--", point] }, deadlineMs);
 }
 
-export const serverStore: StoreMembers = { store: serverName, probe: probeServers };
+export const serverStore: StoreMembers & Pick<StorageBackend, "isDataPort"> = {
+  store: serverName,
+  probe: probeServers,
+  // Gluster's data goes to the bricks, and not to the management daemon that the disk names.
+  isDataPort: (location, port) =>
+    location.network?.protocol === "gluster"
+      ? port >= 49_152
+      : endpointsOf(location).some((each) => each.port === port),
+};
 
 const defaultPorts: Readonly<Record<string, number>> = {
   nbd: 10809,

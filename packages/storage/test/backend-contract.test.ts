@@ -5,6 +5,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { fakeHost } from "../../../test/support/fake-disk-host.ts";
 import { backendOf } from "../src/backend-table.ts";
+import { acquireDisk, cachedMetadataOf } from "../src/cached-metadata.ts";
 import * as drbdConfiguration from "../src/drbd/config.ts";
 import {
   type Acquisition,
@@ -141,6 +142,26 @@ describe.each(storageBackends)("$name", (backend) => {
     test("is classified the same when given as a pool volume", () => {
       const volume = { type: "volume", place: "tank/a", servers: [] };
       expect(classifyDisk(volume, { ...host, resolveVolume: () => disk("a") })).toEqual(classifyDisk(disk("a"), host));
+    });
+
+    test("does not take a probe by another client for the guest's own I/O", () => {
+      const { location } = classifyDisk(disk("a"), host);
+      expect(backend.isDataPort !== undefined).toBe(location.network !== undefined);
+    });
+
+    test("is guarded if somebody has activated a thin pool or assembled an array on it", async () => {
+      const { device } = classifyDisk(disk("a"), host).location;
+      const thin = { group: "vg", name: "a", pool: "pool", isActive: true, layout: "pooled", physical: [] } as const;
+      const stacks = {
+        "vg/pool": { volume: thin },
+        "/dev/md9": { layers: ["/none/block/md9", ...(device?.layers ?? [])] },
+      };
+      for (const [unit, stack] of Object.entries(stacks)) {
+        const stacked = { backend, location: { device: device && { ...device, ...stack } } };
+        const isShared = backend.shared && device !== undefined;
+        expect(cachedMetadataOf(stacked)).toEqual(isShared ? { unit, isLoaded: true } : undefined);
+        if (isShared) await expect(acquireDisk(stacked, { purpose: "migration" } as Acquisition)).rejects.toThrow(unit);
+      }
     });
 
     test("becomes unknown or is unaffected when the host's storage fails", () => {

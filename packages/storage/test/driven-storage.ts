@@ -21,6 +21,7 @@ export const drbdResource = {
   name: "r0",
   node: "h2",
   peers: ["h1"],
+  replicas: ["h1", "h2"],
   volumes: new Map([[0, 0]]),
   options: new Map([
     ["fencing", "resource-and-stonith"],

@@ -181,6 +181,7 @@ export class Pass {
       ...texts,
       inactive: { guest: inactive.texts, network: networksInactive.texts },
       identitySeed: settings.identitySeed,
+      scsiReservations: settings.scsiReservations,
       mayNormalize: !this.#init.dryRun,
     });
     const changed = needed.domains.active.filter((name) => !definitions.unchanged.has(name));
@@ -251,6 +252,7 @@ function plannerSettings(config: BerthConfig): PlannerSettings {
     shutdownTimeoutMs,
     notOwnedState,
     identitySeed,
+    scsiReservations: config.scsiReservations,
     volumeDirectory: config.volumeDir,
     ...(datastore === undefined ? {} : { datastore: decodeURIComponent(datastore) }),
   };

@@ -10,7 +10,7 @@ import { storageFindings } from "../policy/storage-findings.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 import { protectionOf, storageOf } from "./protection.ts";
-import { storageAdvice } from "./storage-advice.ts";
+import { recordedDefinitions, storageAdvice } from "./storage-advice.ts";
 
 async function hypervisors({ config, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   await using host = new BerthHost({ config });
@@ -49,7 +49,10 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   const types = [...new Set(guests.map(({ type }) => hypervisorOf(type)))].join(", ");
   const fine = ok(`${policyPath}: guests: ${guests.length}${types === "" ? "" : ` (${types})`}`);
   const kept = guests.filter(({ state }) => state !== "delete");
-  const advice = await storageAdvice(kept, disks, storageHostOf(config, host.memberName ?? host.hostname));
+  const advice = await storageAdvice(kept, disks, storageHostOf(config, host.memberName ?? host.hostname), {
+    scsiReservations: agent.scsiReservations,
+    recordedXml: recordedDefinitions(config.stateDir),
+  });
   return [
     ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),
     ...storageOf(kept, disks).map((result) => ({ ...result, part: "storage" })),

@@ -1,22 +1,65 @@
+import { existsSync } from "node:fs";
+import { guestDisks, parseXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
-import { adviseOn, type ClassifiedDisk, classifyDisk, type DiskHost, type StorageHost } from "@berth/storage";
+import {
+  adviseOn,
+  type ClassifiedDisk,
+  classifyDisk,
+  type DiskHost,
+  isOnScsiUnits,
+  type StorageHost,
+} from "@berth/storage";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { listed } from "../status/findings/finding.ts";
+import { StateRecordStore } from "../storage/records/state-record-store.ts";
+import { definitionsPath } from "../store/definitions-path.ts";
 import { type CheckResult, warning } from "./host-check.ts";
 
 /** Disks examined concurrently. The limit is low because each Ceph tool uses 60 MB of memory. */
 const concurrency = 4;
+
+interface AdviceOptions {
+  readonly scsiReservations?: boolean;
+  readonly recordedXml?: (guest: string) => string | undefined;
+}
+
+const failsOnNewPath =
+  "its writes fail on a new SCSI path until Berth has registered that: set error_policy='stop' on its disks";
 
 /** Guests with the same advice share one result. */
 export async function storageAdvice(
   guests: readonly GuestPromise[],
   disks: DiskHost,
   host: StorageHost,
+  { scsiReservations = false, recordedXml }: AdviceOptions = {},
 ): Promise<readonly CheckResult[]> {
   const uses = guests
     .filter(({ hostHolds }) => hostHolds)
-    .flatMap((guest) => promisedDefinition(guest).disks.flatMap((disk) => (disk.exclusive ? { guest, disk } : [])))
-    .map(({ guest, disk }) => ({ name: guest.name, disk: classifyDisk(disk, disks) }));
+    .flatMap((guest) => {
+      // The record has the disks of a guest whose promise states only its placement.
+      const parse = parseXml(recordedXml?.(guest.name) ?? "");
+      const recorded = parse.ok ? guestDisks(parse.root) : [];
+      const all = new Map([...promisedDefinition(guest).disks, ...recorded].map((disk) => [disk.place, disk]));
+      return [...all.values()]
+        .filter(({ exclusive }) => exclusive)
+        .map((disk) => ({
+          name: guest.name,
+          disk: classifyDisk(disk, disks),
+          reportsErrors: recorded.includes(disk) && disk.stopsOnError !== true,
+        }));
+    });
+  const unprotected = uses.flatMap(
+    ({
+      name,
+      disk: {
+        location: { device },
+      },
+      reportsErrors,
+    }) =>
+      scsiReservations && reportsErrors && device !== undefined && isOnScsiUnits(device)
+        ? { name, text: failsOnNewPath }
+        : [],
+  );
   const advice: { name: string; text: string }[][] = [];
   const waiting = uses.entries();
   const work = async () => {
@@ -24,11 +67,12 @@ export async function storageAdvice(
       advice[index] = (await adviseOn(disk, host)).map((text) => ({ name, text }));
   };
   await Promise.all(Array.from({ length: concurrency }, work));
-  return [...Map.groupBy([...advice.flat(), ...sharedReplicas(uses)], ({ text }) => text)].flatMap(([text, group]) =>
-    warning(
-      `${listed([...new Set(group.map(({ name }) => name))], 8)}: ${text}`,
-      "correct this before the next failover",
-    ),
+  return [...Map.groupBy([...advice.flat(), ...sharedReplicas(uses), ...unprotected], ({ text }) => text)].flatMap(
+    ([text, group]) =>
+      warning(
+        `${listed([...new Set(group.map(({ name }) => name))], 8)}: ${text}`,
+        "correct this before the next failover",
+      ),
   );
 }
 
@@ -43,4 +87,11 @@ export function sharedReplicas(uses: readonly { readonly name: string; readonly 
     const text = `they share ${store}, so they cannot run on different hosts or migrate: give each guest its own`;
     return group.map(({ name }) => ({ name, text }));
   });
+}
+
+/** Only root can read the records. */
+export function recordedDefinitions(stateDir: string): (guest: string) => string | undefined {
+  const records =
+    process.getuid?.() === 0 && existsSync(definitionsPath(stateDir)) ? new StateRecordStore({ stateDir }) : undefined;
+  return (guest) => records?.get(guest)?.xml;
 }

@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
+import { guestProcess } from "@berth/drivers/libvirt/guest-process";
 import { isActive, type Observation } from "@berth/model";
 import type { Member } from "@berth/p2p/peer-network";
 import { DiskKeeper, type DiskRequest } from "@berth/records/replicas/disk-keeper";
@@ -10,6 +11,7 @@ import type { StateRecord } from "@berth/records/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import {
   type Acquisition,
+  acquireDisk,
   adviseOn,
   type ClassifiedDisk,
   classifyDisk,
@@ -27,6 +29,7 @@ import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promiseOf, realTimers, taskOf } from "../core/tasks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
+import { DiskClients } from "./disk-clients.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ScsiFence } from "./scsi-fence.ts";
 
@@ -56,6 +59,7 @@ export class DiskAccess {
   readonly #deps: Dependencies;
   readonly #table: BackendTable;
   readonly #acquired: AcquiredDisks;
+  readonly #clients: DiskClients;
   readonly #warnings = new Map<GuestId, string>();
   readonly #reviews = new Map<GuestId, { readonly dueMs: number; readonly hadIoError: boolean }>();
   /** The records and promises of active guests whose disks are listed already. */
@@ -63,6 +67,7 @@ export class DiskAccess {
 
   constructor(dependencies: Dependencies, table?: BackendTable) {
     this.#deps = dependencies;
+    this.#clients = new DiskClients(dependencies.storageHost, ownIpAddresses);
     this.#acquired = new AcquiredDisks(dependencies.agent.runDir);
     const classify = (disk: DiskSource) => classifyDisk(disk, diskHost(dependencies.policy.resolveVolume));
     this.#table = table ?? { backends: storageBackends, classify };
@@ -112,12 +117,30 @@ export class DiskAccess {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     const releasing = promiseOf(this.keeper.onPolled(active, beganMs));
     for (const { name, cause } of domains) if (active.has(name)) this.#review(name, cause === "io-error", beganMs);
+    for (const domain of domains) if (domain.state === "running") this.#identifyClients(domain, beganMs);
     return releasing;
+  }
+
+  #identifyClients({ name: guest, uuid }: Observation["domains"][number], nowMs: number): void {
+    for (const { place, backend: name, location } of this.#acquired.of(guest)) {
+      const backend = this.#table.backends.find((each) => each.name === name);
+      if (backend?.clients !== undefined)
+        void this.#clients.observe(guest, { place, backend, location }, () => guestProcess({ guest, uuid }), nowMs);
+    }
+  }
+
+  /** A failure is no obstacle, because the storage times the lock out. */
+  async #evictClients(guest: GuestId): Promise<void> {
+    await this.#clients.evict(guest).catch((error: unknown) => {
+      const text = `${guest}: its last process may still hold a disk lock, which can delay its next write: ${reasonOf(error)}`;
+      this.#deps.eventLog.write({ level: "warning", code: "DISK_ACCESS", guest, text });
+    });
   }
 
   async #acquireAll(disks: readonly GuestDisk[], request: DiskRequest): Promise<void> {
     if (request.isFirst) this.#warnings.delete(request.guest);
     const acquisition = this.#acquisition(request);
+    await this.#evictClients(request.guest);
     await findInactiveVolumes(disks, diskHost(this.#deps.policy.resolveVolume));
     const results = await Promise.allSettled(disks.map((disk) => this.#acquire(disk, acquisition)));
     for (const result of results) if (result.status === "rejected") throw result.reason;
@@ -131,7 +154,7 @@ export class DiskAccess {
       if (backend.acquire === undefined || called.has(backend)) return;
       called.add(backend);
       try {
-        await backend.acquire(location, acquisition);
+        await acquireDisk({ backend, location }, acquisition);
       } catch (error) {
         throw new DiskAccessError("OPERATION_FAILED", `its disk ${disk.place} cannot be acquired: ${reasonOf(error)}`);
       }
@@ -177,6 +200,7 @@ export class DiskAccess {
 
   async #release(guest: GuestId): Promise<boolean> {
     const { storageHost } = this.#deps;
+    await this.#evictClients(guest);
     const stacks = Map.groupBy(this.#acquired.of(guest), ({ place }) => place);
     const failures = await Promise.all(
       [...stacks].map(async ([place, stack]) => {

@@ -69,6 +69,8 @@ export class ReplicaReader {
       pairs.set(state.resource, {
         disk,
         isUnmanaged: state.unmanaged !== undefined,
+        hasQuorum: state.hasQuorum,
+        linkTimeoutMs: state.linkTimeoutMs,
         state,
         isPrimary: state.role === "primary",
         isUpToDate: state.isUpToDate && other?.isUpToDate !== false,

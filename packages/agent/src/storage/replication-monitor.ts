@@ -8,7 +8,7 @@ import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ReplicaController } from "./replica-controller.ts";
 import type { ReplicaReader } from "./replica-reader.ts";
 
-interface Dependencies extends Pick<HostContext, "clock" | "network"> {
+interface Dependencies extends Pick<HostContext, "clock" | "network" | "domains"> {
   readonly policy: Pick<HostContext["policy"], "promises">;
   readonly records: Pick<StateRecordStore, "get">;
   readonly replicas: Pick<ReplicaController, "guests">;
@@ -55,10 +55,11 @@ export class ReplicationMonitor implements Service {
   }
 
   async #refresh(): Promise<void> {
-    const { replicas, policy } = this.#deps;
+    const { replicas, policy, domains } = this.#deps;
     const reports: ReplicaReport[] = [];
+    const active = domains.activeGuests();
     for (const guest of [...replicas.guests])
-      if (policy.promises.has(guest)) reports.push(...(await this.#read(guest)));
+      if (policy.promises.has(guest) || active.has(guest)) reports.push(...(await this.#read(guest)));
     if (reports.length === 0 && this.#notice === undefined) return;
     const ordered = reports.toSorted((a, b) => Number(a.isInSync) - Number(b.isInSync));
     this.#notice = { kind: "replication", replicas: ordered.slice(0, limits.reports) };
@@ -78,7 +79,9 @@ export class ReplicationMonitor implements Service {
         isInSync: isUpToDate && isPeerInSync,
         summary: state.summary.slice(0, limits.chars),
         ...(state.resyncProgress !== undefined && { resyncPercent: Math.floor(100 * state.resyncProgress) }),
-        ...(state.unmanaged !== undefined && { unmanaged: state.unmanaged.slice(0, limits.chars) }),
+        // A resource with a quorum of its own fails over, and so is no finding.
+        ...(state.unmanaged !== undefined &&
+          state.hasQuorum === undefined && { unmanaged: state.unmanaged.slice(0, limits.chars) }),
       }));
     } catch (error) {
       const summary = reasonOf(error).slice(0, limits.chars);

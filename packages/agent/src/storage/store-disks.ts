@@ -29,6 +29,8 @@ export interface Store {
 export interface StoredDisk {
   readonly place: string;
   readonly store: Store | undefined;
+  /** Set if QEMU has its own connections to the store. */
+  readonly isDataPort?: (port: number) => boolean;
   readonly lateWrites: LateWrites;
   /** Set if this host can rule out late writes by destroying QEMU's connections. */
   readonly isSeverable?: true;
@@ -58,8 +60,13 @@ export function storedDisks(basis: StoreBasis, host: FencedHost, before: readonl
     const { backend, location } = located;
     const name = backend.store?.(location);
     const isDevice = type === "block" || location.device !== undefined;
-    const found = { place, isDevice, ...lateWritesOf(located, disk.exclusive, host) };
-    const { probe } = backend;
+    const { probe, isDataPort } = backend;
+    const found = {
+      place,
+      isDevice,
+      ...lateWritesOf(located, disk.exclusive, host),
+      ...(isDataPort && { isDataPort: (port: number) => isDataPort(location, port) }),
+    };
     if (name !== undefined && probe !== undefined)
       return { ...found, store: { name, probe: (...args) => probe(location, ...args) } };
     const earlier = runsHere ? before.find((each) => each.place === place) : undefined;

@@ -17,6 +17,7 @@ import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import { GuestIo, type StoreUse } from "./guest-io.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import { type Store, type StoreBasis, type StoredDisk, storedDisks } from "./store-disks.ts";
 
@@ -55,6 +56,7 @@ export class StoreProber implements Service {
   readonly #periodMs: number;
   readonly #replicated: ReplicatedValue<"stores">;
   readonly #stamps: StoreStamps;
+  readonly #io: GuestIo;
   #guests = new Map<GuestId, { readonly basis: StoreBasis; readonly disks: readonly StoredDisk[] }>();
   #stores = new Map<string, Probed>();
   /** The stores that each peer has lost. */
@@ -74,6 +76,7 @@ export class StoreProber implements Service {
     this.#deps = dependencies;
     this.#applies = applies;
     this.#periodMs = probePeriodMs(dependencies.agent.storageFailoverSeconds * 1_000 || undefined);
+    this.#io = new GuestIo(dependencies, this.#periodMs);
     this.#stamps = new StoreStamps(dependencies.home.self);
     this.#replicated = new ReplicatedValue(
       dependencies,
@@ -111,6 +114,7 @@ export class StoreProber implements Service {
 
   stop(): void {
     this.#isStopped = true;
+    this.#io.close();
   }
 
   onPeerUp(host: HostId): void {
@@ -240,6 +244,7 @@ export class StoreProber implements Service {
     const users = [...new Set(failing.flatMap(({ guests }) => guests))].filter((guest) => this.#runsHere(guest));
     this.#hasChanges = false;
     this.#hadUsers = users.length > 0;
+    void this.#io.sample(failing.flatMap((probed) => this.#usesOf(probed)));
     protocol.handle({ kind: "stores", host: home.self, stores: this.#ownReports(), users: users.map(this.#userOf) });
     this.#lostGuests = users.slice(0, listedMax).flatMap((guest) => {
       const why = ownership.guest(guest)?.storeLoss;
@@ -252,6 +257,18 @@ export class StoreProber implements Service {
     this.#obstacles = text;
   }
 
+  #usesOf({ store, guests, history }: Probed): StoreUse[] {
+    const running = history.result?.is === "hangs" ? guests.filter((guest) => this.#runsHere(guest)) : [];
+    return [...new Set(running)].map((guest) => {
+      const { basis, disks = [] } = this.#guests.get(guest) ?? {};
+      const onStore = disks.filter((disk) => disk.store?.name === store.name);
+      const targets = onStore.map(
+        ({ place }) => basis?.record?.disks.find(({ source }) => source.place === place)?.target ?? "",
+      );
+      return { guest, store: store.name, targets, isDataPort: onStore[0]?.isDataPort };
+    });
+  }
+
   #obstaclesOf({ store, guests, history }: Probed): StartObstacle[] {
     const why = `${store.name}: ${history.result?.why}`.slice(0, textMax);
     const isHere = (guest: GuestId) => this.#runsHere(guest) && this.#deps.ownership.guest(guest)?.owned === true;
@@ -262,7 +279,7 @@ export class StoreProber implements Service {
     guest,
     needsOperator: this.#deps.fencing.needsOperator(guest),
     disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites, isSeverable }) => ({
-      ...(store && { store: store.name }),
+      ...(store && { store: store.name, stalledMs: this.#io.stalledMs(guest, store.name) }),
       lateWrites: isSeverable && this.#canSever() ? "none" : lateWrites,
     })),
   });

@@ -63,7 +63,7 @@ describe("storage findings", () => {
 });
 
 describe("fence devices", () => {
-  const units: Record<string, string> = { "/dev/lun1": "sdc", "/dev/lun2": "sdd" };
+  const units: Record<string, string> = { "/dev/lun1": "sdc", "/dev/lun2": "sdd", "/dev/mapper/san": "sdc" };
   const sanHost = {
     ...host,
     blockDevice: (path: string) => ({ id: path, layers: [`/host3/session1/target/block/${units[path]}`] }),
@@ -71,6 +71,7 @@ describe("fence devices", () => {
   const devices = {
     bmc: "bmc: { agent: /bin/true, hosts: { h1: {} } }",
     scsi: "scsi: { agent: /bin/true, cuts: san, parameters: { devices: /dev/lun1 }, hosts: { h1: {} } }",
+    other: "other: { agent: /bin/true, cuts: san, parameters: { devices: /dev/lun2 }, hosts: { h1: {} } }",
     nfs: "nfs: { agent: /bin/true, cuts: nfs-locks, hosts: { h1: {} } }",
   };
 
@@ -104,6 +105,7 @@ describe("fence devices", () => {
     ["nfs", device("/dev/lun1"), "nfs does not cover this disk"],
     ["nfs", file("/nfs4/d"), "if it has to be killed, .* nfs only frees locks"],
     ["scsi", file("/nfs4/d"), "scsi does not cover this disk"],
+    ["other", file("/gfs/d"), "other does not cover this disk"],
     ["scsi", device("/dev/lun2"), "scsi does not cover this disk"],
   ] as const)("%s does not stop late writes to %s", (name, disk, why) => {
     expect(check(disk, devices[name])).toEqual({

@@ -26,6 +26,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const claim = { owner: "h1", inc: 1, epoch: 1, runId: "" };
   const ownership = { guest: (guest: string) => ({ guest, phase: "idle", owned: false, reason: "", claim }) as const };
   const startCheck = hostStartCheck({
+    ownership,
     renames: { formerNames: () => [] },
     imageDigests: { of: async () => undefined },
     localStates: { obstacle: () => immediately(() => undefined) },

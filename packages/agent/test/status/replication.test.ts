@@ -76,3 +76,9 @@ it("doctor warns about guests that share a resource, but not about one guest's d
   const advice = sharedReplicas([use("db", "r0"), use("db", "r0"), use("web", "r1"), use("mail", "r1")]);
   expect(advice).toEqual(["web", "mail"].map((name) => ({ name, text: expect.stringContaining("they share r1") })));
 });
+
+it("reports suspended I/O, unless only a former owner has it", () => {
+  const h2 = { isInSync: false, summary: "Connecting, UpToDate/DUnknown, I/O suspended" };
+  expect(findingsOf({ h2 }).map(({ code }) => code)).toContain("REPLICA_SUSPENDED");
+  expect(findingsOf({ h2, h3: { role: "primary" } }).map(({ code }) => code)).toEqual(["ONE_REPLICA"]);
+});

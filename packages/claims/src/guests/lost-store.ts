@@ -3,11 +3,13 @@
  * be unkillable. So the dead-man freezes it permanently, and the claim is released with this host listed as unfenced.
  * The next owner treats it as a failover.
  */
+
 import { withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
 import { isHeld } from "../hold/held-guests.ts";
 import { planLeaving } from "../placement/plan.ts";
 import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
+import { isFailing } from "../store-report.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
@@ -68,7 +70,7 @@ function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, Stor
   const due = new Map<GuestId, ReadonlySet<HostId>>();
   for (const user of users) {
     const g = context.all.get(user.guest);
-    const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(context, g, user) : undefined;
+    const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(context, g, user, now) : undefined;
     if (g === undefined || lost === undefined) continue;
     const lateWrites = (["possible", "locked", "fenced"] as const).find((kind) =>
       user.disks.some((d) => d.lateWrites === kind),
@@ -98,10 +100,20 @@ function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, Stor
 }
 
 /** The store lost first. A guest keeps using an unmounted share or a deleted key, so `lacks` alone is not a loss. */
-function lostStoreOf({ here, self }: ControllerContext, g: GuestState, { disks }: StoreUser): Span | undefined {
-  const isLost = ({ is }: Span) => is === "hangs" || (is === "lacks" && g.runs.diskAgainMs > 0);
-  const spans = disks.flatMap(({ store = "" }) => here.stores.byHost.get(self)?.get(store) ?? []);
-  return spans.filter(isLost).sort((a, b) => a.fromMs - b.fromMs)[0];
+function lostStoreOf(
+  { here, self, rules }: ControllerContext,
+  g: GuestState,
+  { disks }: StoreUser,
+  now: Now,
+): Span | undefined {
+  const spans = disks.flatMap((disk) => {
+    const span = here.stores.byHost.get(self)?.get(disk.store ?? "");
+    if (span === undefined || !isFailing(span)) return [];
+    if (g.runs.diskAgainMs > 0) return span;
+    const stalledMs = span.is === "hangs" ? rules.stalledMs(disk.stalledMs) : undefined;
+    return stalledMs === undefined ? [] : { ...span, fromMs: Math.max(span.fromMs, now.bootMs - stalledMs) };
+  });
+  return spans.sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
 /** How long `host` has reached all the guest's stores while this host had lost one; undefined unless it does now. */

@@ -45,6 +45,10 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const { self, fleet, members, hypervisor: isHypervisor } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
   const leaving = { stateDir, isHypervisor, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
+  const drbd = isHypervisor
+    ? (await import("@berth/agent/storage/records/leave-definitions")).drbdLeaveWarning()
+    : undefined;
+  if (drbd !== undefined) session.note(`warning: ${drbd}`, "yellow");
   const directory = await leaveByFiles(leaving, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     if (leaving.isLast) return leaveWithGuests(leaving, options, session);

@@ -45,6 +45,10 @@ export type PeerFenceResponse =
 const responseTimeoutMs = 2_000;
 const confirmMs = 10_000;
 const pollMs = 10;
+/** The kernel's timers for such periods are coarse. */
+const linkMarginMs = 3_000;
+/** Leaves a start enough of the protocol's 60 s for one action. */
+const linkWaitMaxMs = 40_000;
 
 const needsQuorum =
   "a replica is used without its peer only in quorum mode, where the voters record which one is current";
@@ -58,6 +62,8 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   readonly #observing = new Set<GuestId>();
   /** Per starting guest: the resources being promoted, and whether a waiver lets the guest start from other data. */
   readonly #promoting = new Map<GuestId, { readonly resources: readonly string[]; readonly isWaived: boolean }>();
+  /** The unmanaged resources that passed a guest's last start. A hook may promote them later, and call the handler. */
+  readonly #cleared = new Map<GuestId, { readonly epoch: number | undefined; readonly resources: readonly string[] }>();
   readonly #problems = new Map<string, string>();
 
   constructor(ports: ReplicaKeeperPorts<Disk>) {
@@ -91,7 +97,22 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   }
 
   tick(): void {
-    for (const guest of this.#watched) run(this.#poll(guest));
+    for (const guest of this.#watched) {
+      this.#warnIfDropped(guest);
+      run(this.#poll(guest));
+    }
+  }
+
+  /** A guest loses its claim some time after it has left policy, and the handler refuses from then on. */
+  #warnIfDropped(guest: GuestId): void {
+    const ports = this.#ports;
+    const subject = `dropped ${guest}`;
+    if (ports.isPromised(guest) || ports.activeGuests()?.includes(guest) !== true) this.#problems.delete(subject);
+    else
+      this.#report(
+        subject,
+        `${guest} is no longer in policy. Once it is unmanaged, it hangs if DRBD loses its peer and calls Berth's handler: remove \`fencing\` and \`fence-peer\` from its resource`,
+      );
   }
 
   /** Runs a storage tool only if the record does not show this host's replica as current. Never fails. */
@@ -129,22 +150,49 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   }
 
   *#admit(guest: GuestId, disks: readonly Disk[], acquisition: Task): Task {
-    const { storage, startCheck } = this.#ports;
+    const { startCheck } = this.#ports;
     const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
     if (disks.length + recorded.length === 0) return yield* acquisition;
-    const pairs = yield* storage.read(disks);
+    const pairs = yield* this.#readForStart(guest, disks);
     // Include the recorded resources: a resource that is down has no device and is missing from `pairs`.
     const resources = [...new Set([...pairs.keys(), ...recorded])];
     const obstacle = this.#startObstacle(guest, resources, pairs);
     startCheck.enforce(guest, { obstacle });
     const isWaived = startCheck.waiver(guest) !== undefined;
     this.#promoting.set(guest, { resources, isWaived });
+    const unmanaged = resources.filter((resource) => pairs.get(resource)?.isUnmanaged === true);
+    this.#cleared.set(guest, { epoch: this.#ports.guest(guest)?.claim?.epoch, resources: unmanaged });
     try {
       yield* acquisition;
       if (this.#ports.modeOf(guest) === "quorum") yield* this.#confirmStart(guest, disks, isWaived);
     } finally {
       this.#promoting.delete(guest);
     }
+  }
+
+  /**
+   * A replica looks in sync until it notices that its link has failed. Berth's own promotion tests the link, and so does
+   * one under DRBD's quorum. Any other replica must still look in sync after its link would have timed out.
+   */
+  *#readForStart(guest: GuestId, disks: readonly Disk[]): Task<ObservedPairs<Disk>> {
+    const { storage, records, startCheck } = this.#ports;
+    const pairs = yield* storage.read(disks);
+    if (records.get(guest) === undefined || startCheck.waiver(guest) !== undefined) return pairs;
+    const replicas = this.#replicas(guest);
+    const waitsMs = [...pairs].map(([resource, pair]) => {
+      const isTested = pair.isUnmanaged !== true || (pair.hasQuorum === true && !pair.isPrimary);
+      const isDecided =
+        isTested || replicas.wroteLast(resource) || replicas.startObstacle(resource, pair) !== undefined;
+      return isDecided ? 0 : (pair.linkTimeoutMs ?? Number.POSITIVE_INFINITY) + linkMarginMs;
+    });
+    const waitMs = Math.max(0, ...waitsMs);
+    if (waitMs === 0) return pairs;
+    if (waitMs > linkWaitMaxMs)
+      startCheck.enforce(guest, {
+        obstacle: "its replica may be out of date, because DRBD takes too long to notice a failed link",
+      });
+    yield* sleep(this.#ports, waitMs);
+    return yield* storage.read(disks);
   }
 
   /** DRBD has lost the resource's peer and is holding back writes or a promotion. Responds within a few seconds. */
@@ -178,7 +226,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const replicas = this.#replicas(waiting);
     // A refusal is final, and until the first poll it is unknown whether the guest runs here.
     const canJudge = replicas.mayRecord && this.#ports.activeGuests() !== undefined;
-    const isRefused = canJudge && replicas.mark(resource, this.#evidence(waiting)) === undefined;
+    const isRefused = canJudge && replicas.mark(resource, this.#evidence(waiting, resource)) === undefined;
     // A guest that has just started or migrated here appears only in the next poll, so its request stays pending.
     if (
       isRefused &&
@@ -211,7 +259,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   *#recordAlone(guest: GuestId, resource: string): Task {
     const find = () =>
       immediately(() => {
-        const marked = this.#replicas(guest).mark(resource, this.#evidence(guest));
+        const marked = this.#replicas(guest).mark(resource, this.#evidence(guest, resource));
         return marked === undefined ? [] : [marked];
       });
     const outcome = yield* attempt(this.#ports.recorder.amendReplicas(guest, find));
@@ -227,8 +275,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const isQuorum = this.#ports.modeOf(guest) === "quorum";
     const obstacles = resources.map((resource) => {
       const pair = pairs?.get(resource);
-      if (pair?.isUnmanaged === true) return undefined;
-      if (isQuorum) return replicas.startObstacle(resource, pair);
+      if (isQuorum || pair?.isUnmanaged === true) return replicas.startObstacle(resource, pair);
       return pair?.isUpToDate && pair.isPeerInSync
         ? undefined
         : `${resource} is not in sync with its peer: ${needsQuorum}`;
@@ -243,7 +290,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   *#confirmStart(guest: GuestId, disks: readonly Disk[], isWaived: boolean): Task {
     const pairs = yield* this.#observe(guest, disks, (replicas, pair) => ({
       isRunning: false,
-      isCleared: replicas.promoted(pair) || (isWaived && pair.isUpToDate),
+      isCleared: replicas.promoted(pair) || ((isWaived || pair.isUnmanaged === true) && pair.isUpToDate),
     }));
     const untilMs = this.#ports.nowMs() + confirmMs;
     for (const [resource, { isPeerInSync, isUnmanaged }] of pairs) {
@@ -267,7 +314,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     try {
       yield* this.#observe(guest, storage.disksOfRecord(record), (_, { isUnmanaged }) => {
         const { isRunning } = this.#evidence(guest);
-        return { isRunning, isCleared: isRunning && isUnmanaged };
+        return { isRunning, isCleared: isRunning && isUnmanaged === true };
       });
       this.#problems.delete(guest);
     } catch (error) {
@@ -297,9 +344,12 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     return pairs;
   }
 
-  #evidence(guest: GuestId): ReplicaEvidence {
+  #evidence(guest: GuestId, resource = ""): ReplicaEvidence {
     const isRunning = this.#ports.isActive(guest) && this.#ports.guest(guest)?.hasStaleCopy !== true;
-    return { isRunning, isCleared: this.#promoting.get(guest)?.isWaived === true };
+    const cleared = this.#cleared.get(guest);
+    const hasPassed =
+      cleared?.resources.includes(resource) === true && cleared.epoch === this.#ports.guest(guest)?.claim?.epoch;
+    return { isRunning, isCleared: hasPassed || this.#promoting.get(guest)?.isWaived === true };
   }
 
   #watch(guest: GuestId): void {

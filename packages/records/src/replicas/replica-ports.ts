@@ -11,8 +11,8 @@ export interface ReplicatedDisk {
 
 export interface ObservedPair<Disk> extends ObservedReplicas {
   readonly disk: Disk;
-  /** Whether an operator or a hook promotes the resource. Its state is then recorded but never blocks a start. */
-  readonly isUnmanaged: boolean;
+  /** The longest time until an unmanaged replica notices a failed link. */
+  readonly linkTimeoutMs?: number | undefined;
 }
 
 /** By resource. A resource that is down has no device, and is missing. */

@@ -4,7 +4,7 @@ import { type GuestId, type HostId, isRecordCurrent, type StateVersion, versionH
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
-import type { DiskPorts } from "../ports.ts";
+import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
@@ -14,14 +14,17 @@ import { type ChainPorts, checkChain, isAboveRecord, type Overlay } from "./chai
 import { dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
+import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
 export interface StartCheckPorts
   extends WaitPorts,
+    MetadataPorts,
+    Pick<BasePorts, "guest">,
     ChainPorts,
     Pick<DiskPorts, "inspectFirmware" | "imageDigest">,
     LeftoverPorts {
-  readonly records: WaitPorts["records"] & ChainPorts["records"];
+  readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"];
 
   readonly renames: { formerNames(guests: readonly GuestId[]): readonly GuestId[] };
   readonly localStates: { obstacle(guest: GuestId): Task<string | undefined> };
@@ -69,6 +72,8 @@ export class StartCheck {
   readonly #accepted = new Map<GuestId, Acceptance>();
   /** Until when the readiness check looks for overlays of a guest, because a start here has found one. */
   readonly #overlaidUntilMs = new Map<GuestId, number>();
+  /** The starts, by their `acquire`, that may have activated disks themselves. */
+  readonly #begun = new WeakSet<Acquire>();
   readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
 
   constructor(ports: StartCheckPorts) {
@@ -186,6 +191,12 @@ export class StartCheck {
       const why = yield* this.#stateElsewhere(guest);
       if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
     }
+    // An owner may be activating the disks just now, and its start has made this check.
+    for (const guest of guests) {
+      const why = obstacles.has(guest) ? undefined : this.#metadataObstacle(guest);
+      if (why !== undefined && this.#ports.guest(guest)?.owned !== true)
+        obstacles.set(guest, { why, isUnknown: false });
+    }
     // Otherwise the hosts pass the guest around, and may never reach the one whose definition names the overlay.
     for (const { guest, xml } of records) {
       if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
@@ -193,6 +204,26 @@ export class StartCheck {
       if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
     }
     return obstacles;
+  }
+
+  #checkMetadata(guest: GuestId, xml: string | undefined, acquire: Acquire): void {
+    const obstacle = this.#begun.has(acquire) ? undefined : this.#metadataObstacle(guest, xml);
+    this.#begun.add(acquire);
+    if (obstacle !== undefined)
+      throw new Refusal(
+        `${obstacle}; once it is inactive on all other hosts and was activated again here, run \`berth accept-data ${guestWord(guest)}\``,
+      );
+  }
+
+  /** Disposable data is no excuse, because other guests may share the metadata. */
+  #metadataObstacle(guest: GuestId, xml?: string): string | undefined {
+    if (this.acceptanceOf(guest) !== undefined) return undefined;
+    const record = this.recordOf(guest);
+    const definition = xml ?? (record === undefined ? this.#ports.statedXml(guest) : undefined);
+    return metadataObstacle(this.#ports, record, [
+      ...(record?.disks ?? []),
+      ...(definition?.includes("<disk") ? disksOf(definition) : []),
+    ]);
   }
 
   /**
@@ -211,6 +242,7 @@ export class StartCheck {
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
     const record = this.recordOf(guest);
+    this.#checkMetadata(guest, xml, acquire);
     if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere(guest)) };
     // A waived start restores an outdated record too, so it needs the facts.
     if (stale !== undefined && this.waiver(guest) === undefined) return { obstacle: stale };

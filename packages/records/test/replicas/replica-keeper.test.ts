@@ -121,12 +121,6 @@ describe("a start", () => {
     expect(() => host.finish(host.keeper.guard("db", nothing)("r s"))).toThrow("s is not in sync");
   });
 
-  test("is never blocked by a resource that Berth does not promote", () => {
-    const host = replicaHost({ only: "h1" });
-    host.observe({ isUnmanaged: true });
-    expect(begin(host.startUnfenced()).outcome).toEqual(succeeded);
-  });
-
   test("in gossip mode needs both replicas in sync, and records nothing", () => {
     const host = replicaHost({});
     host.state.mode = "gossip";

@@ -47,6 +47,7 @@ export function startingHost(first?: StoredRecord) {
     needsDefinition: false,
     runsLocally: true,
     isStateDiskFull: false,
+    metadata: new Map<string, { unit: string; isLoaded: boolean }>(),
     digests: new Map<string, string>(),
     inactive: [] as DefinedDomain[],
     reachable: ["h1"],
@@ -85,7 +86,12 @@ export function startingHost(first?: StoredRecord) {
     ...time.timers,
     self: "h2",
     log: (entry) => seen.logs.push(entry),
+    guest: () => undefined,
+    cachedMetadata: ({ place }) => world.metadata.get(place),
     records: {
+      get guests() {
+        return world.records.keys();
+      },
       get: (guest) => world.records.get(guest),
       places: (except) =>
         [...world.records.values()].flatMap(({ guest, xml }) => (guest === except ? [] : placesOf(xml))),

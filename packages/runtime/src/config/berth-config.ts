@@ -37,6 +37,8 @@ export interface BerthConfig {
    * @default ""
    */
   readonly identitySeed: string;
+  /** The agent's setting, which also decides the default error policy of block devices. */
+  readonly scsiReservations?: boolean;
   /** Covers `execresult` and related functions. @default false, so that policy cannot run code */
   readonly allowExecresult: boolean;
   /** Lets policy contact other hosts with `readtcp` and `selectservers`. @default false */

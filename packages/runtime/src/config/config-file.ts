@@ -64,6 +64,7 @@ function toConfig(content: FileContent): PartialConfig {
     ...(content.volume_dir !== undefined && { volumeDir: plainDirectory.normalize(content.volume_dir) }),
     ...(seconds !== undefined && { shutdownTimeoutMs: seconds * 1000 }),
     ...(content.not_owned_state && { notOwnedState: content.not_owned_state }),
+    ...(content.scsi_reservations === true && { scsiReservations: true }),
     ...(content.identity_seed !== undefined && { identitySeed: content.identity_seed }),
     ...(content.allow_network !== undefined && { allowNetwork: content.allow_network }),
     ...(content.allow_execresult !== undefined && { allowExecresult: content.allow_execresult }),

@@ -113,6 +113,7 @@ export function createRecordMachines(
   // No simulated guest with data has run before Berth and is off.
   const localStates = { obstacle: () => immediately(() => undefined) };
   const startCheck = new StartCheck({
+    cachedMetadata: () => undefined,
     ...host,
     localStates,
     renames,

@@ -33,8 +33,8 @@ export interface FaultShapes {
   /** The host can receive but not send. */
   readonly mute: OnHostLasting;
   readonly outage: Lasting;
-  /** These hosts lose access to the guests' storage. */
-  readonly "storage-cut": Lasting & { readonly hosts: readonly number[] };
+  /** These hosts lose access to the guests' storage, or only their probes do. */
+  readonly "storage-cut": Lasting & { readonly hosts: readonly number[]; readonly probesOnly?: true };
   readonly weather: Lasting & {
     readonly loss: number;
     readonly duplicate: number;

@@ -61,9 +61,11 @@ const networkFaults = {
       fleet.network.outage(by);
       if (by < 0) fleet.connectAll();
     }),
-  "storage-cut": ({ hosts, forMs }, { fleet }) =>
+  "storage-cut": ({ hosts, forMs, probesOnly }, { fleet }) =>
     during(fleet, forMs, "the storage is reachable again", (by) => {
-      for (const host of hosts) fleet.machineAt(host).storage.cut(by);
+      for (const host of hosts)
+        if (probesOnly) fleet.machineAt(host).storage.probeCuts += by;
+        else fleet.machineAt(host).storage.cut(by);
     }),
   weather: ({ loss, duplicate, late, lateMs, forMs }, { fleet }) =>
     during(fleet, forMs, "network quality is back to normal", (by) => {

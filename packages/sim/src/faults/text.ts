@@ -16,7 +16,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   deaf: (f, n) => `${n.host(f.host)} can send but not receive, for ${seconds(f.forMs)}`,
   mute: (f, n) => `${n.host(f.host)} can receive but not send, for ${seconds(f.forMs)}`,
   outage: (f) => `the whole network is down, for ${seconds(f.forMs)}`,
-  "storage-cut": (f, n) => `the guests' storage is unreachable from ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
+  "storage-cut": (f, n) =>
+    `the guests' storage ${f.probesOnly ? "fails the probes of" : "is unreachable from"} ${n.hosts(f.hosts)}, for ${seconds(f.forMs)}`,
   weather: (f) =>
     `degraded network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} duplicated, ${percent(f.late)} delayed by up to ${seconds(f.lateMs)}`,
   delay: (f, n) =>

@@ -24,6 +24,14 @@ const directed = (name: string, weakens: string, ...fleets: FleetSpec[]) => ({
 export const lostStoreMutants: readonly Mutant[] = [
   withRules(
     directed(
+      "probe-moves-working-guest",
+      "a guest whose I/O succeeds fails over because its host's probe fails",
+      fleetWithStoreProbes({ atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: 60_000, probesOnly: true }),
+    ),
+    { stalledMs: () => Number.POSITIVE_INFINITY },
+  ),
+  withRules(
+    directed(
       "leaves-at-first-answer",
       "a guest fails over as soon as another host recovers from a storage outage",
       fleetWithStoreProbes(storageCut([0], 44_000), storageCut(others, 40_000)),

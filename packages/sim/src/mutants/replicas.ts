@@ -7,7 +7,7 @@ import { directedFleet } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant } from "./mutant.ts";
 
 /** The guest starts on h1 and has its other replica on h2. By default both detect a link failure within 100 ms. */
-function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {
+export function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {
   const fleet = directedFleet([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }, ...faults]);
   const more = {
     data: { storage: "shared", firmware: false },

@@ -114,7 +114,8 @@ export class DrbdHost {
     if (!isGood(replica)) throw new DrbdError("its replica has no up-to-date data");
     if (this.#agent.isWaived(guest)) mirror.acknowledged = Math.min(mirror.acknowledged, replica.generation);
     if (replica.isPrimary) {
-      if (!replica.isSuspended && (replica.link === "connected" || replica.knowsPeerOutdated)) return;
+      const isFenced = !replica.isSuspended && (replica.link === "connected" || replica.knowsPeerOutdated);
+      if (isFenced && mirror.peerRole(replica) !== "primary") return;
       if (!(yield* this.#demote(disk))) throw new DrbdError("its replica is in use");
     }
     if (formerOwners.length > 0 && mirror.peerRole(replica) !== "secondary" && replica.link !== "standalone") {

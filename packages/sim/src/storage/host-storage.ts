@@ -23,6 +23,8 @@ const inFlightMinMs = -3 * writeMaxMs;
 export class HostStorage implements StorageContact {
   /** True time at which this host lost contact with the storage, or undefined while there is contact. */
   lostMs: number | undefined;
+  /** The number of faults that fail this host's probes but leave its guests' I/O alone. */
+  probeCuts = 0;
   steady = false;
   readonly #queue: EventQueue;
   readonly #random: Prng;

@@ -1,4 +1,4 @@
-import { type HostEvent, probePeriodMs, StoreHistory, StoreStamps } from "@berth/claims";
+import { type HostEvent, IoHistory, probePeriodMs, StoreHistory, StoreStamps } from "@berth/claims";
 import type { StoresNotice } from "../data/notice.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 
@@ -19,6 +19,7 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
   const { machine } = agent;
   const periodMs = probePeriodMs(settings.storeFailoverMs);
   const history = new StoreHistory();
+  let io = new IoHistory(periodMs);
   const stamps = new StoreStamps(machine.identity);
   let probe = { beganMs: Number.NEGATIVE_INFINITY, isPending: false };
   const hasFence = (name: string) =>
@@ -27,11 +28,14 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     const { bootMs } = machine.now();
     history.tick(bootMs);
     const isDue = bootMs - probe.beganMs >= periodMs;
-    const responds = machine.storage.lostMs === undefined;
+    const responds = machine.storage.lostMs === undefined && machine.storage.probeCuts === 0;
     const hasResult = responds ? isDue || probe.isPending : isDue && probe.isPending;
     if (hasResult) history.add(responds ? { is: "responds" } : { is: "hangs", why: "no response" }, bootMs);
     probe = { beganMs: isDue ? bootMs : probe.beganMs, isPending: !responds && (isDue || probe.isPending) };
     const report = history.report(store, bootMs);
+    if (report?.is === "hangs")
+      io.add({ completed: machine.storage.lostMs ?? queue.nowMs, isUnanswered: true }, bootMs);
+    else io = new IoHistory(periodMs);
     if (report !== undefined && hasResult)
       reportStores(machine.node, {
         kind: "stores",
@@ -42,7 +46,7 @@ export function startProbing(agent: Agent, { queue, settings, reportStores }: Ho
     if (report !== undefined && (hasResult || report.is === "hangs")) {
       const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
         guest,
-        disks: [{ store, lateWrites: machine.storage.lateWrites(guest, hasFence(guest)) }],
+        disks: [{ store, lateWrites: machine.storage.lateWrites(guest, hasFence(guest)), stalledMs: io.stalledMs }],
       }));
       agent.handle({ kind: "stores", host: machine.identity, stores: [report], users });
     }

@@ -1,9 +1,15 @@
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import type { DiskLocation, StorageBackend, StorageHost } from "../backend.ts";
+import type { DiskLocation, ReplicationState, StorageBackend, StorageHost } from "../backend.ts";
 import { type DrbdResource, drbdConfig } from "../drbd/config.ts";
 import { DrbdReplica } from "../drbd/replica.ts";
-import { unsafeSettings, unwiseSettings } from "../drbd/settings.ts";
-import { replicationState } from "../drbd/status.ts";
+import {
+  linkTimeoutSeconds,
+  type RunningOptions,
+  unsafeSettings,
+  unwiseSettings,
+  usesQuorum,
+} from "../drbd/settings.ts";
+import { type DrbdVolumeStatus, replicationState } from "../drbd/status.ts";
 import { readAttribute } from "../kernel-files.ts";
 import { deviceIdentity } from "./identities.ts";
 
@@ -25,6 +31,14 @@ export const drbd: StorageBackend = {
     return `drbd ${pairName(resource)} ${resource.volumes.get(minorOf(location) ?? -1)}`;
   },
 
+  /** The identity names all nodes, but LINSTOR adds and removes nodes while the data stays. */
+  aliases(location) {
+    const resource = resourceOf(location);
+    if (typeof resource === "string" || isStacked(location)) return [];
+    return resource.replicas.map(
+      (node) => `drbd ${resource.name} on ${node} ${resource.volumes.get(minorOf(location) ?? -1)}`,
+    );
+  },
   store(location) {
     const resource = resourceOf(location);
     return typeof resource === "string" ? undefined : `DRBD resource ${pairName(resource)}`;
@@ -33,10 +47,11 @@ export const drbd: StorageBackend = {
   /** The store is lost only if both disks are, because either disk can serve a primary. */
   async probe(location, host) {
     try {
-      const { volumes } = await replicaOf(location, host).status();
-      const isLost = volumes.some(
-        ({ disk, peerDisk }) => /^(?:Diskless|Failed)$/.test(disk) && peerDisk !== "UpToDate",
-      );
+      const { volumes, hasQuorum } = await replicaOf(location, host).status();
+      const lacksData = ({ disk, peerDisk }: DrbdVolumeStatus) =>
+        /^(?:Diskless|Failed)$/.test(disk) && peerDisk !== "UpToDate";
+      const isLost = [...Map.groupBy(volumes, ({ peer }) => peer).values()].every((ofPeer) => ofPeer.some(lacksData));
+      if (hasQuorum === false) return { is: "hangs", why: "DRBD has no quorum" };
       return isLost ? { is: "hangs", why: "DRBD has neither its own disk nor its peer's" } : { is: "responds" };
     } catch (error) {
       return { is: "unknown", why: reasonOf(error) };
@@ -47,10 +62,19 @@ export const drbd: StorageBackend = {
     let replica = await managedReplica(location, acquisition);
     // Bypass the cache, because the operator may just have corrected the settings.
     if (typeof replica === "string") replica = await managedReplica(location, acquisition, true);
+    if (typeof replica === "string" && acquisition.purpose === "migration") {
+      const { resource, isUpToDate, peer, summary } = await replicationOf(location, acquisition);
+      if (!isUpToDate || !peer.isInSync)
+        throw new AgentError("REFUSED", `DRBD resource ${resource} is not in sync with its peer (${summary})`);
+    }
     if (typeof replica !== "string")
       await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
     // A secondary is read-only, but a libvirt hook may still promote it, so only warn.
-    else if (readAttribute(`/sys/block/drbd${minorOf(location)}/ro`) === "1") acquisition.warn(replica);
+    else if (
+      readAttribute(`/sys/block/drbd${minorOf(location)}/ro`) === "1" &&
+      !(await hasOwnQuorum(location, acquisition))
+    )
+      acquisition.warn(replica);
   },
 
   async release(location, host) {
@@ -63,22 +87,31 @@ export const drbd: StorageBackend = {
     if (typeof replica !== "string") await replica.rejoin(isStale);
   },
 
-  async replication(location, host) {
-    const replica = replicaOf(location, host);
-    const [status, managed] = await Promise.all([replica.status(), managedReplica(location, host)]);
-    const state = replicationState(replica.resource.name, replica.resource.peers.join(), status);
-    return typeof managed === "string" ? { ...state, unmanaged: managed } : state;
-  },
+  replication: replicationOf,
 
   async advise(location, host) {
     const resource = resourceOf(location);
     const managed = await managedReplica(location, host, true);
-    const refusal = typeof managed === "string" ? [managed] : [];
+    const refusal = typeof managed === "string" && !(await hasOwnQuorum(location, host)) ? [managed] : [];
     if (typeof resource === "string") return refusal;
-    const notes = unwiseSettings(resource, await new DrbdReplica(resource, host.run).runningOptions());
+    const replica = new DrbdReplica(resource, host.run);
+    const suspended = (await replica.status()).isSuspended
+      ? ["its I/O is suspended: bring its peer back, or see docs/drbd.md"]
+      : [];
+    const notes = [...suspended, ...unwiseSettings(resource, await runningOptions(replica))];
     return [...refusal, ...notes.map((note) => `DRBD resource ${resource.name}: ${note}`)];
   },
 };
+
+async function replicationOf(location: DiskLocation, host: StorageHost): Promise<ReplicationState> {
+  const replica = replicaOf(location, host);
+  const [status, managed] = await Promise.all([replica.status(), managedReplica(location, host)]);
+  const { resource } = replica;
+  const running = await runningOptions(replica);
+  const state = replicationState(resource.name, resource.peers.join(), status, await hasOwnQuorum(location, host));
+  if (typeof managed !== "string") return state;
+  return { ...state, unmanaged: managed, linkTimeoutMs: 1_000 * linkTimeoutSeconds(resource, running) };
+}
 
 const drbdLayer = /\/block\/drbd(\d+)$/;
 
@@ -111,7 +144,22 @@ function replicaOf(location: DiskLocation, { run }: StorageHost): DrbdReplica {
 
 /** How long a check of the running settings is cached. A change to a configuration file also invalidates it. */
 const verdictMaxAgeMs = { safe: 300_000, unsafe: 30_000 };
-const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
+const readings = new WeakMap<DrbdResource, { readonly running: RunningOptions; readonly untilMs: number }>();
+
+async function runningOptions(replica: DrbdReplica, isFresh = false): Promise<RunningOptions> {
+  const last = readings.get(replica.resource);
+  if (last !== undefined && !isFresh && performance.now() < last.untilMs) return last.running;
+  const running = await replica.runningOptions();
+  const maxAgeMs = verdictMaxAgeMs[unsafeSettings(replica.resource, running).length === 0 ? "safe" : "unsafe"];
+  readings.set(replica.resource, { running, untilMs: performance.now() + maxAgeMs });
+  return running;
+}
+
+async function hasOwnQuorum(location: DiskLocation, host: StorageHost): Promise<boolean> {
+  const resource = resourceOf(location);
+  if (typeof resource === "string" || isStacked(location)) return false;
+  return usesQuorum(resource, await runningOptions(new DrbdReplica(resource, host.run)));
+}
 
 async function managedReplica(
   location: DiskLocation,
@@ -124,12 +172,7 @@ async function managedReplica(
   if (isStacked(location))
     return `${refusal}: LVM or another layer is stacked on it. Give the guest a DRBD device of its own`;
   const replica = new DrbdReplica(resource, host.run);
-  let verdict = verdicts.get(resource);
-  const maxAgeMs = isFresh ? 0 : verdictMaxAgeMs[verdict?.reasons.length === 0 ? "safe" : "unsafe"];
-  if (verdict === undefined || performance.now() - verdict.atMs >= maxAgeMs) {
-    verdict = { reasons: unsafeSettings(resource, await replica.runningOptions()), atMs: performance.now() };
-    verdicts.set(resource, verdict);
-  }
-  if (verdict.reasons.length === 0) return replica;
-  return `${refusal}: ${verdict.reasons.join("; ")}. Correct that as in docs/drbd.md, and run drbdadm adjust ${resource.name}`;
+  const reasons = unsafeSettings(resource, await runningOptions(replica, isFresh));
+  if (reasons.length === 0) return replica;
+  return `${refusal}: ${reasons.join("; ")}. Correct that as in docs/drbd.md, and run drbdadm adjust ${resource.name}`;
 }

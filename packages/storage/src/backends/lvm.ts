@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { DiskLocation, StorageBackend } from "../backend.ts";
 import { probeDevices } from "../device-probe.ts";
 import { activateShared, activeDevice, deactivateShared } from "../lvm/activation.ts";
@@ -40,10 +41,15 @@ async function adviseOnVolume({ device }: DiskLocation): Promise<readonly string
   if (group === undefined || volume === undefined || volume.id !== device.id)
     return [`${groupName}/${name} is active, but LVM no longer lists that volume: run \`dmsetup remove\` on it`];
   const limit =
-    volume.layout === "pooled" && !group.usesLockd ? "Berth does not activate it" : "its guest cannot migrate";
+    volume.layout === "pooled" && !group.usesLockd
+      ? "its guest neither migrates nor fails over"
+      : "its guest cannot migrate";
   return [
     volume.layout !== "plain" &&
       `${groupName}/${name} is of type ${volume.type}, which is corrupted if two hosts have it active, so ${limit}: use a linear volume without snapshots`,
+    volume.type === "snapshot" &&
+      !existsSync("/sys/module/dm_snapshot") &&
+      "the agent cannot load LVM's kernel modules while it runs: run `systemctl restart berth-agent`",
     volume.autoactivates &&
       !group.usesLockd &&
       `volume group ${groupName} is activated on every host at boot, with mappings that go stale: run \`vgchange --setautoactivation n ${groupName}\``,

@@ -1,5 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
-import { breakFormerOwnersLock } from "../ceph/image-lock.ts";
+import { breakClientsLock, breakFormerOwnersLock, clientsAt } from "../ceph/image-lock.ts";
 import { adviseOnImage } from "../ceph/key-advice.ts";
 import { poolStore } from "../ceph/pool-probe.ts";
 import { networkIdentity } from "./identities.ts";
@@ -16,5 +16,9 @@ export const rbd: StorageBackend = {
   identity: networkIdentity,
   acquire: async ({ network }, acquisition) => network && breakFormerOwnersLock(network, acquisition),
   advise: async ({ network }, host) => (network === undefined ? [] : adviseOnImage(network, host)),
+  clients: async ({ network }, host, addresses) => (network === undefined ? [] : clientsAt(network, host, addresses)),
+  evict: async ({ network }, host, client) => network && breakClientsLock(network, host, client),
+  // These are the default ports of the OSDs. An open client needs the monitors only for new maps and tickets.
+  isDataPort: (_location, port) => port >= 6_800 && port <= 7_568,
   ...poolStore,
 };

@@ -47,9 +47,7 @@ export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acqui
       continue;
     }
     acquisition.requireClaim();
-    // Force blocklisting, which the Ceph configuration could have disabled.
-    const command = ["rbd", "lock", "rm", "--rbd-blocklist-on-break-lock=true", "--", disk.place, id, locker] as const;
-    await runCephTool(disk, acquisition, command, { timeoutMs: 15_000 }).catch((error: unknown) => {
+    await breakLock(disk, acquisition, { id, locker }).catch((error: unknown) => {
       const exit = error instanceof ToolError ? error.exit : undefined;
       if (exit === errno.EACCES)
         warn(`${lacksProfile(disk)}; then \`rbd lock rm ${operands(disk.place)} "${id}" ${locker}\``);
@@ -57,6 +55,28 @@ export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acqui
       else if (exit !== errno.ENOENT) failed(error);
     });
   }
+}
+
+/** Every client that has the image open for writing watches its header. An address includes the client's nonce. */
+export async function clientsAt(
+  disk: DiskSource,
+  host: StorageHost,
+  addresses: readonly string[],
+): Promise<readonly string[]> {
+  const output = await runCephTool(disk, host, ["rbd", "status", "--format=json", "--", disk.place]);
+  const { watchers } = JSON.parse(output) as { watchers: readonly { address: string }[] };
+  return watchers.map(({ address }) => address).filter((address) => isAmong(address, addresses));
+}
+
+export async function breakClientsLock(disk: DiskSource, host: StorageHost, client: string): Promise<void> {
+  for (const lock of await listLocks(disk, host))
+    if (lock.id.startsWith("auto ") && lock.address === client) await breakLock(disk, host, lock);
+}
+
+function breakLock(disk: DiskSource, host: StorageHost, { id, locker }: Omit<ImageLock, "address">): Promise<string> {
+  // Force blocklisting, which the Ceph configuration could have disabled.
+  const command = ["rbd", "lock", "rm", "--rbd-blocklist-on-break-lock=true", "--", disk.place, id, locker] as const;
+  return runCephTool(disk, host, command, { timeoutMs: 15_000 });
 }
 
 async function listLocks(disk: DiskSource, host: StorageHost): Promise<readonly ImageLock[]> {

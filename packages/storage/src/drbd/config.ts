@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { hostname } from "node:os";
-import { attributeOf, childNamed, childrenNamed, parseXml, type XmlElement } from "@berth/domain-xml";
+import { attributeOf, childNamed, childrenNamed, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { attempt } from "../kernel-files.ts";
 
 export interface DrbdResource {
@@ -9,6 +9,8 @@ export interface DrbdResource {
   /** This host's node name and those of its peers, as `uname -n` prints them. */
   readonly node: string;
   readonly peers: readonly string[];
+  /** The nodes that have a disk. DRBD 9 also has diskless clients and tiebreakers. */
+  readonly replicas: readonly string[];
   /** This host's volume numbers, by the minor number of their device. */
   readonly volumes: ReadonlyMap<number, number>;
   /** The options of all sections, including those inherited from `common`. Per-volume options are not included. */
@@ -29,20 +31,25 @@ let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly unti
 
 /**
  * Cached until the files change. Synchronous because disk identities depend on it; `drbdadm` reads only local files.
+ * For the same reason, a failed reading keeps the last good one.
  */
 export function drbdConfig(): DrbdConfig {
-  const included = attempt(() => readdirSync("/etc/drbd.d"))?.map((name) => `/etc/drbd.d/${name}`) ?? [];
+  const included = ["/etc/drbd.d", "/var/lib/linstor.d"].flatMap(
+    (directory) => attempt(() => readdirSync(directory))?.map((name) => `${directory}/${name}`) ?? [],
+  );
   const stamp = ["/etc/drbd.conf", ...included].map((path) => attempt(() => statSync(path).ctimeMs)).join();
   if (cached?.stamp !== stamp || performance.now() > cached.untilMs) {
-    const config = dumpConfig();
-    cached = { config, stamp, untilMs: performance.now() + (typeof config === "string" ? retryMs : maxAgeMs) };
+    const read = dumpConfig();
+    const config = typeof read === "string" && typeof cached?.config === "object" ? cached.config : read;
+    cached = { config, stamp, untilMs: performance.now() + (typeof read === "string" ? retryMs : maxAgeMs) };
   }
   return cached.config;
 }
 
 function dumpConfig(): DrbdConfig {
   const env = { ...process.env, ...drbdEnvironment, LC_ALL: "C" };
-  const { error, status, stdout, stderr } = spawnSync("drbdadm", ["dump-xml", "all"], {
+  // Without `--dry-run`, drbdadm fails if this host lacks an address, as after a direct link has lost its carrier.
+  const { error, status, stdout, stderr } = spawnSync("drbdadm", ["--dry-run", "dump-xml", "all"], {
     cwd: "/",
     env,
     encoding: "utf8",
@@ -70,8 +77,11 @@ export function parseDrbdConfig(xml: string, node: string): DrbdConfig {
     // DRBD 9 keeps network options with each connection.
     const scopes = [common ?? [], resource, childrenNamed(resource, "connection")].flat();
     const peers = hosts.filter((host) => host !== own).map(nameOf);
+    const hasDisk = (volume: XmlElement) =>
+      !/^(?:none)?$/.test(childrenNamed(volume, "disk").map(textOf).join().trim());
+    const replicas = hosts.filter((host) => childrenNamed(host, "volume").some(hasDisk)).map(nameOf);
     const options = new Map(scopes.flatMap(optionsOf));
-    return [{ name: nameOf(resource), node: nameOf(own), peers, volumes: new Map(volumes), options }];
+    return [{ name: nameOf(resource), node: nameOf(own), peers, replicas, volumes: new Map(volumes), options }];
   });
 }
 

@@ -35,12 +35,16 @@ export class DrbdReplica {
 
   /** Not queued behind role changes, because a promotion's handler needs it. @throws if the resource is down */
   async status(): Promise<DrbdStatus> {
+    const { peers, replicas } = this.resource;
     const sizesKiB = new Map<number, number>();
     for (const minor of this.resource.volumes.keys())
       sizesKiB.set(minor, Number((await this.#read(`/sys/block/drbd${minor}/size`)) ?? 0) / 2);
     const status =
       parseProcDrbd((await this.#read("/proc/drbd")) ?? "", sizesKiB) ??
-      parseDrbdStatus(await this.#tool("drbdsetup", ["events2", "--now", "--statistics"]));
+      parseDrbdStatus(
+        await this.#tool("drbdsetup", ["events2", "--now", "--statistics"]),
+        peers.filter((peer) => !replicas.includes(peer)),
+      );
     if (status === undefined) throw this.#error(`is down: run drbdadm up ${this.resource.name}`);
     return status;
   }
@@ -54,7 +58,8 @@ export class DrbdReplica {
       let status = await this.status();
       if (!hasGoodData(status)) throw this.#error(`has no up-to-date data on this host (${summarize(status)})`);
       if (status.role === "Primary") {
-        if (!isUnfenced(status)) return;
+        // Somebody else may have promoted both replicas. The other one must then give way as for any promotion.
+        if (!isUnfenced(status) && status.peerRole !== "Primary") return;
         // Only a new promotion makes DRBD call the handler again.
         await this.#becomeSecondary(status);
         status = await this.status();

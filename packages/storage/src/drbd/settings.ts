@@ -15,33 +15,77 @@ export function parseRunningOptions(output: string): RunningOptions {
  * Returns the reasons why Berth must not promote the resource. The list is empty if DRBD cannot acknowledge a write
  * that the peer lacks without Berth's knowledge.
  */
-export function unsafeSettings({ peers, options }: DrbdResource, running: RunningOptions): readonly string[] {
+export function unsafeSettings(resource: DrbdResource, running: RunningOptions): readonly string[] {
+  const { peers, options } = resource;
   const reasons: string[] = [];
   if (peers.length !== 1) reasons.push(`it has ${peers.length + 1} nodes instead of 2`);
-  const protocols = [options.get("protocol") ?? "C", ...(running.get("protocol") ?? [])];
-  const protocol = protocols.find((name) => name.toUpperCase() !== "C");
+  const protocol = valuesOf("protocol", resource, running).find((name) => name.toUpperCase() !== "C");
   if (protocol !== undefined) reasons.push(`it uses protocol ${protocol} instead of C`);
   const policies = running.get("fencing") ?? [options.get("fencing")];
   if (policies.some((policy) => policy !== "resource-and-stonith"))
     reasons.push("`fencing resource-and-stonith` is not in force");
-  if (!/\/drbd-fence-peer$/.test(options.get("fence-peer") ?? ""))
-    reasons.push("its `fence-peer` handler is not Berth's `drbd-fence-peer`");
+  if (!hasBerthsHandler(resource)) reasons.push("its `fence-peer` handler is not Berth's `drbd-fence-peer`");
   return reasons;
+}
+
+export function hasBerthsHandler({ options }: DrbdResource): boolean {
+  return /\/drbd-fence-peer$/.test(options.get("fence-peer") ?? "");
+}
+
+function valuesOf(name: string, { options }: DrbdResource, running: RunningOptions): readonly string[] {
+  return [options.get(name) ?? [], running.get(name) ?? []].flat();
+}
+
+/** The number of nodes that DRBD 9's running quorum setting requires, or 0. */
+function quorumSize({ peers }: DrbdResource, running: RunningOptions): number {
+  const [value] = running.get("quorum") ?? [];
+  const nodes = peers.length + 1;
+  return value === "majority" ? Math.floor(nodes / 2) + 1 : value === "all" ? nodes : Number(value) || 0;
+}
+
+/** Whether DRBD acknowledges writes only with a majority of its nodes, and can lose one. LINSTOR sets this up. */
+export function usesQuorum(resource: DrbdResource, running: RunningOptions): boolean {
+  const [needed, nodes] = [quorumSize(resource, running), resource.peers.length + 1];
+  const isAll = (name: string, value: RegExp) => valuesOf(name, resource, running).every((each) => value.test(each));
+  // A numeric quorum counts only the nodes that have a disk.
+  const voters = running.get("quorum")?.[0] === "majority" ? nodes : resource.replicas.length;
+  return (
+    needed > voters / 2 &&
+    needed < voters &&
+    resource.replicas.length > 1 &&
+    isAll("protocol", /^c$/i) &&
+    isAll("on-congestion", /^block$/)
+  );
+}
+
+export function linkTimeoutSeconds(resource: DrbdResource, running: RunningOptions): number {
+  const number = (name: string, fallback: number) =>
+    Math.max(0, ...valuesOf(name, resource, running).map(Number)) || fallback;
+  return Math.max(number("ping-int", 10) + number("ping-timeout", 5) / 10, number("timeout", 60) / 10);
 }
 
 /** Longest acceptable time to detect a failed peer. DRBD's defaults, 10 s plus 0.5 s, are within it. */
 const linkTimeoutMaxSeconds = 15;
 
-export function unwiseSettings({ options }: DrbdResource, running: RunningOptions): readonly string[] {
-  const values = (name: string) => [options.get(name) ?? [], running.get(name) ?? []].flat();
+export function unwiseSettings(resource: DrbdResource, running: RunningOptions): readonly string[] {
+  const values = (name: string) => valuesOf(name, resource, running);
+  const isManaged = !usesQuorum(resource, running);
   const notes: string[] = [];
   const refuse = (name: string, isUnwise: (value: string) => boolean, consequence: string) => {
     const value = values(name).find(isUnwise);
     if (value !== undefined) notes.push(`\`${name} ${value}\` ${consequence}: remove it`);
   };
   // Check only the configuration file, because Berth itself sets this option in the kernel during a migration.
-  if (options.get("allow-two-primaries") === "yes")
+  if (isManaged && resource.options.get("allow-two-primaries") === "yes")
     notes.push("`allow-two-primaries` lets both hosts write: remove it, as Berth sets it for each live migration");
+  if (!isManaged && !values("allow-two-primaries").includes("yes"))
+    notes.push("its guest cannot migrate live: set `allow-two-primaries yes` for a migration or a drain");
+  if (!isManaged && values("auto-promote").includes("no"))
+    notes.push("Berth leaves its promotion to DRBD, so its guest cannot fail over: set `auto-promote yes`");
+  if (quorumSize(resource, running) > resource.peers.length)
+    notes.push(
+      "its `quorum` needs every node, so the survivor of a failure cannot write: add a diskless third node with `quorum majority`, or set `quorum off`",
+    );
   const keepsData = /^(?:disconnect|retry-connect)$/;
   for (const name of ["after-sb-0pri", "after-sb-1pri", "after-sb-2pri", "rr-conflict"])
     refuse(name, (policy) => !keepsData.test(policy), "lets DRBD discard the replica that is current");
@@ -49,10 +93,9 @@ export function unwiseSettings({ options }: DrbdResource, running: RunningOption
   for (const name of ["disk-flushes", "md-flushes"])
     refuse(name, (value) => value === "no", "loses writes in a power cut unless the disk's cache has a battery");
   refuse("become-primary-on", () => true, "promotes a replica at boot, even a stale one");
-  if (values("auto-promote").includes("yes"))
+  if (isManaged && values("auto-promote").includes("yes"))
     notes.push("DRBD 9 promotes a replica for any program that opens it: set `auto-promote no`");
-  const number = (name: string, fallback: number) => Number(values(name).at(-1) ?? fallback);
-  const seconds = Math.max(number("ping-int", 10) + number("ping-timeout", 5) / 10, number("timeout", 60) / 10);
+  const seconds = linkTimeoutSeconds(resource, running);
   if (seconds > linkTimeoutMaxSeconds)
     notes.push(`writes wait ${seconds} s when the peer fails: lower \`ping-int\`, \`ping-timeout\` and \`timeout\``);
   return notes;

@@ -1,6 +1,10 @@
 import type { ReplicationState } from "../backend.ts";
 
+/** One volume, paired with one peer that has a disk. */
 export interface DrbdVolumeStatus {
+  /** This host has no disk by design, and uses those of its peers. */
+  readonly isClient?: boolean;
+  readonly peer?: string | undefined;
   readonly disk: string;
   readonly peerDisk: string;
   readonly replication: string;
@@ -13,6 +17,8 @@ export interface DrbdStatus {
   readonly peerRole: string;
   readonly connection: string;
   readonly isSuspended: boolean;
+  /** Only DRBD 9 reports this. It is also true where no quorum is configured. */
+  readonly hasQuorum?: boolean;
   readonly volumes: readonly DrbdVolumeStatus[];
 }
 
@@ -40,7 +46,7 @@ export function parseProcDrbd(text: string, sizesKiB: ReadonlyMap<number, number
     },
   );
   if (devices.length === 0 || devices.length < sizesKiB.size) return undefined;
-  const worst = (values: readonly string[], usual: string) => values.find((value) => value !== usual) ?? usual;
+
   return {
     role: worst(
       devices.map(({ role }) => role),
@@ -59,67 +65,108 @@ export function parseProcDrbd(text: string, sizesKiB: ReadonlyMap<number, number
   };
 }
 
+function worst(values: readonly string[], usual: string): string {
+  return values.find((value) => value !== usual) ?? usual;
+}
+
 /** Parses `drbdsetup events2 --now --statistics RESOURCE`. Undefined if the resource is down. */
-export function parseDrbdStatus(output: string): DrbdStatus | undefined {
+export function parseDrbdStatus(output: string, diskless: readonly string[] = []): DrbdStatus | undefined {
   const objects = Map.groupBy(
     output.split("\n").map((line) => line.trim().split(/\s+/)),
     ([event, kind]) => (event === "exists" ? kind : undefined),
   );
   const all = (kind: string) =>
     (objects.get(kind) ?? []).map((words) => new Map(words.map((word) => word.split(":", 2) as [string, string])));
-  const [[resource], [connection], peerDevices] = [all("resource"), all("connection"), all("peer-device")];
-  if (resource === undefined) return undefined;
-  const volumes = all("device").map((device) => {
-    const peer = peerDevices.find((each) => each.get("volume") === device.get("volume"));
-    return {
+  const [[resource], devices] = [all("resource"), all("device")];
+  if (resource === undefined || devices.length === 0) return undefined;
+  // The configuration names the diskless nodes too, because the kernel may not know that of a disconnected one.
+  const peerDevices = all("peer-device").filter(
+    (each) => each.get("peer-client") !== "yes" && !diskless.includes(each.get("conn-name") ?? ""),
+  );
+  const volumes = devices.flatMap((device) => {
+    const peers = peerDevices.filter((each) => each.get("volume") === device.get("volume"));
+    return (peers.length === 0 ? [undefined] : peers).map((peer) => ({
+      isClient: device.get("client") === "yes",
+      peer: peer?.get("peer-node-id"),
       disk: device.get("disk") ?? "DUnknown",
       peerDisk: peer?.get("peer-disk") ?? "DUnknown",
       replication: peer?.get("replication") ?? "Off",
       sizeKiB: Number(device.get("size") ?? 0),
       outOfSyncKiB: Number(peer?.get("out-of-sync") ?? 0),
-    };
+    }));
   });
-  if (volumes.length === 0) return undefined;
+  const links = all("connection").filter((each) => volumes.some(({ peer }) => peer === each.get("peer-node-id")));
+  const ofLinks = (key: string, absent: string) =>
+    links.length === 0 ? [absent] : links.map((each) => each.get(key) ?? absent);
+  const hasOtherPrimary = all("connection").some((each) => each.get("role") === "Primary");
   return {
     role: resource.get("role") ?? "Unknown",
-    peerRole: connection?.get("role") ?? "Unknown",
-    connection: connection?.get("connection") ?? "StandAlone",
+    peerRole: hasOtherPrimary ? "Primary" : worst(ofLinks("role", "Unknown"), "Secondary"),
+    connection: worst(ofLinks("connection", "StandAlone"), "Connected"),
+    ...(devices.every((each) => each.has("quorum")) && {
+      hasQuorum: devices.every((each) => each.get("quorum") === "yes"),
+    }),
     isSuspended: (resource.get("suspended") ?? "no") !== "no",
     volumes,
   };
 }
 
 /** `Consistent` means that a disk was up to date before a reboot and has not seen its peer since. */
-export function hasGoodData({ volumes }: DrbdStatus): boolean {
-  return volumes.every(({ disk }) => disk === "UpToDate" || disk === "Consistent");
+export function hasGoodData(status: DrbdStatus): boolean {
+  return status.volumes.every(({ disk, isClient }) =>
+    isClient ? hasPeerInSync(status) : disk === "UpToDate" || disk === "Consistent",
+  );
 }
 
 /** States in which the peer's `UpToDate` can be trusted. In other states its disk may be about to be overwritten. */
 const mirroring = /^(?:Established|Verify[ST]|SyncTarget|PausedSyncT)$/;
 
+function isMirrored({ peerDisk, replication }: DrbdVolumeStatus): boolean {
+  return peerDisk === "UpToDate" && mirroring.test(replication);
+}
+
+/** Whether every peer that has a disk is in sync. */
 export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
-  const isMirrored = ({ peerDisk, replication }: DrbdVolumeStatus) =>
-    peerDisk === "UpToDate" && mirroring.test(replication);
   return connection === "Connected" && volumes.every(isMirrored);
 }
 
-export function summarize({ connection, isSuspended, volumes }: DrbdStatus): string {
+function hasPeerInSync({ volumes }: DrbdStatus): boolean {
+  return [...Map.groupBy(volumes, ({ peer }) => peer).values()].some((ofPeer) => ofPeer.every(isMirrored));
+}
+
+export function summarize({ connection, isSuspended, hasQuorum, volumes }: DrbdStatus): string {
   const activities = volumes
     .map(({ replication }) => replication)
     .filter((name) => !/^(?:Established|Off)$/.test(name));
   const disks = volumes.map(({ disk, peerDisk }) => `${disk}/${peerDisk}`);
-  return [...new Set([connection, ...activities, ...disks]), ...(isSuspended ? ["I/O suspended"] : [])].join(", ");
+  return [
+    ...new Set([connection, ...activities, ...disks]),
+    ...(hasQuorum === false ? ["no quorum"] : []),
+    ...(isSuspended ? ["I/O suspended"] : []),
+  ].join(", ");
 }
 
-/** Summarizes a resource by its worst volume, because roles, connection and suspension are common to all volumes. */
-export function replicationState(resource: string, peer: string, status: DrbdStatus): ReplicationState {
+/**
+ * Summarizes a resource by its worst volume, because roles, connection and suspension are common to all volumes.
+ * @param usesQuorum DRBD itself keeps a replica that lags from being used, so one peer in sync is enough
+ */
+export function replicationState(
+  resource: string,
+  peer: string,
+  status: DrbdStatus,
+  usesQuorum = false,
+): ReplicationState {
   const total = (key: "sizeKiB" | "outOfSyncKiB") => status.volumes.reduce((sum, volume) => sum + volume[key], 0);
   const isResyncing = status.volumes.some(({ replication }) => /Sync|BitMap/.test(replication));
   return {
     resource,
     role: status.role === "Primary" ? "primary" : "secondary",
     isUpToDate: hasGoodData(status),
-    peer: { name: peer, isInSync: isPeerInSync(status) },
+    peer: { name: peer, isInSync: usesQuorum ? hasPeerInSync(status) : isPeerInSync(status) },
+    // A `Consistent` disk has not been compared with the others since its host booted.
+    ...(usesQuorum && {
+      hasQuorum: status.hasQuorum === true && status.volumes.every(({ disk }) => disk !== "Consistent"),
+    }),
     summary: summarize(status),
     ...(isResyncing && { resyncProgress: Math.max(0, 1 - total("outOfSyncKiB") / Math.max(1, total("sizeKiB"))) }),
   };

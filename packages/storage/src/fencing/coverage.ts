@@ -53,9 +53,11 @@ export class FenceCoverage {
   #guards(device: FenceDevice, disk: FencedDisk | undefined): boolean {
     if (device.cuts !== "san" || disk === undefined) return false;
     const { backend, location } = disk;
-    if (backend.name === "cluster-fs") return true;
-    if (backend.name === "drbd" || (!disk.isBlock && location.device === undefined)) return false;
-    const layers = location.device?.layers;
+    const mount = backend.name === "cluster-fs" ? location.file?.mount : undefined;
+    if (!disk.isBlock && location.device === undefined && mount === undefined) return false;
+    const layers = (mount === undefined ? location.device : attempt(() => this.#probe.blockDevice(mount.source)))
+      ?.layers;
+    if (backend.name === "drbd" || layers?.some((layer) => /\/block\/drbd\d+$/.test(layer))) return false;
     if (layers === undefined || layers.length === 0) return true;
     const units = layers.filter((layer) => /\/block\/sd[a-z]+$/.test(layer));
     const listed = this.#listedLayers(device);

@@ -10,25 +10,29 @@ export async function activateIfInactive({ device }: DiskLocation, { run }: Stor
   if (device?.volume?.isActive === false) await change(device.volume, ["--activate=y", "--ignoreactivationskip"], run);
 }
 
-export async function activateShared({ device }: DiskLocation, { run, purpose }: Acquisition): Promise<void> {
+export async function activateShared({ device }: DiskLocation, { run, purpose, warn }: Acquisition): Promise<void> {
   const volume = device?.volume;
   if (volume === undefined) return;
-  if (volume.isActive) {
-    // Refresh: the kernel keeps the mapping that it loaded, and another host may have resized or moved the volume
-    // since.
-    if (volume.layout !== "pooled") await change(volume, ["--refresh"], run);
-    return;
-  }
   // List the volumes again, because a snapshot may have been created only seconds ago.
-  if (purpose === "migration") await listVolumes();
+  const failure = purpose === "migration" ? await listVolumes() : undefined;
+  if (failure !== undefined) throw new AgentError("OPERATION_FAILED", `its layout cannot be checked: ${failure}`);
   const group = listedGroups().get(volume.group);
   const { layout, type } = group?.volumes.get(volume.name) ?? { layout: volume.layout, type: "unknown" };
   const refuse = (why: string) =>
-    new AgentError("REFUSED", `${volume.group}/${volume.name} is not activated: it is of type ${type}, ${why}`);
-  if (layout === "pooled" && group?.usesLockd !== true)
+    new AgentError("REFUSED", `${volume.group}/${volume.name} is not used here: it is of type ${type}, ${why}`);
+  // If the pool is already active, the start check has found that no other host wrote to it.
+  const hasPool = volume.isActive && volume.layout === "pooled";
+  if (layout === "pooled" && !hasPool && group?.usesLockd !== true)
     throw refuse("and another host may be using its pool or origin; use a linear volume");
   if (layout !== "plain" && purpose === "migration")
     throw refuse("which is corrupted if two hosts have it active; use a linear volume without snapshots");
+  if (hasPool && group?.usesLockd !== true)
+    warn(
+      `${volume.group}/${volume.pool} is on shared storage, and is corrupted if another host uses it too: keep all its guests on one host, or use linear volumes`,
+    );
+  if (hasPool) return;
+  // The kernel keeps the mapping that it loaded, and another host may have resized or moved the volume since.
+  if (volume.isActive) return change(volume, ["--refresh"], run);
   // Under lvmlockd a migration needs a shared lock on both hosts. The guest's claim keeps a second writer out.
   const mode = group?.usesLockd === true && layout === "plain" ? "sy" : "y";
   await change(volume, [`--activate=${mode}`, "--ignoreactivationskip"], run);

@@ -24,6 +24,7 @@ export interface ListedVolume {
   readonly layout: LogicalVolume["layout"];
   /** The volume's type in LVM's terms, such as `raid,raid1`. */
   readonly type: string;
+  readonly pool: string | undefined;
   readonly isPartial: boolean;
   readonly autoactivates: boolean;
 }
@@ -35,7 +36,7 @@ const command = [
   ...["env", "lvm", "fullreport", "--readonly", "--reportformat=json"],
   ...["--configreport=vg", "--options=vg_name,vg_uuid,vg_systemid,vg_lock_type,vg_autoactivation"],
   ...["--configreport=pv", "--options=pv_name,pv_major,pv_minor,pv_missing"],
-  ...["--configreport=lv", "--options=lv_name,lv_uuid,lv_layout,lv_role,lv_attr,lv_autoactivation"],
+  ...["--configreport=lv", "--options=lv_name,lv_uuid,lv_layout,lv_role,lv_attr,lv_autoactivation,pool_lv,origin"],
   ...["--configreport=seg", "--options=segtype", "--configreport=pvseg", "--options=pvseg_start"],
 ];
 
@@ -106,6 +107,7 @@ function listedVolume(group: Row, row: Row): ListedVolume {
     id: `LVM-${`${group.vg_uuid}${row.lv_uuid}`.replaceAll("-", "")}`,
     layout: isPlain ? "plain" : /thin|vdo/.test(layout) || role.includes("thicksnapshot") ? "pooled" : "stacked",
     type: hasSnapshots ? "snapshot" : layout,
+    pool: row.pool_lv || row.origin || undefined,
     isPartial: flags[8] === "p" && !layout.includes("raid"),
     autoactivates: Boolean(group.vg_autoactivation && row.lv_autoactivation) && flags[9] !== "k",
   };
@@ -120,5 +122,16 @@ export function inactiveDevice({ group, name }: VolumeName, listed = groups): Bl
   if (volume === undefined) return `volume group ${group} has no volume ${name}`;
   if (volume.isPartial) return `volume group ${group} lacks a physical volume here`;
   const { physical, layers } = found;
-  return { id: volume.id, layers, volume: { group, name, layout: volume.layout, physical, isActive: false } };
+  return {
+    id: volume.id,
+    layers,
+    volume: {
+      group,
+      name,
+      layout: volume.layout,
+      physical,
+      pool: volume.layout === "pooled" ? volume.pool : undefined,
+      isActive: false,
+    },
+  };
 }

@@ -43,6 +43,8 @@ function isKeyOf(key: bigint, owner: Incarnation): boolean {
 export class ScsiReservations {
   readonly #host: Registrant;
   readonly #queues = new Map<string, Promise<unknown>>();
+  /** For each unit: its paths and this host's keys when every path was last found to be registered. */
+  readonly #verified = new Map<string, string>();
   readonly #waiting = new Map<string, Promise<void>>();
 
   constructor(host: Registrant) {
@@ -53,24 +55,38 @@ export class ScsiReservations {
   secure(unit: ScsiUnit, preemption: Preemption): Promise<void> {
     return this.#enqueue(unit, JSON.stringify(preemption.formerOwners), async () => {
       const key = reservationKey(this.#host.incarnation());
-      const path = await this.#register(unit, unit.paths, key);
+      // One path is enough for a start. `maintain` retries the others.
+      const path = await Promise.any(await this.#register(unit, key)).catch(firstError);
       if (preemption.formerOwners.length > 0) await preempt(unit, path, key, preemption);
     });
   }
 
-  /** Registers paths that are new or were preempted. If there are none, it only reads the keys. */
+  /**
+   * Checks and registers each path whenever the paths or the unit's registrations have changed. The number of keys alone
+   * proves nothing, because a path that has gone keeps its key. @throws if any path stays unregistered
+   */
   maintain(unit: ScsiUnit): Promise<void> {
     return this.#enqueue(unit, "maintain", async () => {
       const { paths } = unit;
       if (paths.length === 0) return;
       const key = reservationKey(this.#host.incarnation());
-      const keys = await Promise.any(paths.map((path) => new SgPersist(path, this.#host.run).keys())).catch(firstError);
-      if (keys.filter((each) => each === key).length < paths.length) await this.#register(unit, paths, key);
+      const stateNow = async () => {
+        const keys = await Promise.any(paths.map((path) => new SgPersist(path, this.#host.run).keys())).catch(
+          firstError,
+        );
+        const count = keys.filter((each) => each === key).length;
+        return count < paths.length ? undefined : [key, count, unit.generation, ...paths].join();
+      };
+      if ((await stateNow()) === (this.#verified.get(unit.id) ?? "")) return;
+      this.#verified.delete(unit.id);
+      await Promise.all(await this.#register(unit, key));
+      this.#verified.set(unit.id, (await stateNow()) ?? "");
     });
   }
 
-  /** @returns one registered path; paths that fail are left for `maintain` to retry */
-  async #register(unit: ScsiUnit, nodes: readonly string[], key: bigint): Promise<SgPersist> {
+  /** @returns the settled outcome for each path */
+  async #register(unit: ScsiUnit, key: bigint): Promise<readonly Promise<SgPersist>[]> {
+    const nodes = unit.paths;
     if (nodes.length === 0) throw new AgentError("OPERATION_FAILED", `no path to SCSI unit ${unit.id} is up`);
     let drained: Promise<void> | undefined;
     const registering = nodes.map(async (node) => {
@@ -84,7 +100,7 @@ export class ScsiReservations {
       return path;
     });
     await Promise.allSettled(registering);
-    return Promise.any(registering).catch(firstError);
+    return registering;
   }
 
   /**

@@ -9,6 +9,8 @@ export interface ScsiUnit {
   readonly id: string;
   /** Device nodes of the paths that the kernel considers usable. */
   readonly paths: readonly string[];
+  /** Changes when a path is replaced, even by one with the same device node. */
+  readonly generation?: string;
 }
 
 const scsiPath = /\/(?:session\d|rport-).*\/block\/sd[a-z]+$/;
@@ -29,6 +31,10 @@ export function scsiUnitsOf({ layers = [], volume }: BlockDevice): readonly Scsi
   const byId = Map.groupBy(disks, (disk) => readAttribute(`${disk}/device/wwid`) ?? basename(disk));
   return [...byId].map(([id, all]) => ({
     id: id.replaceAll(/\s+/g, " "),
+    generation: all
+      .map((disk) => `${disk} ${readAttribute(`${disk}/diskseq`)}`)
+      .sort()
+      .join(),
     paths: all
       .filter((disk) => readAttribute(`${disk}/device/state`) === "running")
       .map((disk) => `/dev/${basename(disk)}`),

@@ -18,6 +18,7 @@ export interface KnowledgeRequest {
   readonly observation: Observation;
   readonly inactive: Readonly<Record<EnvironmentPromise["kind"], ReadonlyMap<string, string>>>;
   readonly identitySeed: string;
+  readonly scsiReservations?: boolean | undefined;
   /** False in a dry run, because normalizing a definition briefly changes the hypervisor's state. */
   readonly mayNormalize: boolean;
 }
@@ -65,7 +66,7 @@ class Found implements DefinitionRecords {
 }
 
 async function readingOf(
-  { hypervisor, identitySeed }: KnowledgeRequest,
+  { hypervisor, identitySeed, scsiReservations }: KnowledgeRequest,
   promise: EnvironmentPromise,
   inactive: string,
   applied: AppliedDefinition | undefined,
@@ -77,7 +78,9 @@ async function readingOf(
   const before = earlier?.ok === true && earlier.root.name === wanted.name ? earlier.root : undefined;
   const chosen = withGeneratedValues(wanted, observed.root, before);
   const named =
-    wanted.name === "domain" ? withStopOnError(withGuestIdentity(chosen, promise.name, identitySeed)) : chosen;
+    wanted.name === "domain"
+      ? withStopOnError(withGuestIdentity(chosen, promise.name, identitySeed), scsiReservations)
+      : chosen;
   const [now, then] = await Promise.all([
     hypervisor.readDefinition(writeXml(named)),
     before === undefined ? undefined : hypervisor.readDefinition(writeXml(withGeneratedValues(before, observed.root))),

@@ -72,6 +72,14 @@ export const findingRules = {
       "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay.",
     find: guests.crashes,
   },
+  REPLICA_SUSPENDED: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Guests whose DRBD I/O is suspended",
+    whatToDo:
+      "Bring the other replica or the quorum back. A guest that is no longer in policy needs `drbdadm resume-io RESOURCE`; first make sure that nothing will start it from the other replica.",
+    find: replication.suspended,
+  },
   GUEST_STORAGE_LOST: {
     level: "now",
     alert: { of: "fleet", after: "30s" },

@@ -11,6 +11,15 @@ export function oneReplica({ status: { replication = [] } }: FindingInput): Find
   return found(items, replicationText, (names) => `${have(names)} only one current replica`);
 }
 
+/** Every release ends its summary with these words, so hosts that are not upgraded yet count too. */
+export function suspended({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
+  const items = replication.filter(({ replicas }) => {
+    const primaries = replicas.filter(({ role }) => role === "primary");
+    return primaries.length > 0 && primaries.every(({ summary }) => summary.endsWith("I/O suspended"));
+  });
+  return found(items, replicationText, () => "cannot write, because DRBD has suspended I/O");
+}
+
 export function unmanaged({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
   const items = replication.filter((item) => item.unmanaged !== undefined);
   return found(

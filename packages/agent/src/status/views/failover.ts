@@ -46,7 +46,14 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
     // A drain is brief, but a cordon may last. It counts as an obstacle, so that a guest without failover is reported.
     if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
     if (advert?.draining === true) continue;
-    const { why, kind } = startObstacle(snapshot, host, guest) ?? {};
+    const reported = startObstacle(snapshot, host, guest);
+    // Such a replica can take the guest only while its peer is up.
+    const isUnmanaged = snapshot.replication
+      ?.get(host)
+      ?.replicas.some((each) => each.guest === guest && each.unmanaged !== undefined);
+    const { why, kind }: Partial<StartObstacle> =
+      reported ??
+      (isUnmanaged && typeof claim?.claim.owner === "string" ? { why: "Berth does not manage its DRBD resource" } : {});
     if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
     else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
   }

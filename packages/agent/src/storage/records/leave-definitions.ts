@@ -47,3 +47,5 @@ export async function removeFleetDefinitions(
   }
   return removed;
 }
+
+export { drbdLeaveWarning } from "@berth/storage";

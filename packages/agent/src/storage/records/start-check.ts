@@ -1,5 +1,5 @@
 import { StartCheck, type StartCheckPorts } from "@berth/records/start/start-check";
-import { diskHost, newerOverlays } from "@berth/storage";
+import { cachedMetadataOf, classifyDisk, diskHost, mayBeVolume, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
 import { guestRule } from "../../policy/promised-guests.ts";
@@ -9,7 +9,9 @@ import { hostPolicyPorts } from "./policy-ports.ts";
 interface Dependencies
   extends Pick<HostContext, "agent" | "domains" | "network" | "events" | "eventLog">,
     DiskDependencies,
-    Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {}
+    Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {
+  readonly ownership: Pick<HostContext["ownership"], "guest">;
+}
 
 export function hostStartCheck(dependencies: Dependencies): StartCheck {
   const { agent, home, policy, events, eventLog, records, recordExchange, localStates, network } = dependencies;
@@ -29,6 +31,9 @@ export function hostStartCheck(dependencies: Dependencies): StartCheck {
       const promise = policy.promises.get(guest);
       return promise !== undefined && guestRule(promise, agent).rule.data === "disposable";
     },
+    guest: (guest) => dependencies.ownership.guest(guest),
+    cachedMetadata: (source) =>
+      mayBeVolume(source) ? cachedMetadataOf(classifyDisk(source, diskHost(policy.resolveVolume))) : undefined,
     newerOverlays: (path, known) => taskOf(() => newerOverlays(path, diskHost(policy.resolveVolume), known)),
     onAccepted: (guest) => events.emit("record-changed", guest),
   });
