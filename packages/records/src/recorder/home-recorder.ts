@@ -5,6 +5,7 @@
  */
 
 import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
+import { withDomainName } from "@berth/domain-xml";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
 import type { PolicyPorts } from "../ports.ts";
 import { extended, type OffState } from "../record-extension.ts";
@@ -134,13 +135,24 @@ export class HomeRecorder {
   *#describe(held: StoredRecord, off: OffState): Task<Content> {
     const ports = this.#ports;
     const { guest } = held;
-    const inactive = yield* ports.definition(guest, "inactive");
+    const { name, inactive } = yield* this.#definitionOf(held);
     if (inactive === undefined) return yield* this.#withoutDefinition(held, off);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
-    const history = yield* this.#parts.history.read(guest);
+    const history = yield* this.#parts.history.read(name);
     const { content } = yield* describe(ports, guest, { inactive, active: inactive }, { images: "at home" });
     return extended(content, { ...history, off });
+  }
+
+  /** A renamed guest is defined under its former name until its next start. */
+  *#definitionOf({ guest, uuid, extension }: StoredRecord): Task<{ name: GuestId; inactive?: string | undefined }> {
+    const inactive = yield* this.#ports.definition(guest, "inactive");
+    if (inactive !== undefined) return { name: guest, inactive };
+    for (const name of extension?.formerNames ?? []) {
+      const xml = this.#ports.isActive(name) ? undefined : yield* this.#ports.definition(name, "inactive");
+      if (xml !== undefined && uuidIn(xml) === uuid) return { name, inactive: withDomainName(xml, guest) };
+    }
+    return { name: guest };
   }
 
   /** A guest whose disks still exist can be promised again, so it keeps its state. */
