@@ -57,7 +57,11 @@ it.each([
       await bed.cutStorage(owner);
       await nextWrite(bed, owner, performance.now() + 1_000);
       const dueMs = (await bed.powerCut(owner)) + 5 * bed.profile.fenceMs;
-      await until("a failover is overdue, and status says why", () => performance.now() > dueMs && reports(after));
+      await until(
+        "a failover is overdue, and status says why",
+        async () =>
+          performance.now() > dueMs && after.test(JSON.stringify((await standby.status()).items[0]?.findings)),
+      );
       expect(bed.guest.acknowledged.filter(({ host }) => host !== owner)).toEqual([]);
     } catch (error) {
       console.error(await diagnose(bed));
