@@ -18,7 +18,7 @@ for name in etc usr; do
 done
 for path in /var/lib /var/log; do mount --bind $system$path $path; done
 for path in /var/cache /mnt /dev/shm; do mount -t tmpfs tmpfs $path; done
-# PrivateTmp needs both directories writable.  They keep their content, since the checkout may be there.
+# PrivateTmp needs both directories writable. They keep their content, since the checkout may be there.
 for path in /tmp /var/tmp; do
   mkdir -p $system$path/{upper,work}
   chmod 1777 $system$path/upper
@@ -30,7 +30,6 @@ ln -s fd/0 /dev/stdin
 ln -s fd/1 /dev/stdout
 ln -s fd/2 /dev/stderr
 mkdir -m 1777 /run/tmp
-
 
 echo "$NAME" >/etc/hostname
 printf '%s: files\n' passwd group hosts services protocols rpc >/etc/nsswitch.conf

@@ -41,7 +41,6 @@ const setUp: LabStorageSetUp = async (lab, hosts, berth) => {
   return {
     // The test guest has a driver for IDE only.
     disk: diskXml.replace("dev='vda' bus='virtio'", "dev='hda' bus='ide'").replaceAll(/\n */g, ""),
-
     attach: (host) => host.run(`${linkVolume}; systemctl start drbd`),
     cutPath: () => lab.cut("h1", "h2", drbdPort()),
     read: (owner) => readSectors(owner, "/dev/drbd0", "iflag=direct"),

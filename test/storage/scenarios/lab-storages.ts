@@ -63,7 +63,6 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   return {
     disk: diskXml("block", `<source dev='${volume}'/>`),
     config: ["scsi_reservations: true"],
-
     attach,
     cutPath: (host) => lab.cut(host, "nas"),
     read: () => readSectors(nas, "/dev/ubda", `skip=${offset} iflag=skip_bytes,direct`),
