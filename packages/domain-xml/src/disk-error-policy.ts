@@ -1,5 +1,5 @@
 /**
- * Sets the error policy of network disks. By default libvirt passes an I/O error to the guest when the server does not
+ * Sets the error policy of remote disks. By default libvirt passes an I/O error to the guest when the server does not
  * respond, and most guests then make their file system read-only. With `stop`, QEMU pauses the guest and retries the
  * request when the guest resumes.
  */
