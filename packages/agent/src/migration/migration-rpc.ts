@@ -3,6 +3,7 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { Rpc } from "../core/rpc.ts";
 import { type Call, moveCalls } from "./calls.ts";
+import { lastingPeerDowns } from "./link/lost-peers.ts";
 
 /** `prepare` starts a process, and the guest is paused during `finish`. Unlisted calls are served from memory. */
 const timeoutsMs: Partial<Record<Call, number>> = {
@@ -16,7 +17,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
 };
 const defaultTimeoutMs = 5_000;
 /**
- * Calls that fail as soon as the peer goes down. Before the transfer nothing is lost by that, and after it a failover
+ * Calls that fail as soon as the peer is lost. Before the transfer nothing is lost by that, and after it a failover
  * to this host would wait for them. Calls during the transfer may still succeed after a reconnection, which saves the
  * migration.
  */
@@ -29,14 +30,14 @@ export type MigrationRpc = Rpc<typeof moveCalls, "move-call", "move-answer">;
  * release lacks live migration, NOT_AUTHORISED, AGENT_UNREACHABLE, or OPERATION_INVALID with the handler's error.
  */
 export function createMigrationRpc(
-  network: Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown">,
+  network: Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown" | "onPeerUp">,
 ): MigrationRpc {
   return new Rpc(network.self, network, {
     calls: moveCalls,
     notices: ["move-call", "move-answer"],
     options: (call) => ({
       timeoutMs: timeoutsMs[call] ?? defaultTimeoutMs,
-      endOnPeerDown: endsWithPeer.has(call) ? network : undefined,
+      endOnPeerDown: endsWithPeer.has(call) ? lastingPeerDowns(network) : undefined,
     }),
     encodeResponse: (body) => ({ body }),
     encodeError: (error) => ({ body: null, refusal: reasonOf(error).slice(0, 1_000) }),

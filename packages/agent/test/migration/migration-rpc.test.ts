@@ -13,6 +13,7 @@ test.each(calls)(
     const rpc = createMigrationRpc({
       self: "h1",
       sendNotice: () => ({ kind: "queued" }),
+      onPeerUp: () => () => {},
       onPeerDown(listener) {
         listeners.add(listener);
         return () => listeners.delete(listener);
@@ -36,6 +37,7 @@ function connectedPair() {
         return { kind: "queued" };
       },
       onPeerDown: () => () => {},
+      onPeerUp: () => () => {},
     });
     hosts.set(self, rpc);
     return rpc;

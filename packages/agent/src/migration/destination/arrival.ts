@@ -89,7 +89,7 @@ export class Arrival {
     const { ownership, links, rpc } = this.#context;
     const view = ownership.guest(this.guest);
     const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
-    if (!isWanted || !links.isUp(this.from)) return this.end(false);
+    if (!isWanted || links.isLost(this.from)) return this.end(false);
     const outcome = await rpc.call(this.from, "outcome", { id: this.id }).catch(() => undefined);
     if (outcome !== undefined && outcome.guest !== "moving") await this.end(false);
   }

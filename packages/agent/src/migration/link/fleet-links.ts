@@ -12,6 +12,7 @@ import type { MigrationEndpoint } from "../calls.ts";
 import type { MigrationRpc } from "../migration-rpc.ts";
 import { DirectStreams } from "./direct-streams.ts";
 import type { Tunnel } from "./link-ends.ts";
+import { isPeerLost } from "./lost-peers.ts";
 import { MoveLink } from "./move-link.ts";
 
 export interface FleetLinksInit {
@@ -41,6 +42,10 @@ export class FleetLinks {
 
   isUp(host: HostId): boolean {
     return this.#peer(host)?.state === "up";
+  }
+
+  isLost(host: HostId): boolean {
+    return isPeerLost(this.#peer(host));
   }
 
   supportsMigration(host: HostId): boolean {

@@ -159,7 +159,7 @@ async function supervise(departure: Departure, transfer: Transfer, until: AbortS
     respondedMs = performance.now();
   });
   for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
-    if (!departure.context.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
+    if (departure.context.links.isLost(departure.to)) departure.cancel(`${departure.to} became unreachable`);
     if (performance.now() - respondedMs >= stalledMs + transfer.maxPauseMs)
       departure.cancel(`the hypervisor reported no progress for more than ${stalledMs / 1000} s`);
     if (departure.signal.aborted) await Promise.all([departure.context.links.cut(departure.id), abort()]);
@@ -194,7 +194,7 @@ async function awaitPostCopy(
 ): Promise<string> {
   const { context, id, to } = departure;
   const tracker = new ProgressTracker();
-  for (; context.links.isUp(to); await delay(watchMs)) {
+  for (; !context.links.isLost(to); await delay(watchMs)) {
     const progress = await mover.progress().catch(() => undefined);
     const reading = progress && tracker.read(progress, performance.now());
     departure.updateStatus({ ...reading?.item, phase: "post-copy" });
