@@ -1,7 +1,7 @@
 #!/bin/sh
 # Run by berth-agent.service before the agent stops and after it starts. It acts only around a shutdown of the host.
 #
-#   host-shutdown.sh leave    at shutdown: drains the host while the agent still runs
+#   host-shutdown.sh leave    at shutdown: moves or stops the guests while the agent still runs
 #   host-shutdown.sh back     at the next boot: undrains the host
 #
 # Without it, the guests would be paused when the lease expires, and libvirt-guests would wait five minutes for the
@@ -19,17 +19,13 @@ leave() {
   touch "${BERTH_RUN_DIR:-/run/berth}/final-stop"
   # A host that an operator drained stays drained. The indentation of six spaces selects this host's own field.
   if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$marker"; fi
-  # Live migrations (moves.at_shutdown) may exceed the unit's stop timeout. The drain has its own timeout.
+  # Slow guests and live migrations may exceed the unit's stop timeout. The agent limits the time itself.
   while sleep 20; do systemd-notify EXTEND_TIMEOUT_USEC=60000000; done > /dev/null 2>&1 &
-  "$berth" drain --anyway --wait --boot-after at_shutdown --timeout "${BERTH_DRAIN_TIMEOUT:-60s}"
-  drain_status=$?
-  # Held guests either blocked the drain or stayed here. Shut them down; they wait for this host to return. Exit code 4
-  # means that nothing is held.
-  "$berth" hold --switching-off 2> /dev/null
-  case $? in 0) drain_status=0 ;; 1) drain_status=1 ;; esac
+  "$berth" host-shutdown --yes
+  status=$?
   kill $!
-  [ "$drain_status" = 0 ] && return 0
-  # The drain found no destination or timed out. Power off the remaining guests, which would soon be paused anyway.
+  [ "$status" = 0 ] && return 0
+  # The agent does not respond, or has no lease. Power off the remaining guests, which are paused or soon will be.
   power_off_at qemu:///system --graceful
   power_off_at xen:///system
   power_off_at lxc:///system
@@ -39,7 +35,7 @@ leave() {
 power_off_at() {
   virsh -q -c "$1" list --name 2> /dev/null | while IFS= read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue
-    echo "host-shutdown: powering off $guest, which was not moved to another host"
+    echo "host-shutdown: powering off $guest, which could not be shut down"
     virsh -q -c "$1" destroy ${2:-} -- "$guest"
   done
 }

@@ -87,6 +87,7 @@ uninstall_all() {
     fi
     # The agent will not restart, so it must not take a long lease.
     [ ! -d /run/berth ] || touch /run/berth/final-stop
+    systemctl -q disable --now berth-maintain.timer 2> /dev/null || true
     systemctl -q disable --now berth-agent.path berth-agent.service 2> /dev/null || true
     power_off_guests
     systemctl -q disable --now berth-dead-man.service 2> /dev/null || true

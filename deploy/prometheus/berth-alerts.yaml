@@ -27,6 +27,22 @@ groups:
           summary: "No lease ({{ $labels.instance }})"
           description: "Check the network between this host and the voters. Guests resume automatically when quorum returns. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_lease"
+      - alert: BerthQuorumPoweredOff
+        expr: 'max by (fleet) (berth_finding{code="QUORUM_POWERED_OFF",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A voter has powered off with the quorum (fleet {{ $labels.fleet }})"
+          description: "Power a voter on again. If the whole site is to go down, power this host off before its guests pause. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#quorum_powered_off"
+      - alert: BerthFleetShutdown
+        expr: 'max by (fleet) (berth_finding{code="FLEET_SHUTDOWN",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Fleet shutdown (fleet {{ $labels.fleet }})"
+          description: "The guests start again when a host boots, or after `berth fleet shutdown --cancel`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#fleet_shutdown"
       - alert: BerthGuestNowhere
         expr: 'max by (fleet) (berth_finding{code="GUEST_NOWHERE",level!="itself"}) > 0'
         for: 2m
@@ -131,6 +147,22 @@ groups:
           summary: "Quorum at risk (fleet {{ $labels.fleet }})"
           description: "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_voter"
+      - alert: BerthMaintenanceFailed
+        expr: 'max by (fleet) (berth_finding{code="MAINTENANCE_FAILED",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Maintenance failed (fleet {{ $labels.fleet }})"
+          description: "No other host begins its maintenance. Repair the host, and run `berth maintain --release` and `berth undrain HOST`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#maintenance_failed"
+      - alert: BerthNotifyFailing
+        expr: 'berth_finding{code="NOTIFY_FAILING",level!="itself"} > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Notifications are not delivered ({{ $labels.instance }})"
+          description: "Repair the receiver, or correct `notify` in the configuration. The agent keeps trying. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#notify_failing"
       - alert: BerthStoreUnreachable
         expr: 'max by (fleet) (berth_finding{code="STORE_UNREACHABLE",level!="itself"}) > 0'
         for: 5m

@@ -49,7 +49,12 @@ if [ ! -e /.installed ]; then
   # In a container, root may not raise resource limits. All other settings are the defaults.
   echo "max_core = 0" > /etc/libvirt/qemu.conf
 fi
-ip link set lo up
+# A test creates this file if the host must see each of its boots as a new boot of the kernel.
+  if [ -e /.own-boot-id ]; then
+    cat /proc/sys/kernel/random/uuid > /run/boot-id
+    mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
+  fi
+  ip link set lo up
 exec env -i container=berth-test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null --show-status=no
 '
 exec unshare --pid --uts --ipc --net --cgroup --mount --fork --kill-child bash -ec "$inside" sh "$folder/root" "$name" "$share"

@@ -89,6 +89,11 @@ export class SystemdHost {
     }
   }
 
+  /** A host that reboots is off too, until the test powers it on. */
+  get isOff(): boolean {
+    return this.#process === undefined || this.#process.exitCode !== null || this.#process.signalCode !== null;
+  }
+
   /** Pid of the host's systemd in the outer pid namespace. */
   get pid(): number {
     return this.#pid;

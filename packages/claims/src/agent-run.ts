@@ -4,14 +4,17 @@ import type { Gossip } from "./gossip/gossip.ts";
 import type { LocalState } from "./guests/context.ts";
 import type { GuestController } from "./guests/guest-controller.ts";
 import type { HoldOrders } from "./hold/hold-orders.ts";
+import type { LeaseReturn } from "./hold/lease-return.ts";
 import type { LongLease } from "./hold/long-lease.ts";
 import type { RestartGrace } from "./hold/restart-grace.ts";
+import type { SlotRequests } from "./hold/slot-requests.ts";
 import type { StopCommands } from "./hold/stop-commands.ts";
 import type { Holder } from "./holder/holder.ts";
 import type { ExtendedLeases } from "./lease-extender/extended-leases.ts";
 import type { Membership } from "./membership.ts";
 import type { StartupBarrier } from "./placement/startup-barrier.ts";
 import type { DeadManFeed } from "./ready.ts";
+import type { HostShutdown } from "./shutdown/host-shutdown.ts";
 import type { Voter } from "./voter/voter.ts";
 import type { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
@@ -28,7 +31,10 @@ export interface AgentRun {
   readonly holds: HoldOrders;
   readonly stopCommands: StopCommands;
   readonly longLease: LongLease;
+  readonly leaseReturn: LeaseReturn;
   readonly grace: RestartGrace;
+  readonly shutdown: HostShutdown;
+  readonly slotRequests: SlotRequests;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
   readonly startupBarrier: StartupBarrier;

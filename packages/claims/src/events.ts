@@ -5,6 +5,7 @@
  */
 
 import type { HoldSubject } from "./hold/hold-messages.ts";
+import type { MaintenanceSlot } from "./hold/maintenance-slot.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
 import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
@@ -89,10 +90,18 @@ export type OperatorCommand =
       readonly forMs?: number;
       readonly stamp: number;
     }
-  /** An orderly power-off: this host stops its guests, keeps their claims, returns its long lease and stays on hold. */
+  /** An orderly power-off: the guests that no drain moves stop here, and then this host returns its long lease. */
   | { readonly kind: "switching-off" }
-  /** The agent is about to stop and is expected to restart within `forMs`. `stamp` is as for a hold. */
-  | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number }
+  /**
+   * The agent is about to stop and is expected to restart within `forMs`. With `powersOff`, its host goes too, and
+   * `forMs` is how long the other hosts may continue without a quorum. `stamp` is as for a hold.
+   */
+  | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number; readonly powersOff?: boolean }
+  /** Stops every guest of the fleet on its host, until the shutdown is canceled or a host boots. */
+  | { readonly kind: "shutdown"; readonly withinMs?: number; readonly powersOff: boolean; readonly stamp: number }
+  | { readonly kind: "cancel-shutdown"; readonly stamp: number }
+  /** Takes, updates or frees the fleet's maintenance slot. */
+  | { readonly kind: "maintenance"; readonly slot: MaintenanceSlot; readonly stamp: number }
   | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
   /** A cordon is independent of a drain: neither ends the other. */
   | { readonly kind: "cordon" }

@@ -225,7 +225,15 @@ export class HostMachine implements Host {
         return;
       case "switching-off":
         here.switchingOff = true;
-        guests.touchAll();
+        return;
+      case "shutdown":
+        agentRun.shutdown.fleet.begin(command, now);
+        return;
+      case "cancel-shutdown":
+        agentRun.shutdown.fleet.cancel(command.stamp, now);
+        return;
+      case "maintenance":
+        agentRun.slotRequests.request(command, now);
         return;
       case "confirm-dead":
         this.#confirmDead(agentRun, command, now);
@@ -264,6 +272,8 @@ export class HostMachine implements Host {
     holder.pause(clearing === "reboot" || !here.hypervisor);
     change.tick(now);
     agentRun.voter?.state.long.tick(now);
+    agentRun.shutdown.tick(now);
+    agentRun.slotRequests.tick(now);
     if (isSwitchedOff(guests.context)) agentRun.longLease.giveBack();
     agentRun.grace.tick(now);
     if (agentRun.longLease.tick(now)) guests.onLeaseChange();
@@ -342,6 +352,7 @@ export class HostMachine implements Host {
         agentRun.stopCommands.nextMs,
         agentRun.collection.nextMs,
         agentRun.grace.nextMs,
+        agentRun.shutdown.nextMs,
         agentRun.extendedLeases.nextMs,
         clearing,
       ),

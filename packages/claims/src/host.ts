@@ -7,10 +7,12 @@
 
 import type { HostEvent } from "./events.ts";
 import type { HoldOrder, StopOrder } from "./hold/hold-messages.ts";
+import type { MaintenanceSlot } from "./hold/maintenance-slot.ts";
 import type { GossipEntry } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
 import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import type { Ready } from "./ready.ts";
+import type { ShutdownView } from "./shutdown/shutdown-state.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Now } from "./time.ts";
 import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
@@ -106,6 +108,8 @@ export interface GuestView {
   readonly startAwaits?: string;
   readonly isInGossipMode?: true;
   readonly stoppedBy?: string;
+  /** The guests that start before this one. */
+  readonly after?: readonly GuestId[];
   readonly drainWaits?: string;
   /** Names the unresponsive store of a guest that runs here, and what will happen to the guest. */
   readonly storeLoss?: string;
@@ -137,6 +141,11 @@ export interface HostView {
   readonly stops?: readonly (StopOrder & { readonly isConfirmed: boolean })[];
   /** Set after the `restarting` command, until the long leases that the restart needs are granted. */
   readonly preparesRestart?: true;
+  readonly shutdown?: ShutdownView;
+  /** The voters that have powered off although the quorum needed them, while the long leases for that last. */
+  readonly quorumLeftWith?: readonly HostId[];
+  /** Absent if the slot was never taken. */
+  readonly maintenance?: MaintenanceSlot;
   /** Present while this host is being drained. */
   readonly drainTerms?: DrainTerms;
   readonly cordoned?: true;

@@ -17,6 +17,7 @@ export {
   type StopOrder,
   stopCommandMs,
 } from "./hold/hold-messages.ts";
+export { type MaintenanceSlot, maintenanceSteps } from "./hold/maintenance-slot.ts";
 export { stopOf, withoutStop } from "./hold/stop-field.ts";
 export type * from "./host.ts";
 export * from "./io-history.ts";
@@ -29,7 +30,8 @@ export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
 export { ObservationOrder } from "./loop/observation-order.ts";
 export * from "./messages.ts";
 export * from "./placement/balance.ts";
-export { hostTags, isCordoned, isDraining } from "./placement/host-tags.ts";
+export { brokenRules } from "./placement/broken-rules.ts";
+export { awaitsSlotTag, hostTags, isCordoned, isDraining } from "./placement/host-tags.ts";
 export * from "./placement/plan.ts";
 export * from "./placement/snapshot.ts";
 export * from "./profile.ts";
@@ -37,6 +39,8 @@ export { isVoterCountAllowed, majority, recommendedVoters } from "./quorum.ts";
 export type * from "./ready.ts";
 export * from "./records.ts";
 export * from "./replicas.ts";
+export { powerOffDelayMs, shutdownWithinMaxMs } from "./shutdown/fleet-shutdown.ts";
+export { stopOrder } from "./shutdown/stop-order.ts";
 export * from "./state-version.ts";
 export * from "./store-report.ts";
 export * from "./store-stamps.ts";

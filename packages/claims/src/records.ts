@@ -62,6 +62,12 @@ export interface ReleasedClaim {
   readonly registered?: number;
 }
 
+/** Identifies the request with which this host returned its long lease before it powered off. */
+export interface ReturnedLease extends Pick<Identity, "inc" | "nonce" | "life"> {
+  readonly version: 1;
+  readonly attempt: number;
+}
+
 export type DurableRecord =
   | { readonly kind: "identity"; readonly value: Identity }
   | { readonly kind: "config"; readonly value: Configuration }
@@ -98,6 +104,8 @@ export type DurableRecord =
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }
   /** Releases up to 0.2.0+500fbbe ignore this record, and those up to 0.2.0+e1c7737 ignore `olderLifts`. */
   | { readonly kind: "stops"; readonly value: readonly StopOrder[]; readonly olderLifts?: readonly StopOrder[] }
+  /** Releases up to 0.2.0+e1c7737 ignore this record. */
+  | { readonly kind: "returned-lease"; readonly value: ReturnedLease | null }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that creates the voter, never by the state machine; see `voter.ts`. */
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }

@@ -18,6 +18,7 @@ import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import { replicaRules } from "./replica-rules.ts";
+import { shutdownRules } from "./shutdown/shutdown-rules.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { LateWrites } from "./store-report.ts";
 import { bothPassed, type Deadline, eitherPassed, type Now } from "./time.ts";
@@ -335,6 +336,7 @@ export const productionRules = Object.freeze({
   returnsGrace: (isAnswered: boolean): boolean => isAnswered,
   /** A voter whose restart costs the quorum has every host take a long lease first. */
   coversLostQuorum: (isVoter: boolean): boolean => isVoter,
+  shutdown: shutdownRules,
 
   // Registers of former guests: protocol, step 18.
 

@@ -13,8 +13,10 @@ import { storedDrain } from "./guests/drain-terms.ts";
 import { GuestController } from "./guests/guest-controller.ts";
 import { storedLastRuns } from "./guests/last-runs.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
+import { LeaseReturn } from "./hold/lease-return.ts";
 import { LongLease } from "./hold/long-lease.ts";
 import { RestartGrace } from "./hold/restart-grace.ts";
+import { SlotRequests } from "./hold/slot-requests.ts";
 import { StopCommands } from "./hold/stop-commands.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
@@ -27,6 +29,7 @@ import type { Random } from "./random.ts";
 import type { DeadManTimes } from "./ready.ts";
 import type { Identity } from "./records.ts";
 import type { Rules } from "./rules.ts";
+import { HostShutdown } from "./shutdown/host-shutdown.ts";
 import { after, earlier, type Now } from "./time.ts";
 import { Voter } from "./voter/voter.ts";
 import { VoterSetChange } from "./voter-set/voter-set-change.ts";
@@ -55,8 +58,10 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   // Anything beyond an ordinary lease in the previous run's deadline came from a hold, and can be shortened.
   const validUntil = earlierFeed && earlier(earlierFeed.deadline, after(now, config.profile.fenceMs));
   const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
-  if (earlierFeed !== undefined && !holds.isEmpty) holder.hold(earlierFeed.deadline);
-  const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds });
+  const leaseReturn = new LeaseReturn({ rules, outbox, membership }, durable);
+  if (earlierFeed !== undefined && !holds.isEmpty && !leaseReturn.isReturnedBy(identity.inc))
+    holder.hold(earlierFeed.deadline);
+  const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds, leaseReturn });
   const startupBarrier = new StartupBarrier(
     { late: holder.late, membership },
     { self: host, powerUpMs: rules.powerUpMs(init.powerUpWaitMs ?? 0) },
@@ -101,7 +106,10 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const shared = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(shared, now);
   const extendedLeases: ExtendedLeases = new ExtendedLeases(shared);
-  const grace = new RestartGrace({ ...shared, longLease }, earlierFeed);
+  const grace = new RestartGrace({ ...shared, longLease, gossip }, earlierFeed);
+  // A container keeps its kernel's boot id, but loses the dead-man's file.
+  const hasBooted = identity.bootId !== bootId || (hypervisor && earlierFeed === undefined);
+  const stopCommands = new StopCommands(guests.context);
   return {
     collection: new Collection({ ...guests.context, voter, random }, now),
     bootId,
@@ -112,7 +120,10 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     holder,
     extendedLeases,
     holds,
-    stopCommands: new StopCommands(guests.context),
+    stopCommands,
+    slotRequests: new SlotRequests(guests, stopCommands),
+    shutdown: new HostShutdown(guests, hasBooted, now),
+    leaseReturn,
     longLease,
     grace,
     claimant,
@@ -173,6 +184,8 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     samePolicySinceMs: undefined,
     clearing: false,
     switchingOff: false,
+    shutdown: undefined,
+    awaitsSlot: false,
     startedMs: now.bootMs,
     load: 0,
     memoryPendingKib: 0,

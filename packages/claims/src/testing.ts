@@ -13,3 +13,4 @@ export function createHostWith(init: HostInit, rules: Rules): Host {
 export function createDeadManWith(rules: Rules): DeadMan {
   return new DeadMan({ rules });
 }
+export { fleetShutdownSubject } from "./hold/announcements.ts";

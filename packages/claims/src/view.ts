@@ -7,8 +7,10 @@ import { problemOf } from "./guests/problem.ts";
 import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
+import { isAnnouncement } from "./hold/announcements.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
-import { isRestart, type StopOrder } from "./hold/hold-messages.ts";
+import type { StopOrder } from "./hold/hold-messages.ts";
+import { slotRegister } from "./hold/maintenance-slot.ts";
 import type { GuestView, HostSummary, HostView } from "./host.ts";
 import { majority } from "./quorum.ts";
 import type { Now } from "./time.ts";
@@ -36,6 +38,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...expected,
     ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
     ...(stoppedBy !== undefined && { stoppedBy }),
+    ...(g.promise?.after !== undefined && { after: g.promise.after }),
     ...(claim.is === "owned" && g.awaits !== undefined && { startAwaits: awaitsText(g, g.awaits) }),
     ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
     ...(former.length > 0 && {
@@ -82,11 +85,12 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     leaseRemainingMs: holder.remainingMs(now),
     ...(!holds.isEmpty && {
       holds: {
-        orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isRestart({ subject })),
+        orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isAnnouncement({ subject })),
         isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
       },
     }),
     ...stopsView(agentRun, now),
+    ...siteView(agentRun, now),
     ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
     ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
@@ -100,6 +104,19 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
   const sealed = voter.state.sealed !== undefined;
   const registers = voter.state.registers.size;
   return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed, registers } };
+}
+
+function siteView(
+  { shutdown, slotRequests, holds }: AgentRun,
+  now: Now,
+): Pick<HostSummary, "shutdown" | "maintenance" | "quorumLeftWith"> {
+  const maintenance = slotRequests.slot(now);
+  const quorumLeftWith = holds.quorumLosses.flatMap(({ owner }) => owner ?? []);
+  return {
+    ...(shutdown.view && { shutdown: shutdown.view }),
+    ...(maintenance && { maintenance }),
+    ...(quorumLeftWith.length > 0 && { quorumLeftWith }),
+  };
 }
 
 /** A command whose ballot is still open is listed in place of the guest's order. */
@@ -117,6 +134,6 @@ function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
     stops: [
       ...pending.map((order) => ({ ...order, isConfirmed: false })),
       ...chosen.map((order) => ({ ...order, isConfirmed: isConfirmed(order) })),
-    ],
+    ].filter(({ guest }) => guest !== slotRegister),
   };
 }

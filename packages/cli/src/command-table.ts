@@ -192,6 +192,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/balance.ts"),
   },
   {
+    name: "maintain",
+    group: "Maintenance commands:",
+    summary: "update or reboot this host when it is its turn, without restarting guests",
+    load: () => import("./commands/maintain.ts"),
+  },
+  {
     name: "hold",
     group: "Maintenance commands:",
     summary: "suspend failover for the fleet, a host or a guest during planned work",
@@ -310,6 +316,18 @@ export const commandTable: readonly CommandEntry[] = [
     group: "Service and integration commands:",
     summary: "run the self-fencing daemon, which stops guests when the lease expires",
     load: () => import("./commands/dead-man.ts"),
+  },
+  {
+    name: "notify",
+    group: "Service and integration commands:",
+    summary: "send a test notification",
+    load: () => import("./commands/notify.ts"),
+  },
+  {
+    name: "host-shutdown",
+    group: "Service and integration commands:",
+    summary: "move or stop this host's guests before it powers off, for the agent's unit",
+    load: () => import("./commands/host-shutdown.ts"),
   },
   {
     name: "hook",

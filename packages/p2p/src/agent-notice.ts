@@ -146,6 +146,14 @@ export type AgentNotice =
   /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
   | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
   | { readonly kind: "local-states"; readonly version: 1; readonly guests: readonly LocalState[] }
+  /** What each of the sender's notification receivers has been told, as counters that only grow. */
+  | {
+      readonly kind: "notified";
+      readonly version: 1;
+      /** When the sender's agent started, by its wall clock. It only ranks the senders. */
+      readonly startedMs: number;
+      readonly receivers: readonly { readonly id: string; readonly marks: readonly (readonly [string, number])[] }[];
+    }
   | { readonly kind: "guest-networks"; readonly guests: readonly GuestNetworkReport[] }
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** Guests that policy allows on the sender, but that the sender could not start. */

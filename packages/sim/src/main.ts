@@ -30,6 +30,7 @@ const usage = `usage: npm run sim -- [options]
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
   --mixed                        let each seed choose which of the options above apply
+  --site                         add a shutdown of the whole site, and hosts that compete for the maintenance slot
   --offline-changes              with --data: add changes to guests that are off, overlays on other storage and, with
                                  --people, renames of guests with data
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
@@ -79,6 +80,7 @@ function readArguments() {
         blocked: { type: "boolean" },
         commands: { type: "boolean" },
         stores: { type: "boolean" },
+        site: { type: "boolean" },
         maintenance: { type: "boolean" },
         replicas: { type: "boolean" },
         data: { type: "boolean" },
@@ -112,6 +114,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.commands === undefined ? {} : { commands: values.commands }),
     ...(values.stores === undefined ? {} : { stores: values.stores }),
+    ...(values.site === undefined ? {} : { site: values.site }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
     ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
     ...(values.former === undefined ? {} : { former: values.former }),
@@ -138,6 +141,7 @@ function replayFlags(): string {
     "commands",
     "stores",
     "mixed",
+    "site",
   ] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");

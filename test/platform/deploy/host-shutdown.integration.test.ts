@@ -63,7 +63,7 @@ describe("host-shutdown.sh, which the agent's unit runs when it stops", () => {
   });
 
   test("drains the host at shutdown, and undrains it once after the next boot", () => {
-    expect(run("leave", "stopping", status(false, true)).at(-2)).toMatch(/^berth.js drain --anyway --wait/);
+    expect(run("leave", "stopping", status(false, true)).at(-1)).toBe("berth.js host-shutdown --yes");
     expect([marked(), isFinalStop()]).toEqual([true, true]);
     expect(run("back", "running", "")).toEqual(["berth.js undrain"]);
     expect(run("back", "running", "")).toEqual([]);
@@ -80,14 +80,8 @@ describe("host-shutdown.sh, which the agent's unit runs when it stops", () => {
     expect(marked()).toBe(true);
   });
 
-  test("lets the agent stop the guests of a held host, and destroys them only if that times out", () => {
-    const held = (exit: number) => run("leave", "stopping", `case $1 in drain) exit 6 ;; hold) exit ${exit} ;; esac`);
-    expect(held(0).at(-1)).toBe("berth.js hold --switching-off");
-    expect(held(1)).toContain("virsh -q -c qemu:///system destroy --graceful -- web1");
-  });
-
   test("destroys the remaining guests that the host owns, and no others", () => {
-    const calls = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
+    const calls = run("leave", "stopping", "case $1 in host-shutdown) exit 1 ;; esac").filter((line) =>
       line.includes("destroy"),
     );
     expect(calls).toEqual(["virsh -q -c qemu:///system destroy --graceful -- web1"]);

@@ -7,9 +7,9 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { unmet } from "../../repo/setup/prerequisites.ts";
 import { buildDebianPackage } from "../../support/debian-package.ts";
+import { firewallPackages } from "../../support/host-packages.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
 import { suiteDirectory } from "../../support/test-directory.ts";
-import { firewallPackages } from "./packages.ts";
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 600_000 });
 

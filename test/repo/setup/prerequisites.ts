@@ -3,10 +3,15 @@ import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../../platform/deploy/prometheus/promtool.ts";
-import { downloadFirewallPackages, firewallPackages } from "../../platform/firewall/packages.ts";
 import { labPackages, unpackLabPackages } from "../../storage/lab/packages.ts";
 import { buildRootWith, rootWith } from "../../support/debian13/root.ts";
 import { faketimeLibrary } from "../../support/faketime.ts";
+import {
+  downloadFirewallPackages,
+  downloadSitePackages,
+  firewallPackages,
+  sitePackages,
+} from "../../support/host-packages.ts";
 import { agentGuestFiles, buildAgentGuest } from "../../support/linux-guest/agent-guest.ts";
 import { buildCloudImage, cloudImage } from "../../support/linux-guest/cloud-image.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../../support/linux-guest/guest.ts";
@@ -104,6 +109,10 @@ const table = {
   "first-release": {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
+  },
+  "site-packages": {
+    packages: { dbus: "/usr/bin/dbus-daemon" },
+    download: { path: () => sitePackages, fetch: downloadSitePackages },
   },
   "stop-table-release": {
     obstacle: releasedCommitProblem,

@@ -81,7 +81,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
-      "packages/sim/test/seeds/seeds-{blocked,data,former,maintenance,replicas,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{blocked,data,former,maintenance,replicas,site,stores}.integration.test.ts",
     ],
     needs: ["libvirt"],
   },
@@ -141,6 +141,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "the simulator on 2,300 more seeds",
     files: ["packages/sim/test/seeds/seeds-long-*.test.ts"],
     needs: [],
+  },
+  site: {
+    description: "a UPS, rolling reboots and notifications on systemd hosts with a real Linux guest",
+    files: ["test/fleet/site/*.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest", "site-packages"],
+    serial: true,
   },
   storage: {
     description: "failover and fencing on Ceph, and on NFS, iSCSI and DRBD in User-mode Linux",

@@ -45,6 +45,7 @@ export const agentLayers: readonly string[] = [
   "migration",
   "converge",
   "status",
+  "notify",
   "operations",
   "api",
   "doctor",

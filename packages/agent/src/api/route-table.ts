@@ -2,7 +2,7 @@
  * The routes of the API; `npm run reference` generates the manual's table from them. A GET is served from one snapshot
  * and waits for no hypervisor or peer, so status works while both are unreachable.
  */
-import { redact } from "@berth/model";
+
 import * as z from "zod";
 import { operatorCalls } from "../migration/calls.ts";
 import { authoriseCallTo, type OperationRequest, type Plan } from "../operations/check-request.ts";
@@ -10,12 +10,15 @@ import { commandTable } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { incidentItem, isIncident, timelineEntries } from "../status/incidents/incidents.ts";
+import { outages } from "../status/incidents/outages.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { type DescribedKind, describeResource } from "../status/views/describe.ts";
 import { explainGuest } from "../status/views/explain-guest.ts";
 import { guestItems, knownGuests } from "../status/views/fleet-guests.ts";
 import { claimItems, hostItems, peerItems } from "../status/views/fleet-hosts.ts";
 import { holdItems, holdList } from "../status/views/holds.ts";
+import { whyNotReady } from "../status/views/host-ready.ts";
 import { networkItems, networksElsewhere } from "../status/views/host-views.ts";
 import { promiseItems } from "../status/views/promise-items.ts";
 import { reachabilityByHost, unreachableItems } from "../status/views/reachability.ts";
@@ -114,6 +117,21 @@ export const routes: readonly Route[] = [
       return envelope("EventList", snapshot.self, withPeerEvents(own, query, snapshot));
     },
   }),
+  route({
+    method: "GET",
+    path: "/v1/incidents",
+    permission: "observer",
+    summary: "the incidents in the event logs of all hosts, each with its timeline",
+    schema: eventsQuery,
+    handle({ agent }, { sinceMs = 0, guest }) {
+      const snapshot = agent.snapshot();
+      const found = outages(timelineEntries(snapshot, agent.events(0, sinceMs), sinceMs)).filter(
+        (outage) =>
+          isIncident(outage) && (guest === undefined || outage.entries.some((entry) => entry.guest === guest)),
+      );
+      return envelope("IncidentList", snapshot.self, found.map(incidentItem).reverse());
+    },
+  }),
   // Not for observers: guest definitions may contain passwords.
   get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
   get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
@@ -173,6 +191,12 @@ export const routes: readonly Route[] = [
     z.strictObject({}),
     ({ agent }) => agent.checkPorts?.() ?? { checked_by: [], faults: [] },
   ),
+  post(
+    "/v1/checks/notify",
+    "sends a test message to each of this host's receivers",
+    z.strictObject({}),
+    async ({ agent }) => envelope("ReceiverList", agent.snapshot().self, (await agent.testNotifications?.()) ?? []),
+  ),
   post("/v1/checks/migration-socket", "For doctor: connects to its test domain", z.strictObject({}), async () => {
     const { checkMigrationSocket } = await import("../migration/link/socket-check.ts");
     return { problem: (await checkMigrationSocket()) ?? null };
@@ -218,17 +242,8 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
   return knownName(typed, known, kind === "guest");
 }
 
-/** A witness is ready without a hypervisor, dead-man, lease or policy. */
 function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): void {
-  const { claims, hypervisorProblem, deadMan, policy, members, self } = snapshot;
-  const missing: string[] = [];
-  if (members.members.find(({ hostId }) => hostId === self)?.hypervisor !== false) {
-    if (hypervisorProblem !== undefined) missing.push(`hypervisor: ${redact(hypervisorProblem)}`);
-    if (deadMan.sign !== "alive") missing.push(`dead-man: ${deadMan.sign}`);
-    if (claims.leaseRemainingMs <= 0)
-      missing.push(`lease: none, ${claims.votersHeard} of ${claims.votersNeeded} voters`);
-    if (policy.generation === 0) missing.push("policy: none in force");
-  }
+  const missing = whyNotReady(snapshot);
   send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
 }
 

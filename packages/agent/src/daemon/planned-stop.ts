@@ -17,17 +17,23 @@ export function forgetFinalStop(runDir: string): void {
   rmSync(finalStopPath(runDir), { force: true });
 }
 
-/** Requests a long lease that keeps guests running until the next agent starts. The wait for it is bounded. */
+/** Requests the long leases that keep guests running without this agent. The wait for them is bounded. */
 export async function prepareRestart(services: Services): Promise<void> {
-  const { agent, protocol, ownership, store } = services;
-  if (agent.restartGraceSeconds === 0 || existsSync(finalStopPath(agent.runDir)) || !votersGrantHolds(services)) return;
-  const forMs = Math.round(agent.restartGraceSeconds * 1_000);
-  protocol.handle({ kind: "operator", command: { kind: "restarting", forMs, stamp: Date.now() } });
+  const { protocol, ownership, store } = services;
+  const powersOff = ownership.standing().shutdown?.isPoweringOff === true;
+  const forMs = Math.round(graceMs(services, powersOff));
+  if (forMs === 0 || !votersGrantHolds(services)) return;
+  protocol.handle({ kind: "operator", command: { kind: "restarting", forMs, powersOff, stamp: Date.now() } });
   const untilMs = performance.now() + Math.min(waitMs.max, Math.max(waitMs.min, protocol.config.profile.fenceMs));
   while (ownership.standing().preparesRestart && !protocol.ended && performance.now() < untilMs) await delay(pollMs);
   // The dead-man's new deadline and the last replies are sent only after the preceding writes are durable.
   await settledWithin(waitMs.min, store.put([]));
   await delay(0);
+}
+
+function graceMs({ agent, config }: Services, powersOff: boolean): number {
+  if (powersOff) return agent.shutdownGraceSeconds && agent.shutdownGraceSeconds * 1_000 + config.shutdownTimeoutMs;
+  return existsSync(finalStopPath(agent.runDir)) ? 0 : agent.restartGraceSeconds * 1_000;
 }
 
 /** Release 0.1.0 does not support long leases, and requests to it would be repeated indefinitely. */

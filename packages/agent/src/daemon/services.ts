@@ -31,6 +31,9 @@ import { repairKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
 import { MembershipManager } from "../membership/membership-manager.ts";
 import { MigrationService } from "../migration/migration-service.ts";
+import { Notifier } from "../notify/notifier.ts";
+import { FleetPowerOff } from "../operations/fleet-power-off.ts";
+import { MaintenanceCheck } from "../operations/maintenance-check.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
@@ -85,7 +88,13 @@ export type Services = ReturnType<typeof createServices>;
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
-  const services = { ...base, consoles: new Consoles(base), operations: new Operations(base, source) };
+  const maintenance = new MaintenanceCheck(base, source);
+  const services = {
+    ...base,
+    consoles: new Consoles(base),
+    operations: new Operations({ ...base, maintenance }, source),
+    notifier: new Notifier(base, source),
+  };
   subscribe(services);
   subscribeRecords(services);
   subscribeGuestMonitors(services);
@@ -111,6 +120,9 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.agentWatch,
     new ReplicaRejoin(services),
     new FormerGuests(services),
+    new FleetPowerOff(services),
+    maintenance,
+    services.notifier,
     lag,
     health,
     diskSpace,

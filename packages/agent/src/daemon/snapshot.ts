@@ -52,6 +52,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     journals: new Map(peerStatus.eventFeed.received),
     watchdogs: peerStatus.watchdog.values(),
     holdWords: peerStatus.holds.values(),
+    failingReceivers: services.notifier.failing,
     recordOf: (guest) => services.startCheck.recordOf(guest),
     protectionOf: (guest) => services.fencing.describe(guest),
     books: () => ownership.placement(),

@@ -27,6 +27,8 @@ export interface RemoteOrigin {
   readonly remoteOrders: boolean;
 }
 
+const movesGuests: readonly Command["kind"][] = ["balance", "drain", "move", "plan-maintenance", "release", "retry"];
+
 /** Pure, and shared by execution, dry runs and the CLI's own check for an older agent. @throws AgentError */
 export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot, origin?: RemoteOrigin): Plan {
   const { command, strict = false } = request;
@@ -44,6 +46,10 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
   if (operation.access === "dry-run" && request.dry_run !== true)
     throw new AgentError("OPERATION_INVALID", `${command.kind} is only a check`, { remedy: 'add "dry_run": true' });
   const effect = operation.validate(command, { snapshot, host, strict, remote: origin !== undefined });
+  if (claims.shutdown?.fleet !== undefined && movesGuests.includes(command.kind))
+    throw new AgentError("REFUSED", "the fleet is shut down, so no guest moves or starts", {
+      remedy: "`berth fleet shutdown --cancel` ends the shutdown",
+    });
   for (const step of effect.steps) refuseHeld(holdAgainst(step, host, claims));
   return { fleet, asSeenBy: self, host, ...effect };
 }

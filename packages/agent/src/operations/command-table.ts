@@ -7,12 +7,14 @@ import { confirmDead } from "./commands/confirm-dead.ts";
 import { cordon, uncordon } from "./commands/cordon.ts";
 import { drain, undrain } from "./commands/drain.ts";
 import { hold } from "./commands/hold.ts";
+import { maintenance, planMaintenance } from "./commands/maintenance.ts";
 import { changeMembers, changeVoters } from "./commands/membership.ts";
 import { cancelMove, move, planMove } from "./commands/move.ts";
 import { reboot } from "./commands/reboot.ts";
 import { release } from "./commands/release.ts";
 import { resetQuorum } from "./commands/reset-quorum.ts";
 import { retry } from "./commands/retry.ts";
+import { cancelShutdown, shutdown } from "./commands/shutdown.ts";
 import { start, stop } from "./commands/stop.ts";
 import { switchingOff } from "./commands/switching-off.ts";
 import { takeover } from "./commands/takeover.ts";
@@ -22,6 +24,7 @@ export const commandTable = {
   "accept-data": acceptData,
   balance,
   "cancel-move": cancelMove,
+  "cancel-shutdown": cancelShutdown,
   "change-members": changeMembers,
   "change-profile": changeProfile,
   "change-voters": changeVoters,
@@ -30,13 +33,16 @@ export const commandTable = {
   cordon,
   drain,
   hold,
+  maintenance,
   move,
   "plan-balance": planBalance,
+  "plan-maintenance": planMaintenance,
   "plan-move": planMove,
   reboot,
   release,
   "reset-quorum": resetQuorum,
   retry,
+  shutdown,
   start,
   stop,
   "switching-off": switchingOff,

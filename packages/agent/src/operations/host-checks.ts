@@ -82,10 +82,21 @@ function reachableVoters(snapshot: AgentSnapshot): HostId[] {
     .filter((host) => reachabilityByHost(snapshot).get(host)?.isReachable);
 }
 
+/** Explains why the fleet would have no quorum without `host`. Undefined if it would have one. */
+export function quorumLossWithout(host: HostId, snapshot: AgentSnapshot): string | undefined {
+  const { config, votersNeeded } = snapshot.claims;
+  const reachable = reachableVoters(snapshot);
+  if (!reachable.includes(host) || reachable.length > votersNeeded) return undefined;
+  const away = config.voters.map((voter) => voter.host).filter((voter) => !reachable.includes(voter));
+  const why = away.length === 0 ? "it is the only voter" : `${away.join(", ")} cannot be reached`;
+  return `the fleet has no quorum without ${host}, because ${why}`;
+}
+
 export function hasQuorum(snapshot: AgentSnapshot): boolean {
   const { claims, self } = snapshot;
   // The long lease of a held host does not prove that the voters are reachable now.
-  const isRenewed = claims.leaseRemainingMs > 0 && hostHold(claims, self) === undefined;
+  const isRenewed =
+    claims.leaseRemainingMs > 0 && hostHold(claims, self) === undefined && claims.quorumLeftWith === undefined;
   return isRenewed || reachableVoters(snapshot).length >= claims.votersNeeded;
 }
 

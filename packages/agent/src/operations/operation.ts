@@ -47,11 +47,15 @@ export interface Effect {
   readonly previous_boot?: boolean;
   /**
    * `hold`: `hosts` must acknowledge the hold, `left_out` cannot, and `quorum` is whether this host reaches a quorum.
-   * `change-profile`: `left_out` lists the unreachable hosts.
+   * `change-profile` and `shutdown`: `left_out` lists the unreachable hosts.
    */
   readonly hosts?: readonly HostId[];
   readonly left_out?: readonly HostId[];
   readonly quorum?: boolean;
+  /** `drain`: why taking the host down would cost the quorum. */
+  readonly quorum_loss?: string;
+  /** `shutdown`: the guests that would stop. A guest stops after those with a lower `step` that depend on it. */
+  readonly stopping?: readonly { readonly guest: GuestId; readonly host: HostId; readonly step: number }[];
 }
 
 /** The definition of an operator command. Each has a file in `commands/` and a row in `command-table.ts`. */

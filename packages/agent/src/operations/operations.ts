@@ -16,6 +16,7 @@ import { awaitStored } from "./await-stored.ts";
 import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
+import type { MaintenanceCheck } from "./maintenance-check.ts";
 import { RemoteCommands } from "./remote-commands.ts";
 import { remoteFailure } from "./remote-failure.ts";
 import { stepEvent } from "./step-event.ts";
@@ -27,6 +28,7 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly network: NoticeChannel;
   readonly protocol: { handle(event: HostEvent): void; stored(): Promise<boolean> };
   readonly startCheck: Pick<StartCheck, "accept">;
+  readonly maintenance?: Pick<MaintenanceCheck, "onRequest">;
   readonly moves: {
     readonly rpc: Pick<MigrationRpc, "call" | "register">;
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
@@ -167,7 +169,10 @@ export class Operations implements Service {
       eventLog.write({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} requested: ${act}` });
       migration.execute(request.command, moves.departures.requests);
     }
-    for (const step of steps) this.execute(step);
+    for (const step of steps) {
+      if (step.kind === "maintenance") this.#deps.maintenance?.onRequest(step.slot);
+      this.execute(step);
+    }
   }
 
   async #forward(request: OperationRequest, { host, steps, reboots }: Plan): Promise<void> {
@@ -203,6 +208,6 @@ function auditEntry({ command, operator }: OperationRequest, from: HostId): Entr
   return {
     operator: ("operator" in command ? command.operator : operator) ?? anonymous,
     act: describe(command),
-    reason: "reason" in command ? command.reason : reason,
+    reason: ("reason" in command && command.reason) || reason,
   };
 }

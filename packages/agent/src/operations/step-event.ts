@@ -36,6 +36,17 @@ export function stepEvent(command: OperatorCommand): LogEvent {
     }
     case "switching-off":
       return { ...base, text: "reported that this host is shutting down" };
+    case "shutdown":
+      return { ...base, text: `requested a shutdown of the fleet${command.powersOff ? ", with a power-off" : ""}` };
+    case "cancel-shutdown":
+      return { ...base, text: "canceled the shutdown of the fleet" };
+    case "maintenance": {
+      const { host, step, reason } = command.slot;
+      const what =
+        { draining: "requests the slot", free: "frees the slot", failed: "has failed" }[step as string] ?? `is ${step}`;
+      const text = `the maintenance of ${host} ${what}${reason === "" ? "" : `: ${reason}`}`;
+      return { level: step === "failed" ? "warning" : "info", code: "MAINTENANCE", host, text };
+    }
     case "claim":
       return { ...base, guest: command.guest, text: `requested a takeover of ${command.guest} by this host` };
     case "confirm-dead":

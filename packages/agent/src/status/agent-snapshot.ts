@@ -19,6 +19,7 @@ import type { NoticeOf } from "../core/service.ts";
 import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
+import type { ReceiverItem } from "./items/site-items.ts";
 
 /** A value (`what`) with its age in milliseconds of this host's boot-time clock. */
 export interface Aged<T> {
@@ -81,6 +82,7 @@ export interface AgentSnapshot {
   readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
   /** Covers each host whose dead-man runs, including this one. Absent from releases up to 0.2.0+500fbbe. */
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
+  readonly failingReceivers?: readonly ReceiverItem[];
   /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;
   /** Records contain secrets, so they are not in this snapshot's JSON. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
-import { outages, type TimelineEntry } from "../../src/api/page/outages.ts";
+import { outages, type TimelineEntry } from "../../src/status/incidents/outages.ts";
 
 const entry = (by: string, seconds: number, code: string, about: Partial<TimelineEntry> = {}): TimelineEntry => ({
   by,

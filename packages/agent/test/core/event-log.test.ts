@@ -166,7 +166,7 @@ describe("the event log's files", () => {
       .events.map(({ id }) => id);
     expect(ids.length).toBeGreaterThan(30);
     expect(ids).toEqual(Array.from({ length: ids.length }, (_, index) => 501 - ids.length + index));
-    expect(file().end()).toEqual({ lastId: 500, lastAgentRun: 1, isTorn: false });
+    expect(file().end()).toEqual({ lastId: 500, lastAgentRun: 1, isTorn: false, isUnfinished: true });
   });
 
   it("yield the last id even if the newer file has no complete entry", async () => {
@@ -176,7 +176,7 @@ describe("the event log's files", () => {
     const { renameSync } = await import("node:fs");
     renameSync(path, `${path}.1`);
     appendFileSync(path, "half a li");
-    expect(file().end()).toEqual({ lastId: 7, lastAgentRun: 1, isTorn: true });
+    expect(file().end()).toEqual({ lastId: 7, lastAgentRun: 1, isTorn: true, isUnfinished: true });
   });
 
   it("accept entries again after a failed write that left a partial line", async () => {

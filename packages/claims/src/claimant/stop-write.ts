@@ -1,5 +1,7 @@
 /** Decides which stop order a write leaves in the guest's register (protocol, step 15). */
+
 import type { StopOrder } from "../hold/hold-messages.ts";
+import { mayWriteSlot, slotRegister } from "../hold/maintenance-slot.ts";
 import type { Now } from "../time.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Proposal } from "./proposal.ts";
@@ -20,6 +22,8 @@ export function stopToWrite(
   const isDropped = mayDrop && found !== undefined && rules.dropsUnknownStop(found, known);
   const current = isDropped ? known : stops.latest(guest, found, now);
   const above = (serial: number) => rules.nextStopSerial(serial, current?.serial ?? 0);
+  if (intent.kind === "stop" && guest === slotRegister && !mayWriteSlot(rules.shutdown, intent.order, current))
+    return current;
   if (intent.kind === "stop") return { ...intent.order, serial: above(intent.order.serial) };
   // A repeated release finds its own result, whose stop may have been lifted since.
   if (intent.kind === "release" && intent.stoppedItself === true && best?.value.owner !== null)

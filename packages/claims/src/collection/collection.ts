@@ -9,6 +9,7 @@ import type { Claimant } from "../claimant/claimant.ts";
 import { resourceHolder } from "../claimant/resource-claims.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { forgetLastRuns } from "../guests/last-runs.ts";
+import { slotRegister } from "../hold/maintenance-slot.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
@@ -212,7 +213,7 @@ export class Collection {
   #hasForgotten(guest: GuestId): boolean {
     const { rules, here, all, gossip, holds } = this.#deps;
     const isInformed = !here.hypervisor || (here.policySeen && here.observedOnce && here.hypervisorUp);
-    if (!isInformed || this.#remains === undefined) return false;
+    if (!isInformed || this.#remains === undefined || guest === slotRegister) return false;
     const isTracked = all.has(guest) || gossip.store.guest(guest).size > 0 || holds.ofGuest(guest) !== undefined;
     return rules.hasForgotten(isTracked, this.#remains.has(guest));
   }

@@ -206,6 +206,7 @@ function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGues
   if (!promise.eligible) return "hypervisor or image is missing here";
   const obstacle = ownObstacle(context, g);
   if (obstacle !== undefined) return obstacle;
+  if (context.here.shutdown !== undefined) return "this host is shutting down";
   if (context.here.draining) return "this host is being drained";
   if (cordonBlocksClaim(context, g)) return "this host is cordoned";
   if (!context.here.hypervisorUp) return "the hypervisor is not responding";

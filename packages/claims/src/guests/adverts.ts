@@ -3,7 +3,7 @@ import type { StopOrder } from "../hold/hold-messages.ts";
 import { stopOf, withStop } from "../hold/stop-field.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
-import { answerTags, cordonTags, encodeTags } from "../placement/host-tags.ts";
+import { answerTags, awaitsSlotTag, cordonTags, encodeTags, shutdownTag } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
@@ -97,6 +97,8 @@ export function hostAdvert(context: ControllerContext, now: Now, answers: readon
     hypervisor: here.hypervisor && here.hypervisorUp,
     matches: [
       ...(here.cordon === undefined ? [] : cordonTags(here.draining)),
+      ...(here.shutdown === undefined ? [] : [shutdownTag(here.shutdown.stage)]),
+      ...(here.awaitsSlot ? [awaitsSlotTag] : []),
       ...answerTags(answers),
       ...encodeTags(here.memoryForGuestsKib, here.policy, here.prefers),
       ...here.matches,

@@ -8,7 +8,7 @@ import type { GuestState } from "./state.ts";
 /** The guest's class is ignored, because the claim must precede any action on a guest that was found running. */
 export function mayAdopt(context: ControllerContext, now: Now): boolean {
   const { here, holder, rules, membership } = context;
-  if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing || here.switchingOff) return false;
+  if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing) return false;
   return rules.leaseSuffices(holder.remainingMs(now), membership.config);
 }
 
@@ -24,6 +24,7 @@ export function mayClaim(context: ControllerContext, g: GuestState, promise: Pro
   const { here } = context;
   if (promise.wanted === "down" || !promise.eligible || drainBlocksClaim(context, g.guest, now) || !here.hypervisor)
     return false;
+  if (here.shutdown !== undefined) return false;
   if (cordonBlocksClaim(context, g) || !context.rules.claimsDespite(ownObstacle(context, g))) return false;
   return avoidsUntilMs(g) <= now.bootMs && mayAdopt(context, now);
 }

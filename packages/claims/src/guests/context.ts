@@ -10,6 +10,7 @@ import type { Outbox } from "../outbox.ts";
 import type { StartupBarrier } from "../placement/startup-barrier.ts";
 import type { DeadManTimes } from "../ready.ts";
 import type { Rules } from "../rules.ts";
+import type { ShutdownState } from "../shutdown/shutdown-state.ts";
 import type { StateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
@@ -73,8 +74,12 @@ export interface LocalState {
   readonly bootId: string;
   /** The terms of a drain that has not begun yet. */
   offeredTerms: { readonly terms: DrainTerms; readonly untilMs: number } | undefined;
-  /** The host is powering off during a hold: its guests are shut down, and it keeps their claims. */
+  /** The host is powering off, which cannot be canceled. */
   switchingOff: boolean;
+  /** Present while the host is powering off, or the fleet is shut down. */
+  shutdown: ShutdownState | undefined;
+  /** A maintenance run on this host waits for the fleet's slot. */
+  awaitsSlot: boolean;
   /** Time (boot time) of the dead-man's last heartbeat; minus infinity before the first. */
   deadManSeenMs: number;
   /** When the dead-man last had to stop guests (boot time); undefined if it does not report that. */

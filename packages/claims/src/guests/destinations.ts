@@ -3,7 +3,7 @@
 import { canGoLive } from "../move/departure.ts";
 import { planLeaving } from "../placement/plan.ts";
 import { migratingLive } from "../placement/snapshot.ts";
-import { majority } from "../quorum.ts";
+import { reachesQuorum } from "../shutdown/presence.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
@@ -46,9 +46,8 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId,
 }
 
 /** Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
-function isSilent({ holder, gossip, membership }: ControllerContext, host: HostId, now: Now): boolean {
-  const hasQuorum = holder.reachableVoters(now) >= majority(membership.config.voters.length);
-  return !hasQuorum && now.bootMs - (gossip.lastSeenMs(host) ?? 0) > silentMs;
+function isSilent(context: ControllerContext, host: HostId, now: Now): boolean {
+  return !reachesQuorum(context, now) && now.bootMs - (context.gossip.lastSeenMs(host) ?? 0) > silentMs;
 }
 
 function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {

@@ -90,8 +90,8 @@ export function drainBlocksClaim(context: ControllerContext, guest: GuestId, now
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(context, guest) !== "down");
 }
 
-export function isClosed({ draining, cordon }: LocalState): boolean {
-  return draining || cordon !== undefined;
+export function isClosed({ draining, cordon, switchingOff }: LocalState): boolean {
+  return draining || switchingOff || cordon !== undefined;
 }
 
 export function setCordon(context: ControllerContext, isOn: boolean): void {

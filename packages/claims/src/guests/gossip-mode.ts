@@ -95,6 +95,7 @@ function evaluateAbsence(
     !promise.eligible ||
     drainBlocksClaim(context, g.guest, now) ||
     cordonBlocksClaim(context, g) ||
+    here.shutdown !== undefined ||
     !here.hypervisor
   ) {
     restartClaimWait(g, now);

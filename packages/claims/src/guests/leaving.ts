@@ -184,7 +184,7 @@ function reasonToLeave(
   now: Now,
 ): Leaving | undefined {
   const destination = () => nextHost(context, g, now);
-  if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
+
   if (ownedClaim(g)?.stoppedItself === true) return { why: "it has shut itself down", next: undefined };
   if (isHeld(context, g)) return undefined;
   if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };

@@ -2,6 +2,7 @@
 
 import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
+import { stopInPlace } from "../shutdown/stop-in-place.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { beginAction, canBeginAction, force } from "./actions.ts";
@@ -54,14 +55,16 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     refresh(context, g, now);
     return;
   }
-  if (leave(context, g, promise, now)) return;
+  const shutdown = stopInPlace(context, g, now);
+  if (shutdown === "resume" && canBeginAction(context, g, now)) resume(context, g, promise, now);
+  if (shutdown !== undefined || leave(context, g, promise, now)) return;
   if (leaveToLibvirt(context, g, now)) return;
   refresh(context, g, now);
   if (!context.here.observedOnce || !canBeginAction(context, g, now)) return;
   if (dropStaleCopy(context, g, now)) return;
   if (!isActive(g)) {
     if (isHeld(context, g)) setPhase(g, "idle", "held: it stays off until it is started manually or the hold ends");
-    else start(context, g, promise, now);
+    else if (context.here.shutdown === undefined) start(context, g, promise, now);
     return;
   }
   if (promise.wanted === "suspended" || g.observed?.state === "running") forgetFormerOwners(context, g, promise, now);

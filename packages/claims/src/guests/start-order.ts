@@ -35,6 +35,9 @@ export function awaitsDependencies(
   const wait = ensureStartWait(g, now);
   if (wait.isOver) return false;
   for (const { guest, stage } of stages) {
+    // After a power cut, the dependency may be left to a host that is still booting.
+    const owner = context.all.get(guest)?.known?.owner;
+    if (owner && now.bootMs < context.startupBarrier.reservedUntilMs(owner)) extendStartWait(wait, now);
     // The timeout restarts once when a dependency begins to run. One that is itself waiting has its own timeout.
     if (wait.begun.has(guest) || stage === "off") continue;
     if (stage === "booting") noteDependencyBooting(wait, guest, now);

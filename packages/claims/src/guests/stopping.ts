@@ -26,6 +26,9 @@ export interface Leaving {
   readonly live?: true;
   /** See `ReleasedClaim.word`. */
   readonly word?: string;
+  readonly keepsClaim?: boolean;
+  /** When (boot time) the guest is destroyed, even if its shutdown time is not over. */
+  readonly byMs?: number;
 }
 
 /** An ignored shutdown request is repeated this often, or faster so that six fit into a short shutdown time. */
@@ -36,7 +39,7 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
   const shutdownMs = shutdownMsOf(g);
   const sinceMs = ensureStopping(g, now);
   setPhase(g, "stopping", leaving.why);
-  if (isActive(g) && now.bootMs - sinceMs >= shutdownMs) {
+  if (isActive(g) && now.bootMs >= Math.min(sinceMs + shutdownMs, leaving.byMs ?? Number.POSITIVE_INFINITY)) {
     force(context, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
   }
@@ -49,11 +52,12 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
   }
   if (context.rules.awaitsLastRecord(g.recordAwaited !== undefined))
     setPhase(g, "stopping", `${leaving.why}; ${g.recordAwaited}`);
-  else if (!context.here.switchingOff) releaseClaim(context, g, leaving, now);
+  else if (leaving.keepsClaim !== true) releaseClaim(context, g, leaving, now);
 }
 
 function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
-  const asked = g.stoppingSinceMs !== undefined && g.actionSinceMs >= g.stoppingSinceMs && g.actionSinceMs > 0;
+  const isRecent = g.stoppingSinceMs !== undefined && g.actionSinceMs >= g.stoppingSinceMs && g.actionSinceMs > 0;
+  const asked = isRecent && g.runs.askedUntilMs === Number.POSITIVE_INFINITY;
   expectShutdown(g.runs, Number.POSITIVE_INFINITY);
   const againMs = Math.min(shutdownRetryMs, shutdownMsOf(g) / 6);
   if (!asked || now.bootMs - g.actionSinceMs >= againMs)

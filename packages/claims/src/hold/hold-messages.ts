@@ -3,17 +3,6 @@ import type { GuestId, HostId, VoterId } from "../types.ts";
 
 export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
 
-const restartSuffix = " (restart)";
-
-/** Announces an agent restart (`restart-grace.ts`). No host has such a name, so 0.2.0+500fbbe only relays it. */
-export function restartSubject(host: HostId): HoldSubject {
-  return `host/${host}${restartSuffix}`;
-}
-
-export function isRestart({ subject }: Pick<HoldOrder, "subject">): boolean {
-  return subject.startsWith("host/") && subject.endsWith(restartSuffix);
-}
-
 export const holdMaxMs = 24 * 3_600_000;
 /** Limit on active holds, and on ended holds that are remembered, so that all fit into one message. */
 export const holdsMax = 64;

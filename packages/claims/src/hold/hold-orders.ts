@@ -4,24 +4,23 @@
  * An ended order is kept, because a host that was switched off meanwhile would otherwise bring it back. Once it is
  * evicted, the highest evicted serial stands in for it: an unknown order that is no newer has ended.
  */
+
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import {
-  type HoldOrder,
-  type HoldSubject,
-  holdMaxMs,
-  holdsMax,
-  isRestart,
-  persistIntervalMs,
+  fleetPowerOffSubject,
+  fleetShutdownSubject,
+  isAnnouncement,
+  isPowerOff,
   restartSubject,
-  skewMs,
-} from "./hold-messages.ts";
+} from "./announcements.ts";
+import { type HoldOrder, type HoldSubject, holdMaxMs, holdsMax, persistIntervalMs, skewMs } from "./hold-messages.ts";
 import { StopOrders } from "./stop-orders.ts";
 
-interface TrackedOrder extends Omit<HoldOrder, "remainingMs"> {
+export interface TrackedOrder extends Omit<HoldOrder, "remainingMs"> {
   /** When the hold ends (boot time); 0 once it has ended. */
   readonly untilMs: number;
 }
@@ -74,21 +73,37 @@ export class HoldOrders {
     return this.hostUntilMs(host) > 0;
   }
 
-  ofGuest(guest: GuestId): Pick<HoldOrder, "owner"> | undefined {
-    const found = this.isEmpty ? undefined : this.#orders.get(`guest/${guest}`);
+  inForce(subject: HoldSubject): TrackedOrder | undefined {
+    const found = this.#orders.get(subject);
     return found !== undefined && found.untilMs > 0 ? found : undefined;
   }
 
+  ofGuest(guest: GuestId): Pick<HoldOrder, "owner"> | undefined {
+    return this.isEmpty ? undefined : this.inForce(`guest/${guest}`);
+  }
+
   restartOf(host: HostId): TrackedOrder | undefined {
-    const found = this.isEmpty ? undefined : this.#orders.get(restartSubject(host));
-    return found !== undefined && found.untilMs > 0 ? found : undefined;
+    return this.isEmpty ? undefined : this.inForce(restartSubject(host));
+  }
+
+  /** The announcements of voters that took the quorum with them when they powered off. */
+  get quorumLosses(): readonly TrackedOrder[] {
+    return [...this.#orders.values()].filter(
+      (order) => order.owner !== undefined && order.untilMs > 0 && isPowerOff(order),
+    );
+  }
+
+  /** Ends the order in force, but no later one that this host has yet to receive. */
+  expire(subject: HoldSubject, now: Now): void {
+    const order = this.inForce(subject);
+    if (order !== undefined) this.merge([{ subject, serial: order.serial, remainingMs: 0 }], now);
   }
 
   /** Returns until when (boot time) another voter's restart may leave `host` without a quorum; 0 if none may. */
   quorumGapUntilMs(host: HostId): number {
     let untilMs = 0;
     for (const order of this.#orders.values())
-      if (order.owner !== undefined && order.owner !== host && isRestart(order))
+      if (order.owner !== undefined && order.owner !== host && isAnnouncement(order))
         untilMs = Math.max(untilMs, order.untilMs);
     return untilMs;
   }
@@ -143,9 +158,11 @@ export class HoldOrders {
     const all = [...new Map([...before, ...updates.map((order) => [order.subject, order] as const)]).values()];
     all.sort((a, b) => b.serial - a.serial || (a.subject < b.subject ? -1 : 1));
     const [inForce, ended] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
-    // Restart announcements never displace an operator's hold, however many hosts restart at once.
-    const fitting = new Set(inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax));
-    const remembered = [...inForce.filter((order) => fitting.has(order)), ...ended.slice(0, holdsMax)];
+    const fitting = new Set(inForce.toSorted((a, b) => evictionRank(a) - evictionRank(b)).slice(0, holdsMax));
+    const remembered = [
+      ...inForce.filter((order) => fitting.has(order) || isFleetShutdown(order)),
+      ...ended.slice(0, holdsMax),
+    ];
     this.#orders = new Map(remembered.map((order) => [order.subject, order]));
     this.#evicted = Math.max(this.#evicted, ended[holdsMax]?.serial ?? -1);
     for (const order of updates)
@@ -162,7 +179,7 @@ export class HoldOrders {
 
   #onChanged({ subject, serial, untilMs }: TrackedOrder, before: TrackedOrder | undefined, now: Now): void {
     this.#version += 1;
-    if (isRestart({ subject })) return;
+    if (isAnnouncement({ subject })) return;
     const what = subject === "fleet" ? "the fleet" : subject.replace("/", " ");
     if (untilMs > 0 && serial !== before?.serial) {
       const text = `${what} is held for ${Math.ceil((untilMs - now.bootMs) / 60_000)} min`;
@@ -176,6 +193,15 @@ export class HoldOrders {
     this.nextMs =
       ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#persistedMs + persistIntervalMs, ...ends);
   }
+}
+
+function isFleetShutdown({ subject }: TrackedOrder): boolean {
+  return subject === fleetShutdownSubject || subject === fleetPowerOffSubject;
+}
+
+/** Announcements never displace an operator's hold, however many hosts restart at once. */
+function evictionRank(order: TrackedOrder): number {
+  return Number(isAnnouncement(order));
 }
 
 function toTracked({ remainingMs, ...order }: HoldOrder, now: Now): TrackedOrder {

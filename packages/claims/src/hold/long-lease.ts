@@ -5,6 +5,7 @@
  * Each request replaces the previous one at the voters. So before a host asks for less, it shortens its own lease and
  * with it the dead-man's deadline, and from then on ignores replies to earlier requests.
  */
+
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
@@ -13,6 +14,7 @@ import { after, type Deadline, type Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
 import type { Hold, HoldReply } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
+import type { LeaseReturn } from "./lease-return.ts";
 
 /** Limit on the requests whose replies are still accepted. */
 const attemptsMax = 8;
@@ -29,6 +31,7 @@ export interface LongLeaseDependencies {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly holds: HoldOrders;
+  readonly leaseReturn: LeaseReturn;
 }
 
 export class LongLease {
@@ -108,6 +111,7 @@ export class LongLease {
       orders: holds.list(now),
       ...holds.stops.field(now),
     };
+    this.#deps.leaseReturn.onRequest(request, this.#isGivenBack);
     for (const { voter, host } of config.voters)
       if (!this.#isGranted || !this.#agreed.has(voter)) outbox.send(host, request);
   }

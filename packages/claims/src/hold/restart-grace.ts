@@ -5,21 +5,28 @@
  * The restart is announced as a hold order under its own subject. So the next agent run finds it in the store, an
  * operator's hold is never affected, and of two voters that stop together at least one learns of the other. A voter
  * whose exit would cost the quorum asks all hosts to take a long lease, and waits until they have one.
+ *
+ * A voter that powers off does the same under another subject, but only for hosts that still have guests to run.
  */
+import type { OperatorCommand } from "../events.ts";
+import type { Gossip } from "../gossip/gossip.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
+import { shutdownStage } from "../placement/host-tags.ts";
 import { majority } from "../quorum.ts";
 import type { DeadManFeed } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { HostId, Voter as VoterEntry } from "../types.ts";
 import type { Voter } from "../voter/voter.ts";
-import { restartSubject } from "./hold-messages.ts";
+import { powerOffSubject, restartSubject } from "./announcements.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";
 
 /** Every host sends a new request when the orders change. The last voter of a quorum stays this long to reply. */
 const lingerMs = 250;
+/** A power-off that leaves a quorum is announced only until the voter has certainly stopped responding. */
+const exitMs = 15_000;
 
 interface Dependencies {
   readonly self: HostId;
@@ -28,6 +35,7 @@ interface Dependencies {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly holds: HoldOrders;
+  readonly gossip: Gossip;
   readonly longLease: LongLease;
   readonly voter: Voter | undefined;
 }
@@ -37,6 +45,7 @@ interface Stop {
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly stamp: number;
+  readonly powersOff: boolean;
   coversAll: boolean;
   /** The version of the orders, and since when it has been unchanged with all hosts covered by long leases. */
   quiet?: { readonly version: number; readonly sinceMs: number } | undefined;
@@ -56,12 +65,18 @@ export class RestartGrace {
   }
 
   /** A host without guests takes no long lease, which would only delay its own reboot and voter changes. */
-  begin({ forMs, stamp }: { readonly forMs: number; readonly stamp: number }, hasGuests: boolean, now: Now): void {
-    const { hypervisor, holder, longLease } = this.#deps;
+  begin(
+    { forMs, stamp, powersOff = false }: Extract<OperatorCommand, { kind: "restarting" }>,
+    hasGuests: boolean,
+    now: Now,
+  ): void {
+    const { hypervisor, holder, longLease, rules, voter } = this.#deps;
+    if (powersOff && !rules.shutdown.coversOthers(voter?.active === true && this.#dependents(true, now).length > 0))
+      return;
     if (hypervisor && !holder.isLeased(now)) return;
     this.#isReturning = false;
-    this.#stop = { sinceMs: now.bootMs, untilMs: now.bootMs + forMs, stamp, coversAll: false };
-    longLease.ownUntilMs = hasGuests ? this.#stop.untilMs : 0;
+    this.#stop = { sinceMs: now.bootMs, untilMs: now.bootMs + forMs, stamp, powersOff, coversAll: false };
+    longLease.ownUntilMs = hasGuests && !powersOff ? this.#stop.untilMs : 0;
     this.#announce(this.#stop, now);
   }
 
@@ -79,9 +94,11 @@ export class RestartGrace {
     if (this.#isReturning) this.#return(now);
     const stop = this.#stop;
     if (stop === undefined || now.bootMs >= stop.untilMs) return;
-    const { holds, membership, longLease } = this.#deps;
+    const { self, holds, membership, longLease } = this.#deps;
     if (stop.coversAll) {
-      if (!this.#areAllCovered(now)) stop.quiet = undefined;
+      // A host that has just booted takes the announcement for an old one, and ends it.
+      if (stop.powersOff && holds.inForce(powerOffSubject(self)) === undefined) this.#announce(stop, now);
+      if (!this.#areAllCovered(stop, now)) stop.quiet = undefined;
       else if (stop.quiet?.version !== holds.version) stop.quiet = { version: holds.version, sinceMs: now.bootMs };
       return;
     }
@@ -92,9 +109,10 @@ export class RestartGrace {
     this.#announce(stop, now);
   }
 
-  #announce({ untilMs, stamp, coversAll }: Stop, now: Now): void {
+  #announce({ untilMs, stamp, powersOff, coversAll }: Stop, now: Now): void {
     const { self, holds } = this.#deps;
-    const order = { subject: restartSubject(self), serial: stamp, remainingMs: untilMs - now.bootMs };
+    const subject = powersOff ? powerOffSubject(self) : restartSubject(self);
+    const order = { subject, serial: stamp, remainingMs: powersOff && !coversAll ? exitMs : untilMs - now.bootMs };
     holds.order({ ...order, ...(coversAll && { owner: self }) }, now);
   }
 
@@ -102,16 +120,23 @@ export class RestartGrace {
     const { self, holds, membership, voter, rules } = this.#deps;
     if (!rules.coversLostQuorum(voter?.active === true)) return true;
     const { voters } = membership.config;
-    const staying = voters.filter(({ host }) => host !== self && holds.restartOf(host) === undefined);
+    const staying = voters.filter(
+      ({ host }) => host !== self && (holds.restartOf(host) ?? holds.inForce(powerOffSubject(host))) === undefined,
+    );
     return staying.filter(responds).length >= majority(voters.length);
   }
 
-  #areAllCovered(now: Now): boolean {
-    const { self, voter, membership } = this.#deps;
+  #areAllCovered({ powersOff }: Stop, now: Now): boolean {
+    return this.#dependents(powersOff, now).every((host) => this.#deps.voter?.state.long.remainingMs(host, now) !== 0);
+  }
+
+  /** The other hosts that renew their leases at this voter. At a power-off, those whose guests are off do not count. */
+  #dependents(powersOff: boolean, now: Now): HostId[] {
+    const { self, voter, membership, gossip } = this.#deps;
     const sinceMs = now.bootMs - membership.config.profile.fenceMs;
-    return [...(voter?.state.lastRenewalAt ?? [])].every(
-      ([host, lastSeen]) =>
-        host === self || lastSeen.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
+    const isDone = (host: HostId) => powersOff && shutdownStage(gossip.store.hosts.get(host)) === "done";
+    return [...(voter?.state.lastRenewalAt ?? [])].flatMap(([host, lastSeen]) =>
+      host === self || lastSeen.bootMs < sinceMs || isDone(host) ? [] : host,
     );
   }
 

@@ -9,6 +9,7 @@ import { refreshAt } from "../guests/state/claim.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import { type StopOrder, stopCommandMs } from "./hold-messages.ts";
+import { slotRegister } from "./maintenance-slot.ts";
 
 interface Pending {
   readonly order: StopOrder;
@@ -75,6 +76,7 @@ export class StopCommands {
 
   /** The guest's own proposals were dropped while the command used its register. */
   #resumeGuest(guest: GuestId, now: Now): void {
+    if (guest === slotRegister) return;
     const g = stateOf(this.#context, guest);
     if (g.isVersionPending) refreshAt(g, now.bootMs);
     this.#context.touch(g);

@@ -2,8 +2,10 @@
  * A guest's latest stop order, as a field of the `runId` of its register or advert. Like the state version, it has the
  * form of an unfenced host of incarnation 0, for which released agents fence nothing.
  */
+
 import type { GuestId } from "../types.ts";
 import type { StopOrder } from "./hold-messages.ts";
+import { slotRegister } from "./maintenance-slot.ts";
 
 /** The format's version, the serial, the remaining time (empty if indefinite), and who gave the order. */
 const pattern = /\t!1\.(\d+)\.(\d*)\.([^\t]*)@0(?=\t|$)/;
@@ -30,6 +32,8 @@ export function withStop(runId: string, order: StopOrder | undefined, nameMax: n
   const room = runIdLengthMax - head.length - "@0".length;
   if (room < 0) return runId;
   // Tabs and line breaks separate the fields of a `runId`, and half a surrogate pair cannot be encoded.
-  const name = by.slice(0, Math.min(nameMax, room)).replace(/[\t\n]|\p{Surrogate}/gu, " ");
+  const name = by
+    .slice(0, order.guest === slotRegister ? room : Math.min(nameMax, room))
+    .replace(/[\t\n]|\p{Surrogate}/gu, " ");
   return `${head}${name}@0`;
 }

@@ -5,11 +5,13 @@
  * The copy has each guest's latest order, in force or lifted, until the guest's register is collected. The newest
  * orders spread with the hold messages. The rest, the overflow, spreads in the guests' adverts.
  */
+
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, VoterId } from "../types.ts";
 import { fittingStops, persistIntervalMs, type StopOrder, skewMs, type WithStops } from "./hold-messages.ts";
+import { slotRegister } from "./maintenance-slot.ts";
 
 interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {
   /** When the stop ends (boot time); 0 once it is lifted, and infinity if it is indefinite. */
@@ -167,6 +169,7 @@ export class StopOrders {
 
   #announce({ guest, serial, by, untilMs }: TrackedOrder, before: TrackedOrder | undefined): void {
     this.version += 1;
+    if (guest === slotRegister) return;
     if (untilMs > 0 && serial !== before?.serial)
       this.#outbox.log({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });
     else if (untilMs === 0 && (before?.untilMs ?? 0) > 0)

@@ -37,6 +37,7 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
   if (promise.mode !== "quorum") return "in gossip mode there are no voters to transfer its claim";
   if (!promise.classMatch) return `class ${promise.placementKey} is not defined on ${self}`;
   if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
+  if (here.shutdown !== undefined) return `${self} is shutting down`;
   if (here.draining) return `${self} is being drained`;
   if (here.cordon !== undefined) return `${self} is cordoned`;
   if (context.holds.holdsHost(self)) return `${self} is held`;

@@ -1,8 +1,11 @@
 /**
- * Rebalances guests after maintenance. Each move lowers the fuller of two hosts, measured by promised and not by used
- * memory, and no guest moves twice. So balancing terminates and cannot oscillate.
+ * Rebalances guests after maintenance. The first moves repair broken affinity rules. Each further move breaks none,
+ * and lowers the fuller of two hosts, measured by promised and not by used memory. No guest moves twice. So balancing
+ * terminates and cannot oscillate.
  */
+
 import type { GuestId, HostId } from "../types.ts";
+import { betterHost, rulesBrokenBy } from "./broken-rules.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { affinity, conditions, guestOrder } from "./placement-rules.ts";
 import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
@@ -31,7 +34,7 @@ export function balance(snapshot: PlacementSnapshot): readonly BalanceMove[] {
   const hostLoads = [...hostLoadsOf({ ...snapshot, guests: snapshot.guests.map(migratingLive) }).values()].filter(
     ({ of }) => of.closed === undefined && !of.isHeld && of.weight > 0 && of.capacityKib > 0,
   );
-  const moves: BalanceMove[] = [];
+  const moves = repairRules(hostLoads);
   for (const measure of measures(hostLoads)) {
     const stuck = new Set<HostLoad>();
     for (;;) {
@@ -45,6 +48,33 @@ export function balance(snapshot: PlacementSnapshot): readonly BalanceMove[] {
         from.remove(move.guest);
         move.to.add({ ...move.guest, isPinned: true });
       }
+    }
+  }
+  return moves;
+}
+
+function repairRules(hostLoads: readonly HostLoad[]): BalanceMove[] {
+  const moves: BalanceMove[] = [];
+  for (const from of hostLoads) {
+    // Of two guests that must be apart, the one that also prefers another host should be the one that moves.
+    const broken = (guest: PlacementGuest) => rulesBrokenBy(guest, from);
+    const candidates = [...from.guests].filter((guest) => guest.isPinned !== true && broken(guest).length > 0);
+    const prefersHost = ({ wishes }: PlacementGuest) =>
+      Number(wishes.prefer?.some((key) => from.of.prefers.has(key)) === true);
+    for (const guest of candidates.sort(
+      (a, b) => broken(b).length - broken(a).length || prefersHost(a) - prefersHost(b) || guestOrder(b, a),
+    )) {
+      const [rule] = broken(guest);
+      const to = rule === undefined ? undefined : betterHost(guest, from, hostLoads);
+      if (to === undefined) continue;
+      moves.push({
+        guest: guest.guest,
+        from: from.of.host,
+        to: to.of.host,
+        why: `${guest.guest} on ${from.of.host} breaks ${rule}`,
+      });
+      from.remove(guest);
+      to.add({ ...guest, isPinned: true });
     }
   }
   return moves;

@@ -46,6 +46,20 @@ export function isDraining(advert: HostAdvert): boolean {
   return isCordoned(advert) ? advert.matches.includes(drainTag) : advert.draining;
 }
 
+/** `done`: the host's guests are off, or it has given up waiting for them. */
+export type ShutdownStage = "stopping" | "done";
+
+export function shutdownTag(stage: ShutdownStage): string {
+  return `~shutdown=${stage}`;
+}
+
+/** Returns undefined unless the host is shutting down, alone or with the fleet. */
+export function shutdownStage(advert: HostAdvert | undefined): ShutdownStage | undefined {
+  return (["stopping", "done"] as const).find((stage) => advert?.matches.includes(shutdownTag(stage)));
+}
+
+export const awaitsSlotTag = "~awaits-maintenance";
+
 export function hostTags(advert: HostAdvert): HostTags {
   const known = cache.get(advert);
   if (known !== undefined) return known;

@@ -6,6 +6,7 @@ import { hiddenSecret, redact, redactJson } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import type { FenceParameters } from "@berth/runtime/config/fencing";
+import { withoutNotifySecrets } from "@berth/runtime/config/notify";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
@@ -107,7 +108,7 @@ async function bundleFiles(options: Options, session: Session): Promise<readonly
   return [
     { name: "about.json", read: () => json({ version, node: process.version, kernel: kernel(), host: session.host }) },
     { name: "doctor.json", read: runDoctor },
-    { name: "configuration.json", read: () => json({ config, agent: withoutFenceArguments(agent) }) },
+    { name: "configuration.json", read: () => json({ config, agent: withoutSecrets(agent) }) },
     fromAgent("status.json", (known) => known.status()),
     fromAgent("snapshot.json", (known) => known.snapshot()),
     { name: "events.jsonl", read: () => tailOf(join(stateDir, "events.jsonl")) },
@@ -122,7 +123,7 @@ async function bundleFiles(options: Options, session: Session): Promise<readonly
 const addressParameters = new Set(["ip", "ipaddr", "ipport", "plug", "port", "nodename"]);
 
 /** Redacts all fence arguments except addresses, because any of them may be a password, whatever its name. */
-function withoutFenceArguments({ diskFence, fencing, ...rest }: AgentConfig): object {
+function withoutSecrets({ diskFence, fencing, notify, ...rest }: AgentConfig): object {
   const [program, ...args] = diskFenceWords(diskFence);
   const shown = (parameters: FenceParameters) =>
     mapValues(parameters, (value, name) =>
@@ -133,6 +134,7 @@ function withoutFenceArguments({ diskFence, fencing, ...rest }: AgentConfig): ob
     ...rest,
     diskFence: args.length === 0 ? program : `${program} ${hiddenSecret}`,
     fencing: fencing && { ...fencing, devices },
+    notify: notify && withoutNotifySecrets(notify),
   };
 }
 

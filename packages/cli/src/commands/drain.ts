@@ -1,18 +1,14 @@
-import type { AgentClient } from "@berth/agent/api/client";
-import type { GuestItem } from "@berth/agent/status/items/status-items";
-import { formatCount } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
-import { readDaemonConfig } from "../core/host-config.ts";
+import { migrationSecondsAtShutdown } from "../core/host-config.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { guestsWithDataOnlyOn } from "../guests/local-data.ts";
+import { awaitDrain } from "../migration/await-drain.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
-import { MoveProgress } from "../migration/move-progress.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
@@ -52,6 +48,11 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   // Stranded guests are allowed at first, so that the table can list them.
   const { plan } = await prepare(client, { ...request, command: { ...command, allow_stranded: true } });
   const { host, guests: names = [], moves: plans = [] } = plan;
+  if (plan.quorum_loss !== undefined)
+    session.note(
+      `warning: ${plan.quorum_loss}. Keep it running, or the guests of the other hosts will pause.`,
+      "yellow",
+    );
   if (plan.unchanged) {
     session.note(`${host} is a witness: it has no guests to move.`);
     return printOutcomes([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
@@ -84,15 +85,13 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
   if (options.wait !== true) return printOutcomes([drained(host, "asked", operator)], options, session, plan.asSeenBy);
-  const progress = new MoveProgress(client, session, options.progress);
-  const poll = async (): Promise<Progress> => {
-    const owned = await ownedBy(client, host);
-    // During post-copy a guest still depends on the source host, which no longer owns it.
-    const isSending = await progress.isSending(plans);
-    return owned.done && isSending ? { done: false, left: `${host} is still sending memory` } : owned;
-  };
-  const quiet = plans.some(({ how }) => how === "live");
-  await waitUntil({ poll, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
+  await awaitDrain(
+    client,
+    host,
+    plans,
+    { progress: options.progress, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0) },
+    session,
+  );
   session.note(`${host} no longer owns any guest.`);
   await printOutcomes([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
@@ -100,42 +99,13 @@ async function drain(named: string | undefined, options: Options, session: Sessi
 /** Returns the seconds allowed for live migration, or undefined for no limit. */
 async function bootAfterOf(options: Options, session: Session): Promise<number | undefined> {
   if (options.bootAfter === undefined) return undefined;
-  if (options.bootAfter !== "at_shutdown") return parsePeriod("--boot-after", options.bootAfter);
-  // A host that is shutting down must release its guests even if its configuration file is invalid.
-  return readDaemonConfig(options, session).then(
-    ({ agent }) => agent.moves.atShutdown,
-    () => 0,
-  );
+  return options.bootAfter === "at_shutdown"
+    ? migrationSecondsAtShutdown(options, session)
+    : parsePeriod("--boot-after", options.bootAfter);
 }
 
 function drained(host: string, outcome: CommandOutcome["outcome"], operator: string | null): CommandOutcome {
   return { act: "drain", target: `host/${host}`, outcome, details: { operator } };
-}
-
-async function ownedBy(client: AgentClient, host: string): Promise<Progress> {
-  const owned = await guestsOf(client, host);
-  if (owned.length === 0) return { done: true };
-  const some = owned.slice(0, 5).join(", ");
-  return {
-    done: false,
-    left: `${host} still owns ${formatCount(owned.length, "guest")}: ${some}${owned.length > 5 ? " and more" : ""}`,
-  };
-}
-
-async function guestsOf(client: AgentClient, host: string): Promise<readonly string[]> {
-  const { asSeenBy, items } = await client.list("guests");
-  return [
-    ...new Set(
-      items
-        .filter((guest) => isOwnedBy(host, guest, asSeenBy) && guest.held_until === undefined)
-        .map(({ name }) => name),
-    ),
-  ];
-}
-
-/** Uses the local agent's own state if `host` is this host, and the owner known through gossip otherwise. */
-function isOwnedBy(host: string, { here, owner }: GuestItem, self: string): boolean {
-  return host === self ? here?.owned === true : owner === host;
 }
 
 const help = `

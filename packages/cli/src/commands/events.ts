@@ -1,6 +1,8 @@
 import type { EventFilter } from "@berth/agent/api/client";
-import type { EventItem } from "@berth/agent/status/items/status-items";
+import { incidentLines } from "@berth/agent/status/incidents/incident-text";
+import type { EventItem, IncidentItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
+import { Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
@@ -8,22 +10,28 @@ import { parseTime } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
+import { wantsData } from "../output/outcomes.ts";
 import { printable } from "../output/printable.ts";
 
 interface Options extends AgentOptions, OutputChoice {
   readonly follow?: true;
   readonly since?: string;
+  readonly incidents?: true;
 }
 
 export function define(command: Command, session: Session): void {
   command
     .argument("[guest]", "only events about guest/NAME")
     .option("-F, --follow", "follow new events until interrupted")
+    .addOption(
+      new Option("--incidents", "show each incident with its timeline, as in a notification").conflicts("follow"),
+    )
     .option("--since <period>", "only the last 10m, 1h or 2d, or since yesterday, 14:30 or 2026-12-01");
   addAgentOptions(addOutputOptions(command))
     .addHelpText("after", help)
     .action(async (text: string | undefined, options: Options) => {
       const filter = filterOf(text, options, session);
+      if (options.incidents === true) return showIncidents(filter, options, session);
       if (options.follow === true) return follow(filter, options, session);
       const client = await connect(options, session);
       const { items, asSeenBy } = await client.events(filter);
@@ -40,6 +48,20 @@ function filterOf(guest: string | undefined, { since }: Options, session: Sessio
       : { since: new Date(parseTime("--since", since, session.terminal.nowMs())).toISOString() }),
   };
 }
+
+async function showIncidents(filter: EventFilter, options: Options, session: Session): Promise<void> {
+  const { items, asSeenBy } = await (await connect(options, session)).incidents(filter);
+  if (wantsData(options)) await session.list(incidentView, items, outputChoice(options), { asSeenBy });
+  else session.data(items.map((item) => `${incidentLines(item).map(printable).join("\n")}\n`).join("\n"));
+  if (items.length === 0) session.note(`${asSeenBy} knows of no matching incident.`);
+}
+
+const incidentView: ListView<IncidentItem> = {
+  kind: "IncidentList",
+  columns: [],
+  name: ({ start }) => `incident/${start}`,
+  json: (item) => item,
+};
 
 /** Column widths are fixed, because later rows are not known yet. JSON output is one object per line. */
 async function follow(filter: EventFilter, { output, ...options }: Options, session: Session): Promise<void> {

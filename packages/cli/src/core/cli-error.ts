@@ -21,6 +21,8 @@ export type CliErrorCode =
   | "MESSAGE_TOO_LARGE"
   | "CONSOLE_TAKEN"
   | "MOVE_FAILED"
+  | "MAINTENANCE_FAILED"
+  | "SHUTDOWN_FAILED"
   | "DEMO_FAILED"
   | SandboxErrorCode
   /** The simulation rejected the request. */

@@ -42,6 +42,14 @@ export async function readAgentPaths(
   return await reader.readAgentPaths(await configInit(options, session));
 }
 
+/** A host that is shutting down must release its guests even if its configuration file is invalid. */
+export function migrationSecondsAtShutdown(options: HostOptions, session: Session): Promise<number> {
+  return readDaemonConfig(options, session).then(
+    ({ agent }) => agent.moves.atShutdown,
+    () => 0,
+  );
+}
+
 async function configInit(options: HostOptions, session: Session): Promise<ConfigInit> {
   return {
     ...(options.config === undefined ? {} : { file: options.config }),

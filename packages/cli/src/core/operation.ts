@@ -15,7 +15,17 @@ export interface Prepared {
   send(command?: AgentCommand): Promise<void>;
 }
 
-const unknownToOldAgents: readonly AgentCommand["kind"][] = ["reboot", "stop", "start", "cordon", "uncordon"];
+const unknownToOldAgents: readonly AgentCommand["kind"][] = [
+  "reboot",
+  "stop",
+  "start",
+  "cordon",
+  "uncordon",
+  "shutdown",
+  "cancel-shutdown",
+  "maintenance",
+  "plan-maintenance",
+];
 
 export function oldAgentError(what: string): AgentError {
   const remedy = "restart it after the upgrade: systemctl restart berth-agent";

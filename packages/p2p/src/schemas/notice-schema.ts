@@ -118,6 +118,12 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     version: z.literal(1),
     guests: z.array(localStateSchema).max(16 * count),
   }),
+  z.strictObject({
+    kind: z.literal("notified"),
+    version: z.literal(1),
+    startedMs: z.number(),
+    receivers: z.array(z.strictObject({ id: text, marks: z.array(z.tuple([text, counter])).max(16 * count) })).max(16),
+  }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({

@@ -79,6 +79,7 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "state-record",
   "state-want",
   "local-states",
+  "notified",
   "order",
   "order-answer",
   "move-call",
@@ -107,7 +108,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
-  if (kind === "guest-networks" || kind === "local-states") return kind;
+  if (kind === "guest-networks" || kind === "local-states" || kind === "notified") return kind;
   if (kind === "console-call" || kind === "console-answer") return "consoles";
   if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";

@@ -47,6 +47,9 @@ export const protocolFeatures: readonly string[] = [
   // Accepts the field `stamp` in the notice `stores`.
   "store-stamps",
   "local-states",
+  // Obeys `berth fleet shutdown`.
+  "fleet-shutdown",
+  "notified",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

@@ -3,6 +3,7 @@ import * as z from "zod";
 import type { AgentConfig, GuestRule } from "./agent-config.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 import { fencingSchema, toFencing } from "./fencing-file.ts";
+import { notifySchema } from "./notify-file.ts";
 import { parseOnIsolated } from "./on-isolated.ts";
 
 /** The agent settings from one source. Guest rules are merged across sources; other settings replace earlier values. */
@@ -63,6 +64,9 @@ export const agentFileShape = {
   moves: moves.optional(),
   weight: z.number().positive().max(1000).optional(),
   restart_grace: z.number().min(0).max(3_600).optional(),
+  shutdown_grace: z.number().min(0).max(43_200).optional(),
+  fleet_poweroff: z.boolean().optional(),
+  notify: notifySchema.optional(),
   power_up_wait: z.number().min(0).max(86_400).optional(),
   storage_failover_after: z
     .number()
@@ -101,6 +105,9 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     moves: content.moves && toMoves(content.moves),
     weight: content.weight,
     restartGraceSeconds: content.restart_grace,
+    shutdownGraceSeconds: content.shutdown_grace,
+    fleetPoweroff: content.fleet_poweroff,
+    notify: content.notify,
     powerUpWaitSeconds: content.power_up_wait,
     storageFailoverSeconds: content.storage_failover_after,
     balance: content.balance,

@@ -1,6 +1,7 @@
 import type { HostId, Mode, OnIsolated } from "@berth/claims";
 import type { FencingConfig } from "./fencing.ts";
 import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
+import type { NotifyConfig } from "./notify.ts";
 
 /** Agent settings in addition to {@link BerthConfig}, with the same sources and precedence. */
 export interface AgentConfig {
@@ -56,6 +57,15 @@ export interface AgentConfig {
   readonly storageFailoverSeconds: number;
   /** How long guests keep running after a planned stop of the agent; with 0, only the lease applies. @default 60 */
   readonly restartGraceSeconds: number;
+  /**
+   * How long the guests of other hosts keep running after this voter has powered off with the quorum, in addition to
+   * their shutdown time. @default 600: enough for a reboot, or to power off the other hosts one by one
+   */
+  readonly shutdownGraceSeconds: number;
+  /** Whether `berth fleet shutdown --poweroff` on another host powers this one off. @default true */
+  readonly fleetPoweroff: boolean;
+  /** @default none */
+  readonly notify?: NotifyConfig;
   /** With `auto`, an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
@@ -104,6 +114,8 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     powerUpWaitSeconds: 240,
     storageFailoverSeconds: 90,
     restartGraceSeconds: 60,
+    shutdownGraceSeconds: 600,
+    fleetPoweroff: true,
     balance: "manual",
     moves: defaultMoveSettings,
   };

@@ -1,6 +1,7 @@
 import type { OnIsolated } from "@berth/claims";
 import { defaultUris } from "./berth-config.ts";
 import { type ConfigInit, type ConfigLayer, readConfigLayers } from "./config-reader.ts";
+import { withoutNotifySecrets } from "./notify.ts";
 
 export interface Setting {
   /** The configuration key, such as `weight` or `moves.port`. */
@@ -36,6 +37,7 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
     ...config,
     ...agent,
     ...(config.embedded && { powerUpWaitSeconds: 0 }),
+    notify: agent.notify === undefined ? null : withoutNotifySecrets(agent.notify),
     uris: { ...defaultUris, ...config.uris },
     guestDefaults: { data: "persistent", ...agent.guestDefaults },
   };

@@ -42,6 +42,9 @@ power_up_wait: 0
 storage_failover_after: 0
 scsi_reservations: true
 restart_grace: 90
+shutdown_grace: 30
+fleet_poweroff: false
+notify: { mail: root, command: /bin/page "on call" }
 balance: auto
 `,
   );
@@ -83,6 +86,9 @@ balance: auto
     storageFailoverSeconds: 0,
     scsiReservations: true,
     restartGraceSeconds: 90,
+    shutdownGraceSeconds: 30,
+    fleetPoweroff: false,
+    notify: { mail: ["root"], command: ["/bin/page", "on call"] },
     balance: "auto",
   });
 });

@@ -115,6 +115,12 @@ export interface FaultShapes {
   readonly reboot: OnHostLasting;
   /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. */
   readonly "planned-restart": OnHostLasting & { readonly graceMs: number };
+  /** `systemctl poweroff`: the host leaves as its unit does, and has booted again `forMs` after the command. */
+  readonly "power-off": OnHostLasting;
+  /** `berth fleet shutdown`. After `forMs` the hosts that have powered off boot, or else an operator cancels it. */
+  readonly "fleet-shutdown": OnHostLasting & { readonly powersOff: boolean; readonly withinMs?: number };
+  /** A maintenance run waits for the slot, and keeps it for `forMs`. */
+  readonly maintain: OnHostLasting;
   /** The guest crashes repeatedly for this long, on whichever host it runs. */
   readonly "guest-crash": Lasting & { readonly guest: number };
   /** An operator takes an external snapshot on the host that runs the guest. By default it is beside its base. */
@@ -195,7 +201,11 @@ function durationOf(fault: Fault): number {
 /** Maximum time that an agent waits for its long lease before a planned restart. */
 export const stopWaitMs = 8_000;
 
+/** The long lease that a voter arranges for the other hosts when it powers off with the quorum. */
+export const powerOffGraceMs = 180_000;
+
 function longLeaseMs(fault: Fault): number {
+  if (fault.kind === "power-off" || fault.kind === "fleet-shutdown") return 2 * powerOffGraceMs;
   if (fault.kind === "planned-restart") return stopWaitMs + 2 * fault.graceMs;
   return fault.kind === "hold" ? fault.forMs : 0;
 }

@@ -8,6 +8,7 @@ import { areClonesHeard, canDisproveDeath } from "./blocked-protocols.ts";
 import { dataFaults, replicaFaults } from "./data-injectors.ts";
 import { bulk, type Fault, stopWaitMs } from "./faults.ts";
 import { during, guestName, type InjectorContext, type Injectors } from "./injection.ts";
+import { siteFaults } from "./site-injectors.ts";
 import { faultText } from "./text.ts";
 
 const networkFaults = {
@@ -264,6 +265,7 @@ const maintenance = {
 const injectors: Injectors = {
   ...replicaFaults,
   ...dataFaults,
+  ...siteFaults,
   ...maintenance,
   ...networkFaults,
   ...processFaults,

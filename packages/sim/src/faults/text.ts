@@ -76,6 +76,10 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "planned-restart": (f, n) =>
     `the agent of ${n.host(f.host)} stops for a planned restart and starts again after ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} shuts down cleanly; it is up again after ${seconds(f.forMs)}`,
+  "power-off": (f, n) => `an operator powers ${n.host(f.host)} off, for ${seconds(f.forMs)}`,
+  "fleet-shutdown": (f, n) =>
+    `${n.host(f.host)} shuts the fleet down${f.powersOff ? " and powers it off" : ""}, for ${seconds(f.forMs)}`,
+  maintain: (f, n) => `${n.host(f.host)} wants the maintenance slot for ${seconds(f.forMs)}`,
   "guest-crash": (f, n) => `${n.guest(f.guest)} crashes repeatedly, for ${seconds(f.forMs)}`,
   snapshot: (f, n) =>
     `an operator takes an external snapshot of ${n.guest(f.guest)}${f.on ? ` on ${f.on} storage` : ""}`,

@@ -43,6 +43,8 @@ export class Hypervisor {
   slowness = 1;
   /** Disables random variation in timing. Failover measurements use it to fix starts at 0.4 s. */
   steady = false;
+  /** The time that a guest takes to shut down, if it is fixed. */
+  stopsInMs: (guest: string) => number | undefined = () => undefined;
   readonly #calls: LibvirtCalls;
   #up = true;
   #powered = true;
@@ -130,8 +132,9 @@ export class Hypervisor {
     const process = this.processes.get(guest);
     if (process === undefined || process.paused) return;
     this.#listener.requested?.("shutdown", guest);
-    const isIgnored = !this.steady && this.#random.chance(0.1);
-    if (!isIgnored) this.#queue.after(this.steady ? 1000 : this.#random.between(200, 4000), this.#shutDown, process);
+    const fixedMs = this.stopsInMs(guest) ?? (this.steady ? 1000 : undefined);
+    const isIgnored = fixedMs === undefined && this.#random.chance(0.1);
+    if (!isIgnored) this.#queue.after(fixedMs ?? this.#random.between(200, 4000), this.#shutDown, process);
   }
 
   /** Sends SIGKILL, bypassing libvirtd. */

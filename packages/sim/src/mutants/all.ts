@@ -19,6 +19,7 @@ import { policyChangeMutants } from "./policy-changes.ts";
 import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
 import { replicaMutants } from "./replicas.ts";
+import { siteMutants } from "./site.ts";
 import { storageMutants } from "./storage.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
@@ -45,6 +46,7 @@ export const mutants: readonly Mutant[] = [
   ...profileMutants,
   ...maintenanceMutants,
   ...commandMutants,
+  ...siteMutants,
   ...collectionMutants,
   ...outageMutants,
 ];

@@ -1,12 +1,8 @@
 import { grantMs, priorityOf } from "@berth/claims";
-import { productionRules, type Rules } from "@berth/claims/testing";
-import { type Mutant, withRules } from "./mutant.ts";
+import { productionRules } from "@berth/claims/testing";
+import { type Mutant, scenarioMutant } from "./mutant.ts";
 
 const { placement } = productionRules;
-
-function scenarioMutant(name: string, weakens: string, rules: Partial<Rules>, ...scenarios: string[]): Mutant {
-  return { ...withRules({ name, weakens, seeds: 0 }, rules), scenarios };
-}
 
 function planWithout(rule: string, scenario: string): Mutant {
   const conditions = placement.conditions.filter(({ name }) => name !== rule);

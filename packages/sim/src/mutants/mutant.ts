@@ -45,3 +45,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
     replicas: rules.replicas,
   };
 }
+
+export function scenarioMutant(name: string, weakens: string, rules: Partial<Rules>, ...scenarios: string[]): Mutant {
+  return { ...withRules({ name, weakens, seeds: 0 }, rules), scenarios };
+}

@@ -3,6 +3,7 @@ import type { EventQueue } from "../time/event-queue.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Network } from "../world/network.ts";
 import type { ClaimOracle } from "./claims.ts";
+import type { ExecutionOracle } from "./executions.ts";
 import type { ViolationCode } from "./violation.ts";
 
 export interface ObservedFleet {
@@ -13,6 +14,7 @@ export interface ObservedFleet {
   readonly clones: readonly Machine[];
   readonly oracle: {
     readonly claims: ClaimOracle;
+    readonly executions: ExecutionOracle;
     readonly data: ReadonlyMap<string, unknown>;
     report(code: ViolationCode, text: string): void;
   };

@@ -14,6 +14,7 @@ import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
 import type { ReplicaOracle } from "./replicas.ts";
+import { SiteOracle } from "./site.ts";
 import { StopOracle } from "./stops.ts";
 import { incarnationOf, isReleasing, knownHost, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
@@ -62,6 +63,7 @@ export class Oracle {
   readonly stops: StopOracle;
   readonly cordons: CordonOracle;
   readonly holds: HoldOracle;
+  readonly site: SiteOracle;
   readonly data = new Map<string, DataOracle>();
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -91,7 +93,8 @@ export class Oracle {
     const { queue, machines } = fleet;
     this.stops = new StopOracle(fleet);
     this.cordons = new CordonOracle(fleet);
-    this.outages = new OutageOracle(fleet, this.stops, this.cordons);
+    this.site = new SiteOracle(fleet);
+    this.outages = new OutageOracle(fleet, this.stops, this.cordons, this.site);
     this.#queue = queue;
     this.#times = times;
     this.#machines = machines;
@@ -139,6 +142,8 @@ export class Oracle {
     this.obstacles?.sent(from, message);
     this.collection.sent(message);
     this.outages.sent(from, message);
+    // The repeated return of an earlier boot's long lease says nothing about the present one.
+    if (message.kind === "hold" && message.inc < incarnationOf(from)) return;
     this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind === "hold") this.#checkDeadline(from);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
@@ -160,6 +165,7 @@ export class Oracle {
   written(machine: Machine, record: DurableRecord | undefined, activates: boolean): void {
     if (record === undefined) return;
     this.holds.written(machine, record);
+    this.site.written(machine, record);
     const voter = voterOf(machine);
     if (voter === undefined) {
       if (record.kind === "config") this.claims.addConfig(record.value);

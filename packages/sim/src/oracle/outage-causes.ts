@@ -45,6 +45,8 @@ const allowed: Causes = {
   "requested by an operator": (disruption) =>
     disruption.kind === "end" &&
     (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
+  "shutdown of the fleet": ({ kind, oracle, machine, decidedMs }) =>
+    kind === "end" && oracle.site.wasOrdered(machine, decidedMs),
   "stopped by an operator": (disruption) => disruption.kind === "end" && mayBeStopped(disruption),
   "preempted for capacity": (disruption) =>
     disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),

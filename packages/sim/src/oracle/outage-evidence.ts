@@ -5,6 +5,7 @@ import type { CordonOracle } from "./cordons.ts";
 import type { Instructions } from "./instructions.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import type { QuorumReach } from "./quorum-reach.ts";
+import type { SiteOracle } from "./site.ts";
 import type { StopOracle } from "./stops.ts";
 
 export interface HostHistory {
@@ -62,6 +63,7 @@ export interface OutageEvidence {
   readonly reach: QuorumReach;
   readonly stops: StopOracle;
   readonly cordons: CordonOracle;
+  readonly site: SiteOracle;
   readonly profile: Profile;
   host(machine: Machine): HostHistory;
   seen(process: GuestProcess | undefined): CopyHistory | undefined;

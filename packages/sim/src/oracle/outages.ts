@@ -5,6 +5,7 @@
  * A pause or termination is checked when Berth requests it, because a hypervisor call cannot be withdrawn. It needs one
  * of the causes in `outage-causes.ts`. A pause must also end once its cause has.
  */
+
 import { grantMs, type HostEvent, type Message, type Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
@@ -17,6 +18,7 @@ import type { ObservedFleet } from "./observed-fleet.ts";
 import { causeOf, type Disruption, isShutdownRequired } from "./outage-causes.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { QuorumReach } from "./quorum-reach.ts";
+import type { SiteOracle } from "./site.ts";
 import type { StopOracle } from "./stops.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
@@ -36,6 +38,7 @@ export class OutageOracle implements OutageEvidence {
   readonly reach: QuorumReach;
   readonly stops: StopOracle;
   readonly cordons: CordonOracle;
+  readonly site: SiteOracle;
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
   readonly #stores: LostStoreOracle;
@@ -45,7 +48,8 @@ export class OutageOracle implements OutageEvidence {
     this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
   };
 
-  constructor(fleet: ObservedFleet, stops: StopOracle, cordons: CordonOracle) {
+  constructor(fleet: ObservedFleet, stops: StopOracle, cordons: CordonOracle, site: SiteOracle) {
+    this.site = site;
     this.fleet = fleet;
     this.stops = stops;
     this.cordons = cordons;
@@ -106,7 +110,8 @@ export class OutageOracle implements OutageEvidence {
     this.cordons.delivered(machine, event);
     if (event.kind === "start") this.host(machine).restart = undefined;
     if (event.kind !== "operator") return;
-    if (event.command.kind === "restarting") this.#beginRestart(machine, event.command.forMs);
+    if (event.command.kind === "restarting" && event.command.powersOff !== true)
+      this.#beginRestart(machine, event.command.forMs);
     if (event.command.kind === "reset-quorum") this.stops.quorumReset();
     if (event.command.kind !== "drain") return;
     for (const { name } of this.fleet.spec.guests)
@@ -212,6 +217,7 @@ export class OutageOracle implements OutageEvidence {
 
   requested(machine: Machine, order: HypervisorRequest, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
+    this.site.requested(machine, order, guest);
     if (order === "start") this.host(machine).startedMs.set(guest, this.fleet.queue.nowMs);
     if (process === undefined) return;
     const copy = this.copy(machine, process);

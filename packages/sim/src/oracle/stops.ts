@@ -118,16 +118,20 @@ export class StopOracle {
       if (!stop.isStop || sinceMs > Math.min(stop.endsMs[1], stop.overtakenMs)) return false;
       const replaces = (other: StopRequest): boolean =>
         other.isConfirmed && other.askedMs > stop.answeredMs && other.answeredMs < sinceMs && !this.#isReset(other);
-      return !requests.some(replaces);
+      // A clone answers the collection for its original, which then returns with a stop whose end has been deleted.
+      return !requests.some(replaces) || (this.#fleet.clones.length > 0 && this.#mayBeCollected(guest));
     });
   }
 
   /** A stop does not bind a guest in gossip mode, and is deleted with the registers of a guest that left policy. */
   #mayBeLost(stop: StopRequest): boolean {
+    const { mode, changesMode } = this.#fleet.spec.guests.find(({ name }) => name === stop.guest) ?? {};
+    return mode === "gossip" || changesMode === true || this.#isReset(stop) || this.#mayBeCollected(stop.guest);
+  }
+
+  #mayBeCollected(guest: string): boolean {
     const { spec, queue } = this.#fleet;
-    const index = spec.guests.findIndex(({ name }) => name === stop.guest);
-    const { mode, changesMode } = spec.guests[index] ?? {};
-    if (mode === "gossip" || changesMode === true || this.#isReset(stop)) return true;
+    const index = spec.guests.findIndex(({ name }) => name === guest);
     if (spec.settings?.retentionMs === undefined) return false;
     return spec.faults.some(
       (fault) =>

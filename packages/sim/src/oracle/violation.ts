@@ -42,6 +42,12 @@ export type ViolationCode =
   | "STOP_IGNORED"
   /** A hold came back into force on a host that had seen it end. */
   | "HOLD_RETURNED"
+  /** Without any fault, a guest was paused or powered off while hosts were shutting down. */
+  | "UNCLEAN_SHUTDOWN"
+  /** A shutdown of the fleet stopped a guest while one that depends on it was running. */
+  | "STOPPED_OUT_OF_ORDER"
+  /** Two maintenance runs had the slot at the same time. */
+  | "SLOT_SHARED"
   /** Claims are written in an endless loop. */
   | "LIVELOCK"
   /** The fleet has not recovered although the faults are over and the recovery time has passed. */

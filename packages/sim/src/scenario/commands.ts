@@ -57,6 +57,7 @@ class Draft {
   #seed = 1;
   #memoryGib = 64;
   #blocksDatagrams = false;
+  #isOrderly = false;
   #settings: NonNullable<FleetSpec["settings"]> = {};
   #guests: GuestSpec[] = [];
   #faults: Fault[] = [];
@@ -101,6 +102,9 @@ class Draft {
       case "tcp-only":
         this.#blocksDatagrams = true;
         break;
+      case "orderly":
+        this.#isOrderly = true;
+        break;
       case "power-up-wait":
         this.#settings = { ...this.#settings, powerUpWaitMs: tokens.timeMs() };
         break;
@@ -141,6 +145,7 @@ class Draft {
       memoryGib: this.#memoryGib,
       blocksDatagrams: this.#blocksDatagrams,
       settings: this.#settings,
+      ...(this.#isOrderly && { isOrderly: true }),
       guests: this.#guests,
       rho: this.#timing === "steady" ? 0 : rho,
       timing: this.#timing,

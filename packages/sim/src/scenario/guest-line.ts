@@ -21,6 +21,10 @@ const options: Readonly<Record<string, (tokens: Tokens, guest: GuestSpec) => Par
   live: (_, guest) => promised(guest, { movable: true }),
   after: (w, guest) => promised(guest, { after: [w.word("a guest")] }),
   up: (w, guest) => promised(guest, { up: w.timeMs() }),
+  "stops-in": (w, guest) => {
+    const stopsInMs = w.timeMs();
+    return { stopsInMs, ...promised(guest, { shutdownMs: stopsInMs + 30_000 }) };
+  },
   priority: (w, guest) => withAffinity(guest, { priority: w.number() }),
   apart: (w, guest) => withAffinity(guest, { apart: [w.word("a group")] }),
   with: (w, guest) => withAffinity(guest, { with: [w.word("a group")] }),

@@ -304,6 +304,15 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     return { kind: "bulk", command, host: w.node() };
   },
   reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
+  "power-off": (w) => ({ kind: "power-off", host: w.node(), forMs: w.forMs() }),
+  "fleet-shutdown": (w) => ({
+    kind: "fleet-shutdown",
+    host: w.node(),
+    forMs: w.forMs(),
+    powersOff: w.take("poweroff"),
+    ...(w.take("within") && { withinMs: w.timeMs() }),
+  }),
+  maintain: (w) => ({ kind: "maintain", host: w.node(), forMs: w.forMs() }),
   "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),
   "confirm-dead": (w) => ({ kind: "confirm-dead", host: w.node() }),
   "reset-quorum": (w) => {

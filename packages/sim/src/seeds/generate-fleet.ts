@@ -12,6 +12,7 @@ import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
+import { withSiteShutdown } from "../faults/site.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -67,6 +68,8 @@ export interface GeneratorOptions {
   readonly commands?: boolean;
   /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
   readonly stores?: boolean;
+  /** Adds a shutdown of the whole site, and runs that compete for the maintenance slot. */
+  readonly site?: boolean;
   /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. Used by mutants. */
   readonly storage?: boolean;
   /** Gives every fleet a rare fault (a cloned host, `confirm-dead` or `reset-quorum`), instead of one fleet in five. */
@@ -125,7 +128,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;
   const commanded = options.commands === true ? withCommands(blocked, window) : blocked;
   const fleet = { ...commanded, faults: withoutCollisions(commanded.faults) };
-  return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
+  const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
+  return options.site === true ? withSiteShutdown(whole, window) : whole;
 }
 
 function randomOptions(seed: number): GeneratorOptions {

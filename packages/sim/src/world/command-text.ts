@@ -25,7 +25,13 @@ export function commandText(command: OperatorCommand): string {
     case "stop":
       return `${command.forMs === 0 ? "start" : "stop"} ${command.guest}`;
     case "restarting":
-      return "prepare for an agent restart";
+      return command.powersOff ? "prepare for the power-off" : "prepare for an agent restart";
+    case "shutdown":
+      return "shut the fleet down";
+    case "cancel-shutdown":
+      return "cancel the shutdown";
+    case "maintenance":
+      return `${command.slot.step === "free" ? "free" : "take"} the maintenance slot`;
     case "switching-off":
       return "prepare for a host shutdown";
     case "claim":

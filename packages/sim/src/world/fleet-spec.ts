@@ -8,6 +8,8 @@ import type { DiskSpec } from "../storage/guest-disk.ts";
 export interface FleetSpec {
   /** Whether firewalls admit only TCP, so that lease threads reach no peer. @default false */
   readonly blocksDatagrams?: boolean;
+  /** Whether no fault can excuse a pause or an unclean shutdown during a power-off. @default false */
+  readonly isOrderly?: boolean;
   readonly seed: number;
   readonly profile: ProfileName;
   /** Number of initial members with a hypervisor. Their node numbers start at 0. */
@@ -69,8 +71,12 @@ export interface GuestSpec {
   readonly comesLater?: boolean;
   /** Whether the guest is only a subject of `bulk` commands. No host matches its class. @default false */
   readonly isIdle?: boolean;
+  /** How long the guest takes to shut down. @default a few seconds, and it may ignore a request */
+  readonly stopsInMs?: number;
   /** The promise's attributes for migration, placement and start order. A preferred class is given as a host name. */
-  readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;
+  readonly promise?: Partial<
+    Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey" | "shutdownMs">
+  >;
 }
 
 export type OnIsolated =

@@ -37,6 +37,7 @@ export function machineDependencies(
   storage.steady = steadyHypervisors;
   const hypervisor = new Hypervisor({ queue, random, storage }, measuredTimes, listener);
   hypervisor.steady = steadyHypervisors;
+  hypervisor.stopsInMs = (guest) => spec.guests.find(({ name }) => name === guest)?.stopsInMs;
   return {
     node,
     name: nodeName(spec, node),

@@ -1,7 +1,7 @@
 import type { DeferredChange } from "@berth/p2p/agent-notice";
+import type { TimelineEntry } from "../../status/incidents/outages.ts";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
-import type { TimelineEntry } from "./outages.ts";
 
 export interface PageInput {
   readonly status: StatusWithFindings;

@@ -1,13 +1,13 @@
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { timelineEntries } from "../../status/incidents/incidents.ts";
 import { explainGuest } from "../../status/views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { peerItems } from "../../status/views/fleet-hosts.ts";
 import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { agentStatus } from "../agent-status.ts";
 import type { RunningAgent } from "../running-agent.ts";
-import { type TimelineEntry, timelineCodes } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
@@ -53,6 +53,7 @@ export function sendPage(name: string, query: URLSearchParams, response: ServerR
 
 function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
   const snapshot = agent.snapshot();
+  const sinceMs = snapshot.wallClockMs - historyMs;
   const requestedGuest = query.get("guest") ?? "";
   return {
     status: agentStatus(agent, snapshot),
@@ -64,7 +65,7 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
       ),
       ...[...changesElsewhere(snapshot).values()].flat(),
     ],
-    entries: timelineEntries(agent, snapshot),
+    entries: timelineEntries(snapshot, agent.events(0, sinceMs), sinceMs),
     explain: (guest) => explainWhereItIs(snapshot, guest),
     ...(requestedGuest !== "" && { requestedGuest }),
   };
@@ -74,22 +75,4 @@ function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
   const copies = guestItemsByName(snapshot).get(guest) ?? [];
   const host = (copies.find(({ state }) => state === "running") ?? copies[0])?.host ?? undefined;
   return explainGuest(snapshot, guest, host) ?? explainGuest(snapshot, guest);
-}
-
-function timelineEntries(
-  agent: RunningAgent,
-  { self, wallClockMs, journals }: AgentSnapshot,
-): readonly TimelineEntry[] {
-  const sinceMs = wallClockMs - historyMs;
-  const entries: TimelineEntry[] = [];
-  // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the page.
-  const add = ({ level, code, guest, host }: Omit<TimelineEntry, "by" | "ms">, by: string, ms: number) => {
-    entries.push({ level, code, guest, host, by, ms });
-  };
-  for (const event of agent.events(0, sinceMs))
-    if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
-  for (const [by, events] of journals ?? []) {
-    for (const event of events) if (event.atMs >= sinceMs) add(event, by, event.atMs);
-  }
-  return entries;
 }

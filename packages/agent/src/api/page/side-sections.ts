@@ -1,8 +1,8 @@
 import { listed } from "../../status/findings/finding.ts";
+import { type Outage, outages } from "../../status/incidents/outages.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
 import { counted, formatDuration, html, type Markup } from "./markup.ts";
-import { type Outage, outages } from "./outages.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const hourMs = 3_600_000;

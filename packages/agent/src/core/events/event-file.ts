@@ -40,6 +40,8 @@ export interface EventFileEnd {
   /** ID of the newest entry; 0 if the log is empty. */
   readonly lastId: number;
   readonly lastAgentRun: number;
+  /** Whether the last agent run has no entry for its end. */
+  readonly isUnfinished: boolean;
   /** Whether the file ends in the middle of a line, because the machine crashed during a write. */
   readonly isTorn: boolean;
 }
@@ -72,8 +74,12 @@ export class EventFile {
     const text = readTail(this.#path);
     const isTorn = text !== "" && !text.endsWith("\n");
     if (isTorn) this.#queue.push("\n");
-    const newest = parse(text).events.at(-1) ?? parse(readTail(rotatedPath(this.#path))).events.at(-1);
-    return { lastId: newest?.id ?? 0, lastAgentRun: newest?.life ?? 0, isTorn };
+    const current = parse(text).events;
+    const events = current.length > 0 ? current : parse(readTail(rotatedPath(this.#path))).events;
+    const newest = events.at(-1);
+    const isUnfinished =
+      newest !== undefined && !events.some(({ code, life }) => code === "LIFE_ENDS" && life === newest.life);
+    return { lastId: newest?.id ?? 0, lastAgentRun: newest?.life ?? 0, isTorn, isUnfinished };
   }
 
   read(): StoredEvents {

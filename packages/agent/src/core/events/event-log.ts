@@ -27,6 +27,8 @@ interface Entry {
 }
 
 export class EventLog {
+  /** Whether the previous agent run ended without being stopped. */
+  readonly followsUncleanStop: boolean;
   readonly #init: EventLogInit;
   readonly #file: EventFile;
   readonly #listeners = new Set<(event: AgentEvent) => void>();
@@ -43,7 +45,8 @@ export class EventLog {
     const onProblem = (error: unknown, dropped: number) =>
       log.warn("EVENTS_NOT_KEPT", `the event log cannot be written, ${dropped} entries so far: ${reasonOf(error)}`);
     this.#file = new EventFile({ path, onProblem });
-    const { lastId, lastAgentRun, isTorn } = this.#file.end();
+    const { lastId, lastAgentRun, isTorn, isUnfinished } = this.#file.end();
+    this.followsUncleanStop = isUnfinished;
     this.#run = lastAgentRun + 1;
     this.#lastId = lastId === 0 ? 0 : Math.ceil((lastId + 1) / idStep) * idStep;
     this.#firstId = this.#lastId + 1;

@@ -3,7 +3,7 @@ import { guestHold } from "../../membership/holds.ts";
 import { failoverOf } from "../../status/views/failover.ts";
 import { blockedText, isBlocked } from "../../status/views/failover-text.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
-import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
+import { isForWitness, quorumLossWithout, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
 import { migrationOptions, operation } from "../operation.ts";
 
 export const drain = operation({
@@ -19,7 +19,9 @@ export const drain = operation({
   describe: () => "drain",
   validate({ kind, allow_stranded, skip_held, migrate }, context) {
     const { snapshot, host, strict } = context;
-    if (isForWitness(context)) return { steps: [], unchanged: true };
+    const loss = snapshot.members.members.length > 1 ? quorumLossWithout(host, snapshot) : undefined;
+    const warning = loss !== undefined && { quorum_loss: loss };
+    if (isForWitness(context)) return { steps: [], unchanged: true, ...warning };
     const owned = guestsOwnedBy(host, snapshot);
     if (strict)
       requireNotHeld(snapshot, [`host/${host}`, ...(skip_held ? [] : owned.map(({ guest }) => `guest/${guest}`))]);
@@ -47,7 +49,7 @@ export const drain = operation({
           "`berth explain GUEST --on HOST` shows why; --anyway drains regardless.",
         );
     }
-    return { steps: [{ kind }], guests: leaving.map(({ guest }) => guest) };
+    return { steps: [{ kind }], guests: leaving.map(({ guest }) => guest), ...warning };
   },
 });
 

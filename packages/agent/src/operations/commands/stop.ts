@@ -1,13 +1,14 @@
-import { fitsOneMessage, type GuestId, type HostId } from "@berth/claims";
+import { fitsOneMessage, type GuestId } from "@berth/claims";
 import { isManagedType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
-import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { requireGuest } from "../guest-checks.ts";
-import { hasQuorum, refusal } from "../host-checks.ts";
+import { refusal } from "../host-checks.ts";
+import { membersWithout, requireVoters } from "../member-checks.ts";
 import { name, operation, text } from "../operation.ts";
 
 const yearSeconds = 366 * 86_400;
@@ -23,7 +24,7 @@ export const stop = operation({
   describe: ({ guest, seconds }) => `stop ${guest}${seconds === undefined ? "" : ` for ${Math.round(seconds)} s`}`,
   validate({ kind, guest, seconds, operator: by }, { snapshot }) {
     requireStoppable(guest, snapshot);
-    requireVoters("stop", snapshot);
+    requireVoters("stop guests", "stop", snapshot);
     refuseOlderMembers(guest, snapshot);
     if (stoppedOf(snapshot, guest) === undefined) requireReachableOwner(guest, snapshot);
     const others = stopsInForce(snapshot.claims).filter((order) => order.guest !== guest);
@@ -45,7 +46,7 @@ export const start = operation({
   validate({ guest, operator: by }, { snapshot }) {
     const isStopped = stoppedOf(snapshot, guest) !== undefined;
     if (!isStopped) requireGuest(guest, snapshot);
-    requireVoters("start", snapshot);
+    requireVoters("start guests", "start", snapshot);
     const steps = [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs } as const];
     if (isStopped) return { steps };
     // An unconfirmed stop may still be at one voter, or may not have reached this host. Only a ballot rules that out.
@@ -65,33 +66,6 @@ function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
     throw refusal(`${guest} is of type ${promise.type} and runs on no host of the fleet`, inPolicy);
   if (view?.isInGossipMode === true || said.some(({ advert }) => advert.promised && advert.mode === "gossip"))
     throw refusal(`${guest} is in gossip mode, so a host that missed the stop would start it again`, inPolicy);
-}
-
-function requireVoters(action: "stop" | "start", snapshot: AgentSnapshot): void {
-  const { self } = snapshot;
-  const own = reachabilityByHost(snapshot).get(self)?.member;
-  if (own === undefined || own.role === "observer")
-    throw new AgentError("NOT_AUTHORISED", `${self} is an observer or no longer a member: it cannot ${action} guests`, {
-      remedy: "run it on a host whose role is voter or member",
-    });
-  if (!own.hypervisor && !snapshot.claims.config.voters.some(({ host }) => host === self))
-    throw refusal(`${self} is a witness without a vote, and does not learn of stops`, "run it on another host");
-  if (!hasQuorum(snapshot))
-    throw refusal(
-      `${self} has no quorum, which has to record the ${action}`,
-      "see `berth status`, or try another host",
-    );
-}
-
-/** A member that was never reached is ignored: it cannot start the guest, because the voters refuse its claim. */
-function membersWithout(feature: string, snapshot: AgentSnapshot): readonly HostId[] {
-  const isOlder = ({ self, member, peer }: Reachability) =>
-    !self &&
-    member !== undefined &&
-    member.role !== "observer" &&
-    peer !== undefined &&
-    (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes(feature)));
-  return [...reachabilityByHost(snapshot).values()].filter(isOlder).map(({ host }) => host);
 }
 
 function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {

@@ -17,6 +17,7 @@ import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
 import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
+import * as site from "./site-findings.ts";
 
 export const findingRules = {
   GUEST_TWICE: {
@@ -40,6 +41,20 @@ export const findingRules = {
     title: "No lease",
     whatToDo: "Check the network between this host and the voters. Guests resume automatically when quorum returns.",
     find: hosts.noLease,
+  },
+  QUORUM_POWERED_OFF: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "A voter has powered off with the quorum",
+    whatToDo: "Power a voter on again. If the whole site is to go down, power this host off before its guests pause.",
+    find: site.quorumPoweredOff,
+  },
+  FLEET_SHUTDOWN: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Fleet shutdown",
+    whatToDo: "The guests start again when a host boots, or after `berth fleet shutdown --cancel`.",
+    find: site.fleetShutdown,
   },
   GUEST_NOWHERE: {
     level: "now",
@@ -141,6 +156,21 @@ export const findingRules = {
     whatToDo:
       "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host.",
     find: hosts.noSpareVoter,
+  },
+  MAINTENANCE_FAILED: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Maintenance failed",
+    whatToDo:
+      "No other host begins its maintenance. Repair the host, and run `berth maintain --release` and `berth undrain HOST`.",
+    find: site.maintenanceFailed,
+  },
+  NOTIFY_FAILING: {
+    level: "today",
+    alert: { of: "host", after: "15m" },
+    title: "Notifications are not delivered",
+    whatToDo: "Repair the receiver, or correct `notify` in the configuration. The agent keeps trying.",
+    find: site.failingReceivers,
   },
   STORE_UNREACHABLE: {
     level: "today",
@@ -311,6 +341,18 @@ export const findingRules = {
     title: "Draining",
     whatToDo: "No action needed: an operator is draining the host. `berth undrain HOST` ends the drain.",
     find: hosts.draining,
+  },
+  MAINTENANCE: {
+    level: "note",
+    title: "Maintenance",
+    whatToDo: "No action needed: the hosts take their turns, one at a time.",
+    find: site.inMaintenance,
+  },
+  AFFINITY_BROKEN: {
+    level: "note",
+    title: "Placement rules not met",
+    whatToDo: "`berth balance` migrates the guests if a better host is available.",
+    find: site.brokenAffinity,
   },
   CORDONED: {
     level: "note",

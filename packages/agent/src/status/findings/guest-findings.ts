@@ -107,6 +107,7 @@ function conditionFinding(
 }
 
 function unexplained(input: FindingInput): readonly NotRunning[] {
+  if (input.status.shutdown?.fleet === true) return [];
   const explained = new Set([
     ...awaitingHold(input).keys(),
     ...input.guests.filter(({ condition }) => condition).map(({ name }) => name),

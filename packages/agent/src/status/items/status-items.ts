@@ -2,11 +2,13 @@
  * The items of local API responses. They are sent as JSON, so their field names are fixed: snake case, integers in
  * seconds and bytes, and times in RFC 3339 UTC. This module has only types, so that the CLI loads no code for it.
  */
+
 import type { Stopped } from "../../membership/stops.ts";
 import type { Unreachable } from "./envelope.ts";
 import type { HostItem, ReplicationItem } from "./fleet-items.ts";
 import type { HoldItem } from "./hold-items.ts";
 import type { PeerNetworkItem } from "./peer-items.ts";
+import type { SiteStatus } from "./site-items.ts";
 
 export type {
   ClaimItem,
@@ -20,6 +22,8 @@ export type {
   StoreItem,
 } from "./fleet-items.ts";
 export type { PeerAddressItem, PeerItem, PeerNetworkItem, PortFaultItem } from "./peer-items.ts";
+
+export type { IncidentItem, MaintenanceItem, ReceiverItem, ShutdownItem } from "./site-items.ts";
 
 export interface ExplainStep {
   readonly check: string;
@@ -102,7 +106,7 @@ export interface FindingItem {
   readonly needs_look: boolean;
 }
 
-export interface StatusItem {
+export interface StatusItem extends SiteStatus {
   readonly fleet: string;
   readonly host: string;
   readonly release: string;

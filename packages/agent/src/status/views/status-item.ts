@@ -15,6 +15,7 @@ import { misplacedGuests } from "./misplaced-guests.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
+import { siteStatus } from "./site-status.ts";
 import { driftedDisks } from "./waiting-changes.ts";
 
 /** How far back alarms are shown. `berth events` has the older ones. */
@@ -43,6 +44,7 @@ function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Om
     at: new Date(snapshot.wallClockMs).toISOString(),
     draining: snapshot.draining,
     ...(snapshot.claims.holds !== undefined && { holds: holdItems(snapshot) }),
+    ...siteStatus(snapshot),
     lease: leaseOf(snapshot),
     peers: {
       up: snapshot.peers.filter(({ state }) => state === "up").length,

@@ -1,13 +1,15 @@
 /** Groups the event logs of all hosts into outages: each is a timeline of related events. */
 
-import { listed, verb } from "../../status/findings/finding.ts";
-import type { EventItem } from "../../status/items/status-items.ts";
+import { listed, verb } from "../findings/finding.ts";
+import type { EventItem } from "../items/status-items.ts";
 
 /** An event. `by` is the host that logged it. */
 export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly guest?: string | undefined;
   readonly host?: string | undefined;
   readonly by: string;
+  /** The event's id in the log of `by`. */
+  readonly id?: number;
   /** Wall-clock time in milliseconds. */
   readonly ms: number;
 }
@@ -26,6 +28,7 @@ export interface Outage {
   /** The headline: the first step above the `info` level, or else the first step. */
   readonly main: string;
   readonly moved: number;
+  readonly entries: readonly TimelineEntry[];
 }
 
 interface Group {
@@ -49,6 +52,9 @@ const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.le
 /** The step text for each event code. Events with other codes are left out of timelines. */
 const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = {
   LIFE_BEGINS: ({ who }) => `The ${verb(who, "agent", "agents")} of ${listed(who)} started`,
+  UNCLEAN_STOP: ({ who }) => `${listed(who)} returned after a power cut or a crash`,
+  SHUTDOWN_BEGINS: () => "The fleet began to shut down",
+  GUEST_CRASHED: ({ names }) => `${guestsText(names)} crashed`,
   PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
   GUEST_SUSPENDED: ({ names, who }) => `${listed(who)} paused ${guestsText(names)}`,
@@ -107,6 +113,7 @@ function outage(entries: readonly TimelineEntry[]): Outage {
   return {
     startMs,
     endMs: entries.at(-1)?.ms ?? startMs,
+    entries,
     steps,
     main: main?.text ?? "",
     moved: isStart ? 0 : new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,

@@ -1,0 +1,64 @@
+import { redactJson } from "@berth/model";
+import { incidentLines } from "../status/incidents/incident-text.ts";
+import { incidentItem, isIncident } from "../status/incidents/incidents.ts";
+import type { FindingItem, IncidentItem } from "../status/items/status-items.ts";
+import type { News } from "./digest.ts";
+
+/** The JSON that webhooks and commands receive, so the field names are fixed. Chat services display `text`. */
+export interface Notification {
+  readonly version: 1;
+  readonly fleet: string;
+  readonly host: string;
+  readonly at: string;
+  readonly subject: string;
+  readonly text: string;
+  readonly incidents: readonly IncidentItem[];
+  readonly started: readonly FindingItem[];
+  readonly cleared: News["cleared"];
+}
+
+type Sender = Pick<Notification, "fleet" | "host" | "at">;
+
+const subjectMax = 200;
+/** A receiver that was away for long gets only the newest timelines. */
+const incidentsMax = 10;
+/** The largest limit that mail and the environment of a program both allow with room to spare. */
+const textMax = 30_000;
+
+const oneLine = (text: string) => text.replace(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ");
+
+export function notification(sender: Sender, { outages, started, cleared }: Omit<News, "next">): Notification {
+  const incidents = outages.slice(-incidentsMax).map(incidentItem);
+  const incident = outages.findLast(isIncident);
+  const headline =
+    (incident && incidentItem(incident).title) ??
+    started[0]?.headline ??
+    `Cleared: ${cleared.map(({ title }) => title).join("; ")}`;
+  const sections = [
+    ...incidents.map(incidentLines),
+    ...started.map(({ code, headline, lines, what_to_do }) => [
+      `${headline} (${code})`,
+      ...[...lines, `> ${what_to_do}`].map((line) => `  ${line}`),
+    ]),
+    cleared.map(({ code, title }) => `Cleared: ${title} (${code})`),
+  ];
+  const message = { ...compose(sender, headline, sections), incidents, started, cleared };
+  return JSON.parse(redactJson(JSON.stringify(message)));
+}
+
+export function testNotification(sender: Sender): Notification {
+  const lines = ["This is a test from `berth notify --test`. Nothing has failed."];
+  return { ...compose(sender, "Test message", [lines]), incidents: [], started: [], cleared: [] };
+}
+
+function compose(sender: Sender, headline: string, sections: readonly (readonly string[])[]) {
+  const { fleet, host } = sender;
+  const footer = `Sent by ${host} of fleet ${fleet}. \`berth status\` shows the present state.`;
+  const paragraphs = sections.filter(({ length }) => length > 0).map((lines) => lines.map(oneLine).join("\n"));
+  return {
+    version: 1 as const,
+    ...sender,
+    subject: [...oneLine(`[berth ${fleet}] ${headline}`)].slice(0, subjectMax).join(""),
+    text: `${paragraphs.join("\n\n").slice(0, textMax)}\n\n${footer}\n`,
+  };
+}

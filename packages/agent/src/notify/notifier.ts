@@ -1,0 +1,212 @@
+/** Sends what `digest.ts` decides. Nothing waits for a delivery, and each receiver has at most one in progress. */
+
+import { rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { type HostId, majority } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { z } from "zod";
+import type { EventLog } from "../core/events/event-log.ts";
+import type { HostContext } from "../core/host-context.ts";
+import { readJsonFile } from "../core/json-file.ts";
+import { ReplicatedValue } from "../core/replicated-value.ts";
+import type { NoticeHandlers, Service } from "../core/service.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { ReceiverItem } from "../status/items/site-items.ts";
+import { knownGuests } from "../status/views/fleet-guests.ts";
+import { Digest } from "./digest.ts";
+import { fleetView } from "./fleet-view.ts";
+import { type Notification, notification, testNotification } from "./message.ts";
+import { type Receiver, receiversOf } from "./receivers.ts";
+
+const storedSchema = z.object({
+  version: z.literal(1),
+  enabledMs: z.number(),
+  digests: z.record(
+    z.string(),
+    z.object({ marks: z.array(z.tuple([z.string(), z.number()])), open: z.array(z.string()) }),
+  ),
+});
+
+/** A new agent first reaches its peers and probes its host, or it would report findings that are about to change. */
+const warmUpMs = 15_000;
+/** The interval of the checks for news while there is none. */
+const idleMs = 5_000;
+const heartbeatMs = 60_000;
+const retryMs = { first: 10_000, max: 300_000 };
+
+interface Channel {
+  readonly receiver: Receiver;
+  readonly digest: Digest;
+  /** When the next delivery may begin; infinity while one is in progress. */
+  nextMs: number;
+  failures: number;
+  problem: string | null;
+}
+
+interface Dependencies extends Pick<HostContext, "agent" | "home" | "clock" | "network" | "ownership"> {
+  readonly eventLog: Pick<EventLog, "write" | "since">;
+}
+
+export class Notifier implements Service {
+  readonly handlers: NoticeHandlers;
+  readonly #deps: Dependencies;
+  readonly #source: { snapshot(): AgentSnapshot };
+  readonly #channels: readonly Channel[];
+  readonly #replicated: ReplicatedValue<"notified">;
+  readonly #path: string;
+  readonly #enabledMs: number;
+  readonly #activeMs = performance.now() + warmUpMs;
+  readonly #startedMs = Date.now();
+  #nextPollMs = 0;
+  #stored = "";
+  #storing: Promise<void> | undefined;
+
+  constructor(deps: Dependencies, source: { snapshot(): AgentSnapshot }) {
+    this.#deps = deps;
+    this.#source = source;
+    this.#path = join(deps.home.stateDir, "notified.json");
+    const stored = deps.agent.notify && readJsonFile(this.#path, storedSchema);
+    this.#enabledMs = Math.min(stored?.enabledMs ?? Date.now(), Date.now());
+    this.#channels = receiversOf(deps.agent.notify ?? {}).map((receiver) => ({
+      receiver,
+      digest: new Digest(stored?.digests[receiver.id]),
+      nextMs: 0,
+      failures: 0,
+      problem: null,
+    }));
+    this.#replicated = new ReplicatedValue(deps, "notified", () => {
+      const receivers = this.#channels.map(({ receiver: { id }, digest }) => ({ id, marks: digest.state.marks }));
+      return this.#isActive ? { kind: "notified", version: 1, startedMs: this.#startedMs, receivers } : undefined;
+    });
+    this.handlers = {
+      notified: (from, notice) => {
+        this.#replicated.handlers.notified?.(from, notice);
+        for (const { id, marks } of notice.receivers)
+          this.#channels.find(({ receiver }) => receiver.id === id)?.digest.merge(marks);
+      },
+    };
+  }
+
+  /** One failure may be the very outage that is being reported. */
+  get failing(): readonly ReceiverItem[] {
+    return this.#channels.filter(({ failures }) => failures > 2).map(itemOf);
+  }
+
+  get #isActive(): boolean {
+    return this.#channels.length > 0 && performance.now() >= this.#activeMs;
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#replicated.onPeerUp(host);
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    this.#replicated.onMembersChanged(members);
+  }
+
+  async stop(): Promise<void> {
+    await this.#storing;
+  }
+
+  async test(): Promise<readonly ReceiverItem[]> {
+    await Promise.all(this.#channels.map((channel) => this.#send(channel, testNotification(this.#sender()))));
+    return this.#channels.map(itemOf);
+  }
+
+  tick(): void {
+    const nowMs = performance.now();
+    if (!this.#isActive || (nowMs < this.#nextPollMs && this.#deps.ownership.standing().shutdown === undefined)) return;
+    try {
+      this.#poll(nowMs);
+    } catch (error) {
+      // A fault in a report must not end the agent, and with it the lease.
+      this.#nextPollMs = nowMs + heartbeatMs;
+      this.#deps.eventLog.write({
+        level: "alarm",
+        code: "NOTIFY_FAILED",
+        text: `no message can be prepared: ${reasonOf(error)}`,
+      });
+    }
+  }
+
+  #poll(nowMs: number): void {
+    const snapshot = this.#source.snapshot();
+    const view = fleetView(snapshot, this.#deps.eventLog, this.#enabledMs);
+    const up = snapshot.peers.flatMap(({ state, member }) => (state === "up" ? member.hostId : []));
+    for (const channel of this.#channels.filter(({ nextMs }) => nextMs <= nowMs)) {
+      const { receiver, digest } = channel;
+      const rank = up.filter((host) => this.#precedes(host, receiver)).length;
+      if (receiver.kind === "heartbeat") {
+        const { voters } = snapshot.claims.config;
+        const reachable = voters.filter(({ host }) => host === snapshot.self || up.includes(host));
+        if (rank > 0) channel.failures = 0;
+        else if (reachable.length >= majority(voters.length))
+          void this.#deliver(channel, testNotification(this.#sender()), heartbeatMs);
+        continue;
+      }
+      digest.retain((guest) => knownGuests(snapshot).has(guest));
+      const news = digest.poll(view, rank, nowMs);
+      if (news !== undefined)
+        void this.#deliver(channel, notification(this.#sender(), news), 0, () => digest.delivered(news));
+    }
+    this.#nextPollMs = nowMs + (this.#channels.some(({ digest }) => digest.isCollecting) ? idleMs / 3 : idleMs);
+    this.#share();
+  }
+
+  /** The oldest agent sends, because it has seen both the start and the end of the most findings. */
+  #precedes(host: HostId, { id }: Receiver): boolean {
+    const peer = this.#replicated.of(host)?.value;
+    if (peer?.receivers.some((receiver) => receiver.id === id) !== true) return false;
+    return peer.startedMs === this.#startedMs ? host < this.#deps.home.self : peer.startedMs < this.#startedMs;
+  }
+
+  async #deliver(channel: Channel, message: Notification, pauseMs: number, onDelivered?: () => void): Promise<void> {
+    channel.nextMs = Number.POSITIVE_INFINITY;
+    const isDelivered = await this.#send(channel, message);
+    const backOffMs = Math.min(pauseMs || retryMs.max, retryMs.first * 2 ** (channel.failures - 1));
+    channel.nextMs = performance.now() + (isDelivered ? pauseMs : backOffMs);
+    if (!isDelivered) return;
+    onDelivered?.();
+    this.#share();
+  }
+
+  async #send(channel: Channel, message: Notification): Promise<boolean> {
+    const { receiver } = channel;
+    const { eventLog } = this.#deps;
+    const problem = await receiver.send(message).then(() => null, reasonOf);
+    const name = `${receiver.kind} (${receiver.target})`;
+    if (problem !== null && problem !== channel.problem)
+      eventLog.write({ level: "warning", code: "NOTIFY_FAILED", text: `${name} failed: ${problem}` });
+    if (problem === null && receiver.kind !== "heartbeat")
+      eventLog.write({ level: "info", code: "NOTIFIED", text: `sent by ${name}: ${message.subject}` });
+    channel.problem = problem;
+    channel.failures = problem === null ? 0 : channel.failures + 1;
+    return problem === null;
+  }
+
+  #sender() {
+    const { fleet, self: host } = this.#deps.home;
+    return { fleet, host, at: new Date().toISOString() };
+  }
+
+  /** A file that is lost costs at most a repeated message, so a failed write is only tried again. */
+  #share(): void {
+    this.#replicated.publish();
+    const digests = Object.fromEntries(this.#channels.map(({ receiver, digest }) => [receiver.id, digest.state]));
+    const text = JSON.stringify({ version: 1, enabledMs: this.#enabledMs, digests });
+    if (text === this.#stored) return;
+    this.#storing ??= writeFile(`${this.#path}.new`, text, { mode: 0o600, flush: true })
+      .then(async () => {
+        await rename(`${this.#path}.new`, this.#path);
+        this.#stored = text;
+      })
+      .catch(() => {})
+      .finally(() => {
+        this.#storing = undefined;
+      });
+  }
+}
+
+function itemOf({ receiver: { kind, target }, problem }: Channel): ReceiverItem {
+  return { kind, target, problem };
+}

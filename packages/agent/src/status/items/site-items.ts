@@ -1,0 +1,48 @@
+/** API items of shutdowns, maintenance and notifications. They are sent as JSON, so their field names are fixed. */
+import type { MaintenanceSlot } from "@berth/claims";
+
+export interface ShutdownItem {
+  /** False if only this host is powering off. */
+  readonly fleet: boolean;
+  readonly poweroff: boolean;
+  /** Seconds until the remaining guests are destroyed. Absent if each gets its configured time. */
+  readonly remaining_seconds?: number;
+  /** This host's guests, and the other hosts, that it still waits for. */
+  readonly guests: readonly string[];
+  readonly hosts: readonly string[];
+  readonly complete: boolean;
+}
+
+/** The current or last run of `berth maintain`, and the hosts that wait for the slot. */
+export interface MaintenanceItem extends Omit<MaintenanceSlot, "dueAtMs"> {
+  readonly due: string;
+  /** Why the run needs an operator: it has failed, or its step is overdue. */
+  readonly problem?: string;
+  readonly waiting: readonly string[];
+}
+
+export interface IncidentItem {
+  readonly title: string;
+  readonly start: string;
+  readonly end: string;
+  readonly guests_moved: number;
+  readonly steps: readonly { readonly at: string; readonly level: string; readonly text: string }[];
+}
+
+export interface ReceiverItem {
+  readonly kind: "mail" | "webhook" | "command" | "heartbeat";
+  /** Describes the receiver without its secrets. */
+  readonly target: string;
+  /** Why the last delivery failed; null if it succeeded. */
+  readonly problem: string | null;
+}
+
+/** The fields of the status. Each is absent if it does not apply, and from older releases. */
+export interface SiteStatus {
+  readonly shutdown?: ShutdownItem;
+  /** The voters that have powered off although the quorum needed them. */
+  readonly quorum_left_with?: readonly string[];
+  readonly maintenance?: MaintenanceItem;
+  readonly broken_rules?: readonly Readonly<Record<"guest" | "host" | "rule", string>>[];
+  readonly failing_receivers?: readonly ReceiverItem[];
+}

@@ -1,0 +1,55 @@
+import { awaitsSlotTag, brokenRules, type HostSummary, type MaintenanceSlot } from "@berth/claims";
+import { timeOfDay } from "../../membership/holds.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { MaintenanceItem, ShutdownItem, SiteStatus } from "../items/site-items.ts";
+import { reachabilityByHost, seconds } from "./reachability.ts";
+
+export function siteStatus(snapshot: AgentSnapshot): SiteStatus {
+  const { claims, policy, books, failingReceivers = [] } = snapshot;
+  const { shutdown, quorumLeftWith, maintenance } = claims;
+  // The placement snapshot is costly, and most policies have no such rules.
+  const hasRules = policy.promises.some(({ meta }) => meta.some((tag) => /apart|prefer/.test(tag)));
+  const broken = hasRules && books !== undefined ? brokenRules(books()) : [];
+  return {
+    ...(shutdown && { shutdown: shutdownItem(shutdown) }),
+    ...(quorumLeftWith && { quorum_left_with: quorumLeftWith }),
+    ...(maintenance && { maintenance: maintenanceItem(maintenance, snapshot) }),
+    ...(broken.length > 0 && { broken_rules: broken }),
+    ...(failingReceivers.length > 0 && { failing_receivers: failingReceivers }),
+  };
+}
+
+function shutdownItem({
+  fleet,
+  isPoweringOff,
+  guests,
+  hosts,
+  isComplete,
+}: NonNullable<HostSummary["shutdown"]>): ShutdownItem {
+  return {
+    fleet: fleet !== undefined,
+    poweroff: isPoweringOff || fleet?.powersOff === true,
+    ...(fleet?.remainingMs !== undefined && { remaining_seconds: seconds(fleet.remainingMs) }),
+    guests,
+    hosts,
+    complete: isComplete,
+  };
+}
+
+const overdueTexts = {
+  draining: "its drain had not ended",
+  running: "its command had not ended",
+  rebooting: "it had not returned from its reboot",
+  checking: "it had not passed its check",
+};
+
+function maintenanceItem({ dueAtMs, ...slot }: MaintenanceSlot, snapshot: AgentSnapshot): MaintenanceItem {
+  const { step, reason } = slot;
+  const waiting = [...reachabilityByHost(snapshot).values()]
+    .filter(({ isReachable, advert }) => isReachable && advert?.matches.includes(awaitsSlotTag))
+    .map(({ host }) => host);
+  const item = { ...slot, due: new Date(dueAtMs).toISOString(), waiting };
+  if (step === "failed") return { ...item, problem: reason };
+  if (step === "free" || snapshot.wallClockMs < dueAtMs) return item;
+  return { ...item, problem: `${overdueTexts[step]} by ${timeOfDay(dueAtMs)}${reason === "" ? "" : `: ${reason}`}` };
+}

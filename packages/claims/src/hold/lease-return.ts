@@ -1,0 +1,51 @@
+/**
+ * A host that powers off without a quorum returns its long lease to voters that are off. They would make its next boot
+ * wait for the whole lease. So the request is stored, and the next incarnation sends it again. To a voter it is a
+ * delayed message, which cannot shorten a lease that a later request has obtained (protocol, step 21).
+ */
+import type { Membership } from "../membership.ts";
+import type { Outbox } from "../outbox.ts";
+import type { DurableRecord, ReturnedLease } from "../records.ts";
+import type { Rules } from "../rules.ts";
+import type { HostId } from "../types.ts";
+import type { Hold } from "./hold-messages.ts";
+
+interface Dependencies {
+  readonly rules: Rules;
+  readonly outbox: Outbox;
+  readonly membership: Membership;
+}
+
+export class LeaseReturn {
+  readonly #deps: Dependencies;
+  #returned: ReturnedLease | undefined;
+
+  constructor(deps: Dependencies, durable: readonly DurableRecord[]) {
+    this.#deps = deps;
+    this.#returned = durable.find((record) => record.kind === "returned-lease")?.value ?? undefined;
+  }
+
+  /** Whether the incarnation has given up its long lease, and has requested none since. */
+  isReturnedBy(inc: number): boolean {
+    return this.#returned?.inc === inc;
+  }
+
+  onRequest({ inc, nonce, life, attempt, leaseMs }: Hold, isFinal: boolean): void {
+    if (isFinal && !this.isReturnedBy(inc)) this.#store({ version: 1, inc, nonce, life, attempt });
+    else if (leaseMs > 0 && this.isReturnedBy(inc)) this.#store(undefined);
+  }
+
+  /** Called when a voter makes the incarnation `presentInc` wait for the lease of an earlier one. */
+  repeat(voter: HostId, presentInc: number): void {
+    const { rules, outbox, membership } = this.#deps;
+    if (this.#returned === undefined || !rules.shutdown.repeatsLeaseReturn(this.#returned.inc < presentInc)) return;
+    const { version: _, ...request } = this.#returned;
+    const { fleet, config } = membership;
+    outbox.send(voter, { kind: "hold", fleet, cfg: config.number, ...request, leaseMs: 0, orders: [] });
+  }
+
+  #store(returned: ReturnedLease | undefined): void {
+    this.#returned = returned;
+    this.#deps.outbox.persist({ kind: "returned-lease", value: returned ?? null });
+  }
+}

@@ -1,0 +1,104 @@
+/** The order to shut the whole fleet down, and the end of all announcements once the power is back. */
+import type { OperatorCommand } from "../events.ts";
+import type { ControllerContext } from "../guests/context.ts";
+import { fleetPowerOffSubject, fleetShutdownSubject } from "../hold/announcements.ts";
+import { holdMaxMs, skewMs } from "../hold/hold-messages.ts";
+import type { Now } from "../time.ts";
+import { reachesQuorum } from "./presence.ts";
+
+/** An order has only one time. It lasts this long beyond its deadline, which is how the hosts learn the deadline. */
+const beyondDeadlineMs = holdMaxMs / 2;
+/** The longest time that an operator can allow. An order without a deadline gets twice as much. */
+export const shutdownWithinMaxMs = beyondDeadlineMs / 2;
+/** Longer than a voter keeps responding after it has announced its power-off. */
+const exitMs = 15_000;
+/**
+ * No agent powers its host off sooner than this after the order. NUT's primary acts up to 25 s after its secondaries,
+ * and unless it has, the UPS never cycles the power to boot the hosts again.
+ */
+export const powerOffDelayMs = 30_000;
+/** Every command that waits for the shutdown has seen its result within this time. */
+const resultMs = 5_000;
+const subjects = [fleetPowerOffSubject, fleetShutdownSubject];
+
+export class FleetShutdown {
+  readonly #context: ControllerContext;
+  #awaitsFirstLease: boolean;
+  /** The serial of an order that the voters already had when this host booted. */
+  #inherited: number | undefined;
+  #quorum: { readonly sinceMs: number; readonly serial: number } | undefined;
+
+  constructor(context: ControllerContext, hasBooted: boolean, now: Now) {
+    this.#context = context;
+    this.#awaitsFirstLease = hasBooted;
+    // A stored order is ended and not just dropped, or a host that stayed up would bring it back.
+    if (context.rules.shutdown.endsAtBoot(hasBooted)) this.#expire(now);
+  }
+
+  /** `deadlineMs` is boot time. */
+  order(now: Now): { readonly deadlineMs: number; readonly powersOff: boolean } | undefined {
+    const { holds } = this.#context;
+    const order = holds.inForce(fleetShutdownSubject);
+    if (order === undefined) return undefined;
+    const deadlineMs = order.untilMs - beyondDeadlineMs;
+    return {
+      deadlineMs: deadlineMs - now.bootMs > shutdownWithinMaxMs ? Number.POSITIVE_INFINITY : deadlineMs,
+      powersOff: holds.inForce(fleetPowerOffSubject) !== undefined,
+    };
+  }
+
+  /**
+   * A repeated command can bring the deadline forward, and can add the power-off. Otherwise it issues no new order,
+   * which the hosts that are already off would not end at their boot.
+   */
+  begin({ withinMs, powersOff, stamp: serial }: Extract<OperatorCommand, { kind: "shutdown" }>, now: Now): void {
+    const { holds } = this.#context;
+    const currentMs = (holds.inForce(fleetShutdownSubject)?.untilMs ?? Number.POSITIVE_INFINITY) - now.bootMs;
+    const remainingMs = beyondDeadlineMs + (withinMs ?? beyondDeadlineMs);
+    const order = { serial, remainingMs: Math.min(currentMs, remainingMs) };
+    // The power-off of an earlier shutdown may outlast that shutdown's shortened order.
+    if (!Number.isFinite(currentMs)) holds.expire(fleetPowerOffSubject, now);
+    if (powersOff && this.order(now)?.powersOff !== true) holds.order({ subject: fleetPowerOffSubject, ...order }, now);
+    if (remainingMs < currentMs - skewMs) holds.order({ subject: fleetShutdownSubject, ...order }, now);
+    this.#inherited = undefined;
+    this.#awaitsFirstLease = false;
+  }
+
+  /** Also outranks an order that has not reached this host. */
+  cancel(stamp: number, now: Now): void {
+    for (const subject of subjects) this.#context.holds.order({ subject, serial: stamp, remainingMs: 0 }, now);
+  }
+
+  /** @param completeMs since when (boot time) every guest of the fleet has been off, or infinity */
+  tick(completeMs: number, now: Now): void {
+    const { holds, holder, rules } = this.#context;
+    const hasJustBooted = this.#awaitsFirstLease && holder.isLeased(now);
+    if (hasJustBooted) this.#awaitsFirstLease = false;
+    if (!holds.holdsAnything) return;
+    const serial = holds.inForce(fleetShutdownSubject)?.serial;
+    if (hasJustBooted) this.#inherited = serial;
+    // This host was off when the order was given. It may have booted on battery, so it lets the shutdown finish.
+    const waitMs = resultMs + (this.order(now)?.powersOff ? powerOffDelayMs : 0);
+    const isOver = serial !== undefined && serial === this.#inherited && now.bootMs >= completeMs + waitMs;
+    if (rules.shutdown.endsAtBoot(isOver)) this.#expire(now);
+    this.#endCover(hasJustBooted, now);
+  }
+
+  #endCover(hasJustBooted: boolean, now: Now): void {
+    const { holds, membership, rules } = this.#context;
+    const losses = holds.quorumLosses;
+    if (losses.length === 0 || !reachesQuorum(this.#context, now)) {
+      this.#quorum = undefined;
+      return;
+    }
+    const serial = Math.max(...losses.map((order) => order.serial));
+    if (this.#quorum?.serial !== serial) this.#quorum = { sinceMs: now.bootMs, serial };
+    const isLasting = now.bootMs >= this.#quorum.sinceMs + exitMs + membership.config.profile.fenceMs;
+    if (rules.shutdown.endsCover(hasJustBooted || isLasting))
+      for (const { subject } of losses) holds.expire(subject, now);
+  }
+
+  #expire(now: Now): void {
+    for (const subject of subjects) this.#context.holds.expire(subject, now);
+  }
+}

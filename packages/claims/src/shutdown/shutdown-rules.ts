@@ -1,0 +1,19 @@
+/** The decisions of a shutdown and of maintenance (protocol, steps 21 and 22). They are part of `rules.ts`. */
+export const shutdownRules = Object.freeze({
+  /** While the quorum may be leaving, no host powers off before the guests of the other departing hosts are off. */
+  waitsForOthers: (mayQuorumLeave: boolean): boolean => mayQuorumLeave,
+  /** A voter that powers off arranges long leases for the hosts that stay, if they would lose the quorum. */
+  coversOthers: (hasDependents: boolean): boolean => hasDependents,
+  /** Those leases delay failover, so they end once the quorum is back. */
+  endsCover: (isQuorumBack: boolean): boolean => isQuorumBack,
+  /** A new boot tells the voters that the previous one has returned its long lease. */
+  repeatsLeaseReturn: (isEarlierBoot: boolean): boolean => isEarlierBoot,
+  /** A guest stops after the guests that start after it. */
+  awaitsDependents: (running: number): boolean => running > 0,
+  /** A paused guest cannot react to its power button, so it is resumed first. */
+  resumesFirst: (hasExecuted: boolean): boolean => hasExecuted,
+  /** A host that boots ends a shutdown from before its boot: the power is back. */
+  endsAtBoot: (predatesBoot: boolean): boolean => predatesBoot,
+  /** Only the run that has the maintenance slot changes it, and another run takes it only while it is free. */
+  mayWriteSlot: (isSameRun: boolean, takesFreeSlot: boolean): boolean => isSameRun || takesFreeSlot,
+});

@@ -1,0 +1,53 @@
+import type { AgentClient } from "@berth/agent/api/client";
+import type { MovePlan } from "@berth/agent/migration/calls";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { Command } from "commander";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
+import { migrationSecondsAtShutdown } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
+import { MoveProgress } from "../migration/move-progress.ts";
+import { awaitShutdown } from "../shutdown/await-shutdown.ts";
+
+const operator = "host-shutdown";
+
+export function define(command: Command, session: Session): void {
+  addAgentOptions(addConfirmOption(command))
+    .addHelpText("after", help)
+    .action(async (options: AgentOptions & ConfirmOptions) => {
+      const client = await connect(options, session);
+      await confirmAction(
+        ["This host will move or shut down all its guests, and run none until its agent restarts."],
+        options,
+        session,
+      );
+      const plans = await drain(client, await migrationSecondsAtShutdown(options, session), session);
+      await client.operate({ command: { kind: "switching-off" }, operator });
+      const progress = new MoveProgress(client, session, "text");
+      const live = plans.filter(({ how }) => how === "live");
+      const shutdown = await awaitShutdown(client, session, () => progress.isSending(live));
+      if (shutdown === undefined) throw new CliError("SHUTDOWN_FAILED", "the agent does not report a shutdown");
+      if (shutdown.guests.length > 0)
+        throw new CliError("SHUTDOWN_FAILED", `${abbreviateList(shutdown.guests)} could not be shut down`);
+      session.note("This host runs no guests, and may power off.");
+    });
+}
+
+/** The drain is refused during a hold or a shutdown of the fleet. The guests then stop here. */
+async function drain(client: AgentClient, bootAfter: number, session: Session): Promise<readonly MovePlan[]> {
+  const command = { kind: "drain", allow_stranded: true, skip_held: true, migrate: { boot_after: bootAfter } } as const;
+  try {
+    const { moves = [], quorum_loss: loss } = await client.operate({ command, operator });
+    if (loss !== undefined) session.note(`warning: ${loss}. Guests on other hosts pause after shutdown_grace.`);
+    return moves;
+  } catch (error) {
+    session.note(`The guests stay on this host: ${reasonOf(error)}.`);
+    return [];
+  }
+}
+
+const help = `
+The agent's unit runs this when the host powers off or reboots. Guests move to hosts that stay up, and the rest shut
+down here. If the quorum is leaving too, the command waits for the guests of the other departing hosts.
+`;

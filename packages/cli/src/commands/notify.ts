@@ -1,0 +1,37 @@
+import type { ReceiverItem } from "@berth/agent/status/items/status-items";
+import type { Command } from "commander";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import type { ListView } from "../output/list-view.ts";
+
+export function define(command: Command, session: Session): void {
+  addAgentOptions(addOutputOptions(command.requiredOption("--test", "send a test message to each receiver")))
+    .addHelpText("after", help)
+    .action(async (options: AgentOptions & OutputChoice) => {
+      const { items, asSeenBy } = await (await connect(options, session)).testNotifications();
+      if (items.length === 0)
+        throw new CliError("NOT_FOUND", `the agent of ${asSeenBy} has no receiver`, {
+          remedy: "Add `notify` to /etc/berth/config.yaml, and run `systemctl restart berth-agent`.",
+        });
+      await session.list(receiverView, items, outputChoice(options), { asSeenBy });
+      if (items.some(({ problem }) => problem !== null)) session.exitCode = exitCodes.error;
+    });
+}
+
+const receiverView: ListView<ReceiverItem> = {
+  kind: "ReceiverList",
+  columns: [
+    { title: "KIND", cell: ({ kind }) => kind },
+    { title: "TARGET", cell: ({ target }) => target },
+    { title: "RESULT", cell: ({ problem }) => problem ?? "sent" },
+  ],
+  name: ({ kind }) => kind,
+  json: (item) => item,
+};
+
+const help = `
+This host's agent sends the messages, with the settings that it started with. The exit code is 1 if a receiver fails.
+`;

@@ -1,0 +1,33 @@
+import type { AgentClient } from "@berth/agent/api/client";
+import type { ShutdownItem } from "@berth/agent/status/items/status-items";
+import { abbreviateList } from "../core/confirm.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
+
+/** An agent on a host with many stopping guests can be slow to respond, and one that has crashed is restarted. */
+const agentAwayMs = 20_000;
+
+/** Shows progress until this host may power off, which the agent limits in time. Undefined if it was canceled. */
+export async function awaitShutdown(
+  client: AgentClient,
+  session: Session,
+  isSending = async () => false,
+): Promise<ShutdownItem | undefined> {
+  let shutdown: ShutdownItem | undefined;
+  let respondedMs = performance.now();
+  const poll = async (): Promise<Progress> => {
+    try {
+      shutdown = (await client.status()).items[0]?.shutdown;
+    } catch (error) {
+      if (performance.now() > respondedMs + agentAwayMs) throw error;
+      return { done: false, left: "The agent does not respond." };
+    }
+    respondedMs = performance.now();
+    const sends = await isSending();
+    if (shutdown === undefined || (shutdown.complete && !sends)) return { done: true };
+    const awaited = [...shutdown.guests, ...shutdown.hosts.map((host) => `host ${host}`)];
+    return { done: false, left: `Waiting for ${abbreviateList(awaited) || "the hypervisor"}.` };
+  };
+  await waitUntil({ poll, timeoutSeconds: Number.POSITIVE_INFINITY, what: "the shutdown" }, session);
+  return shutdown;
+}

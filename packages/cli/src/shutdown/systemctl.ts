@@ -1,0 +1,21 @@
+import { spawnSync } from "node:child_process";
+import type { AgentOptions } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { readHostConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
+
+/** The machine of an embedded host is not its own, and is never switched off. @throws CliError REFUSED */
+export async function requireRealHost(options: AgentOptions, session: Session): Promise<void> {
+  const config = await readHostConfig(options, session).catch(() => undefined);
+  if (config?.embedded === true)
+    throw new CliError("REFUSED", "this host is simulated (embedded: true), so it cannot reboot or power off");
+}
+
+/** @throws CliError SHUTDOWN_FAILED */
+export function switchHost(verb: "poweroff" | "reboot", { terminal }: Session): void {
+  const systemctl = (word: string) => spawnSync("systemctl", [word], { env: terminal.environment, encoding: "utf8" });
+  const { status, error, stderr } = systemctl(verb);
+  // The agent, or another program, may have been faster.
+  if (status === 0 || systemctl("is-system-running").stdout?.trim() === "stopping") return;
+  throw new CliError("SHUTDOWN_FAILED", `\`systemctl ${verb}\` failed: ${error?.message ?? stderr.trim()}`);
+}
