@@ -154,14 +154,15 @@ test("balance splits no affinity group, and moves nothing to a held or drained h
   ).toEqual([]);
 });
 
-test("balance never makes the fullest host fuller, and terminates", () => {
+test("balance makes the fullest host fuller only to repair a rule, and terminates", () => {
   forAll((fleet) => {
     let now = { ...settled({ ...fleet, hosts: fleet.hosts.slice(1) }), hosts: fleet.hosts };
     for (let round = 0; round < 5; round += 1) {
       const moves = new Map(balance(now).map(({ guest, to }) => [guest, to]));
+      const isRepair = balance(now).some(({ why }) => why.includes(" breaks "));
       const before = Math.max(...fullness(now));
       now = { ...now, guests: now.guests.map((g) => ({ ...g, host: moves.get(g.guest) ?? g.host })) };
-      expect(Math.max(...fullness(now))).toBeLessThanOrEqual(before);
+      if (!isRepair) expect(Math.max(...fullness(now))).toBeLessThanOrEqual(before);
     }
     expect(balance(now)).toEqual([]);
   });

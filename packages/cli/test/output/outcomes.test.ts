@@ -228,7 +228,7 @@ describe("tokens", () => {
 
 /** Commands without structured output: daemons, hooks, consoles, shell and editor support, and simulations. */
 const without =
-  /^berth (demo|agent|dead-man|witness|hook|mark-replica|console|completion|man-page|language-server|sim .*)$/;
+  /^berth (demo|agent|dead-man|witness|hook|host-shutdown|mark-replica|console|completion|man-page|language-server|sim .*)$/;
 
 describe("every command", () => {
   it("accepts the same five -o formats, except daemons, simulations and commands for shells and editors", async () => {
