@@ -1,6 +1,5 @@
-/** The embedded hypervisor cannot migrate, so every guest of a drained host has to restart. */
 import { expect, test, vi } from "vitest";
-import { embeddedHosts, thisCheckout, waitOptions } from "../../support/embedded-hosts.ts";
+import { embeddedHosts, hosts, thisCheckout, waitOptions } from "../../support/embedded-hosts.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
@@ -18,12 +17,20 @@ test("a shutdown stops every guest and refuses a drain, and its end starts the g
   expect(guestHosts("h1")).toEqual(before);
 });
 
-test("maintenance restarts a guest only if that is allowed, and leaves the host undrained", async () => {
+test("maintenance is refused beforehand if a guest would have to stop", () => {
+  const host = guestHosts("h1").get("db1") ?? "";
+  const others = hosts.filter((other) => other !== host);
+  for (const other of others) berth(other, "cordon", "--anyway");
+  expect(() => berth(host, "maintain", "true")).toThrow(/ended with 6[\s\S]*db1[\s\S]*--allow-stop/);
+  expect(status(host).draining).toBe(false);
+  expect(guestHosts(host).get("db1")).toBe(host);
+  for (const other of others) berth(other, "uncordon");
+});
+
+test("maintenance moves the guests, runs its command without a shell, and leaves the host undrained", async () => {
   const host = guestHosts("h1").get("db1") ?? "";
   expect(() => berth(host, "maintain", "no-such-program")).toThrow(/ended with 4/);
-  expect(() => berth(host, "maintain", "true")).toThrow(/ended with 6[\s\S]*would have to restart/);
-  expect(status(host)).toMatchObject({ draining: false, maintenance: { step: "free" } });
-  expect(berth(host, "maintain", "--allow-restart", "echo", "$HOME")).toBe("$HOME\n");
+  expect(berth(host, "maintain", "echo", "$HOME")).toBe("$HOME\n");
   expect(status(host)).toMatchObject({ draining: false, maintenance: { step: "free" } });
   await expect.poll(() => guestHosts(host).get("db1") ?? host, waitOptions).not.toBe(host);
 });

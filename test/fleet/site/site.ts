@@ -20,9 +20,11 @@ export interface SiteGuest {
 
 export class Site {
   readonly machines = new MachineRoom();
+  readonly #witness: string | undefined;
 
   /** A test continues where the one before has ended, so none runs after a failure. */
-  constructor() {
+  constructor({ witness }: { witness?: string } = {}) {
+    this.#witness = witness;
     let hasFailed = false;
     beforeEach(({ skip, onTestFailed }) => {
       if (hasFailed) skip("an earlier step has failed");
@@ -52,7 +54,8 @@ export class Site {
       prepare(host);
     }
     const tokens = this.on("h1", "berth fleet init --fleet shop --tokens 2 2> /dev/null").trim().split("\n");
-    for (const [at, token] of tokens.entries()) this.on(`h${at + 2}`, `BERTH_TOKEN=${token} berth fleet join`);
+    for (const [at, host] of hosts.slice(1).entries())
+      this.on(host, `BERTH_TOKEN=${tokens[at]} berth ${host === this.#witness ? "witness" : "fleet join"}`);
     await this.until("three voters", () => hosts.every((host) => this.status(host)?.lease.voters_heard === 3));
     for (const { name } of guests) copyFileSync(linuxGuestImage(), this.path(`guests/${name}.qcow2`));
     writeFileSync(this.path("site.cf"), policyOf(guests));

@@ -43,6 +43,8 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",
       "/etc/systemd/system/berth-dead-man.service",
+      "/etc/systemd/system/berth-maintain.service",
+      "/etc/systemd/system/berth-maintain.timer",
       "/etc/ufw/applications.d/berth",
       "/usr/lib/firewalld/services/berth-direct.xml",
       "/usr/lib/firewalld/services/berth-status.xml",

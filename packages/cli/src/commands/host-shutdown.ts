@@ -8,7 +8,7 @@ import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } 
 import { migrationSecondsAtShutdown } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { MoveProgress } from "../migration/move-progress.ts";
-import { awaitShutdown } from "../shutdown/await-shutdown.ts";
+import { agentAwayMs, awaitShutdown } from "../shutdown/await-shutdown.ts";
 
 const operator = "host-shutdown";
 
@@ -16,7 +16,8 @@ export function define(command: Command, session: Session): void {
   addAgentOptions(addConfirmOption(command))
     .addHelpText("after", help)
     .action(async (options: AgentOptions & ConfirmOptions) => {
-      const client = await connect(options, session);
+      // If this command fails, the unit powers the guests off.
+      const client = await connect(options, session, { deadlineMs: agentAwayMs });
       await confirmAction(
         ["This host will move or shut down all its guests, and run none until its agent restarts."],
         options,

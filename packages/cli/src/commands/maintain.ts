@@ -69,7 +69,8 @@ async function maintain(words: readonly string[], options: Options, session: Ses
     throw new CliError("USAGE", `--step-timeout: "${options.stepTimeout}" is not between 1s and 7d`);
   if (words[0] !== undefined) requireProgram(words[0], session);
   else if (!reboot && !dryRun) throw new CliError("USAGE", "give --reboot, a command after --, or both");
-  const client = await connect(options, session);
+  // Migrations and updates load the host, and one slow response must not fail the run.
+  const client = await connect(options, session, { deadlineMs: 60_000 });
   const { asSeenBy: host } = await client.status();
   const report = (outcome: CommandOutcome["outcome"]) =>
     printOutcomes(

@@ -23,12 +23,17 @@ export function addSocketOption(command: Command): Command {
 }
 
 /** Sends no request yet. @throws CliError NO_FLEET, exit code 3, if there is neither a socket nor fleet state */
-export async function connect(options: AgentOptions, session: Session): Promise<AgentClient> {
+export async function connect(
+  options: AgentOptions,
+  session: Session,
+  limit: { readonly deadlineMs?: number } = {},
+): Promise<AgentClient> {
   const { agentClient } = await import("@berth/agent/api/client");
   const named = namedSocket(options, session);
-  if (named !== undefined) return agentClient({ socketPath: named });
+  if (named !== undefined) return agentClient({ ...limit, socketPath: named });
   const { socketPath, isInFleet: known } = await locateAgent(options, session);
-  if (known) return agentClient({ socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
+  if (known)
+    return agentClient({ ...limit, socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
   throw new CliError("NO_FLEET", `no agent is running on this host (${socketPath}), and it is not in a fleet`, {
     exitCode: exitCodes.agentUnreachable,
     remedy:

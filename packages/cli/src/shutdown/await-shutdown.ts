@@ -5,7 +5,7 @@ import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 
 /** An agent on a host with many stopping guests can be slow to respond, and one that has crashed is restarted. */
-const agentAwayMs = 20_000;
+export const agentAwayMs = 20_000;
 
 /** Shows progress until this host may power off, which the agent limits in time. Undefined if it was canceled. */
 export async function awaitShutdown(

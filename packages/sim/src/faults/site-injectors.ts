@@ -95,25 +95,25 @@ export const siteFaults = {
   maintain: ({ host, forMs }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
     const run = fleet.queue.scheduled;
-    const request = (step: "draining" | "free") =>
+    let repeatAtMs = 0;
+    const request = (step: "draining" | "free") => {
+      if (fleet.queue.nowMs < repeatAtMs) return;
+      repeatAtMs = fleet.queue.nowMs + 5_000;
       operator.request(machine, { kind: "maintenance", run, step, operator: operatorName });
+    };
     let endMs: number | undefined;
-    repeat(
-      fleet,
-      () => {
-        const summary = summaryOf(machine);
-        if (summary === undefined) return false;
-        const hasSlot = summary.maintenance?.run === run && summary.maintenance.step !== "free";
-        if (endMs === undefined && hasSlot) {
-          endMs = fleet.queue.nowMs + forMs;
-          fleet.log(machine.name, "has the maintenance slot");
-          fleet.oracle.site.tookSlot(machine, endMs);
-        } else if (endMs === undefined) request("draining");
-        else if (!hasSlot) return true;
-        else if (fleet.queue.nowMs >= endMs) request("free");
-        return false;
-      },
-      5_000,
-    );
+    repeat(fleet, () => {
+      const summary = summaryOf(machine);
+      if (summary === undefined) return false;
+      const hasSlot = summary.maintenance?.run === run && summary.maintenance.step !== "free";
+      if (endMs === undefined && hasSlot) {
+        endMs = fleet.queue.nowMs + forMs;
+        fleet.log(machine.name, "has the maintenance slot");
+        fleet.oracle.site.tookSlot(machine, endMs);
+      } else if (endMs === undefined) request("draining");
+      else if (!hasSlot) return true;
+      else if (fleet.queue.nowMs >= endMs) request("free");
+      return false;
+    });
   },
 } satisfies Partial<Injectors>;
