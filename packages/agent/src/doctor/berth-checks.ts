@@ -43,7 +43,7 @@ async function units({ root, isMember }: CheckedHost): Promise<readonly CheckRes
 }
 
 /** The manual of earlier releases advised such drop-ins. */
-function sharesInUnits(root: string): readonly CheckResult[] {
+export function sharesInUnits(root: string, disks = diskHost()): readonly CheckResult[] {
   return globSync("etc/systemd/system/berth-{agent,dead-man}.service.d/*.conf", { cwd: root || "/" }).flatMap(
     (file) => {
       const settings = [
@@ -53,7 +53,7 @@ function sharesInUnits(root: string): readonly CheckResult[] {
       ];
       const paths = settings.flatMap(([, list = ""]) => list.match(/\/[^\s"]*/g) ?? []);
       return paths
-        .filter((path) => riskyMountOf(path, diskHost()) !== undefined)
+        .filter((path) => riskyMountOf(path, disks) !== undefined)
         .flatMap((path) =>
           warning(
             `/${file} names ${path}, so the service cannot restart while that share hangs`,

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { sharesInUnits } from "../../src/doctor/berth-checks.ts";
 import { examine } from "../../src/doctor/examine.ts";
 import type { CheckedHost } from "../../src/doctor/host-check.ts";
 import { storageOf } from "../../src/doctor/protection.ts";
@@ -138,4 +139,14 @@ test("a host with cloud-init seeds needs one of the two programs that build them
   expect(await programs({})).not.toContain("xorriso");
   expect(await programs(seed)).toContain("missing: xorriso");
   expect(await programs({ ...seed, "/usr/bin/genisoimage": "" })).not.toContain("xorriso");
+});
+
+test("names a share in a drop-in, but no local path", () => {
+  const root = testDirectory();
+  const directory = join(root, "etc/systemd/system/berth-agent.service.d");
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, "paths.conf"), "[Service]\nReadWritePaths=/opt/local -/srv/guests\n");
+  expect(sharesInUnits(root, fakeHost(["/ /srv/guests rw - nfs4 nas:/guests rw"]))).toMatchObject([
+    { health: "warning", text: expect.stringContaining("paths.conf names /srv/guests,") },
+  ]);
 });
