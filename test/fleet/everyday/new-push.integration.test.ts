@@ -44,8 +44,15 @@ it("extends the host's local policy if none was ever pushed", async () => {
   expect(readFileSync(join(root, "own/policy.cf"), "utf8").startsWith(own)).toBe(true);
 });
 
+it("refuses files that lack the new guest", () => {
+  expect(on("h2", "policy push site")).toMatchObject({
+    status: 6,
+    stderr: expect.stringContaining("undo guest first"),
+  });
+});
+
 it("preserves the existing policy, its other files and both new guests when two hosts each add a guest", () => {
-  succeeded(on("h1", "policy push site --wait"));
+  succeeded(on("h1", "policy push site --force --wait"));
   succeeded(create("h2", "one"));
   succeeded(create("h1", "two"));
   succeeded(on("h2", "policy pull pulled"));

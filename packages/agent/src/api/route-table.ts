@@ -9,6 +9,7 @@ import { authoriseCallTo, type OperationRequest, type Plan } from "../operations
 import { commandTable } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
+import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { incidentItem, isIncident, timelineEntries } from "../status/incidents/incidents.ts";
 import { outages } from "../status/incidents/outages.ts";
@@ -155,6 +156,16 @@ export const routes: readonly Route[] = [
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
+  post(
+    "/v1/policy/sign",
+    "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",
+    z.strictObject({ policy: signRequestSchema.optional() }),
+    ({ agent }, { policy }) => {
+      if (agent.policySigning === undefined)
+        throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot ask a signer");
+      return agent.policySigning.request(policy);
+    },
+  ),
   post(
     "/v1/reload",
     "reloads the policy and returns the one in force",

@@ -35,6 +35,7 @@ import { Notifier } from "../notify/notifier.ts";
 import { FleetPowerOff } from "../operations/fleet-power-off.ts";
 import { MaintenanceCheck } from "../operations/maintenance-check.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
+import { PolicySigning } from "../operations/policy-signing.ts";
 import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
 import { HostRequirements } from "../readiness/host-requirements.ts";
@@ -94,6 +95,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     consoles: new Consoles(base),
     operations: new Operations({ ...base, maintenance }, source),
     notifier: new Notifier(base, source),
+    policySigning: new PolicySigning(base, source),
   };
   subscribe(services);
   subscribeRecords(services);

@@ -8,6 +8,7 @@
 
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
+import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
 const text = z.string();
@@ -118,6 +119,11 @@ export const operatorCalls = {
 } as const;
 
 export const moveCalls = {
+  /** Without a `policy`, only asks whether the host would sign one. */
+  signPolicy: [
+    z.object({ policy: signRequestSchema.optional() }),
+    z.object({ number: z.int().optional(), refusal: z.string().optional() }),
+  ],
   ...operatorCalls,
   // Calls from the source to the destination.
   examine: [

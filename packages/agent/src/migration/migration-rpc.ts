@@ -11,6 +11,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   examine: 20_000,
   prepare: 120_000,
   probePorts: 15_000,
+  signPolicy: 20_000,
   finish: 15_000,
   forgetCheckpoints: 30_000,
   defineCheckpoint: 30_000,

@@ -130,8 +130,8 @@ export class MigrationService implements Service {
     return settling;
   }
 
-  /** `Operations` and `PortMonitor` register the omitted calls. */
-  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts"> {
+  /** `Operations`, `PortMonitor` and `PolicySigning` register the omitted calls. */
+  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts" | "signPolicy"> {
     const taken = () => ({});
     return {
       plan: (_from, request) => planMove(this.#context, request),

@@ -10,7 +10,7 @@ import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
 import { wantsData } from "../output/outcomes.ts";
-import { addSignOptions, type SignOptions } from "./policy.ts";
+import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
 type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
 

@@ -1,9 +1,10 @@
 import type { PromiseReport } from "@berth/agent/converge/pass-report";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { runPass } from "../converge/pass-command.ts";
+import { type PassRequest, runPass } from "../converge/pass-command.ts";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
+import { abbreviateList } from "../core/confirm.ts";
 import { addOutputOptions, addPassOptions, outputChoice, type PassOptions } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { collect } from "../membership/fleet-options.ts";
@@ -38,9 +39,9 @@ async function plan(files: readonly string[], options: Options, session: Session
     columns: planColumns,
     printReports: false,
   } as const;
+  if (files.length > 0) return runPass({ ...pass, ...(await leftToOthers(options, session)) }, session);
   // Machine-readable output contains only this host's plan.
-  if (files.length > 0 || options.output !== "table" || !(await isInFleet(options, session)))
-    return runPass(pass, session);
+  if (options.output !== "table" || !(await isInFleet(options, session))) return runPass(pass, session);
   const fleet = await queryFleet(options, session);
   if (fleet === undefined) {
     await runPass(pass, session);
@@ -51,6 +52,17 @@ async function plan(files: readonly string[], options: Options, session: Session
     if (error.code !== "NOT_FOUND") throw error;
     session.note("The fleet's plan is not shown: the running agent is an older release.");
   });
+}
+
+/** A user who may not ask the agent gets the plan of a standalone host, with a note that says so. */
+async function leftToOthers(options: Options, session: Session): Promise<Pick<PassRequest, "elsewhere">> {
+  if (options.embedded || options.uri !== undefined) return {};
+  const names = [...((await queryFleet(options, session).catch(() => undefined))?.away ?? [])];
+  if (names.length === 0) return {};
+  session.note(
+    `Not planned here, because stopped or on another host: ${abbreviateList(names)}. \`berth policy push FILE --dry-run\` covers the whole fleet.`,
+  );
+  return { elsewhere: new Map(names.map((name) => [name, []])) };
 }
 
 /** Returns undefined if the agent is unreachable. */
@@ -67,7 +79,7 @@ async function queryFleet(options: Options, session: Session) {
     const away = new Set(guests.items.filter(isLeftAlone).map(({ name }) => name));
     const waiting = promises.items.filter(({ kind, name }) => kind === "guest" && away.has(name));
     const elsewhere = new Map(waiting.map(({ name, pending }) => [name, pending as PromiseReport["pending"]]));
-    return { isWitness: hosts.items.some(({ self, hypervisor }) => self && !hypervisor), elsewhere };
+    return { isWitness: hosts.items.some(({ self, hypervisor }) => self && !hypervisor), away, elsewhere };
   } catch (error) {
     if (error instanceof Error && "code" in error && error.code === "AGENT_UNREACHABLE") return undefined;
     throw error;

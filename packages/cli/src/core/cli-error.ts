@@ -20,6 +20,7 @@ export type CliErrorCode =
   | "NOT_DONE_YET"
   | "MESSAGE_TOO_LARGE"
   | "CONSOLE_TAKEN"
+  | "EDITOR_FAILED"
   | "MOVE_FAILED"
   | "MAINTENANCE_FAILED"
   | "SHUTDOWN_FAILED"

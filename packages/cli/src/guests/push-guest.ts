@@ -1,23 +1,23 @@
 /** `berth new --push`: appends a guest to the fleet's newest policy. */
+
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/converge/new-guest-policy";
-import { loadPolicy } from "@berth/agent/policy/policy-load";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
+import { withCommandEdits } from "@berth/agent/policy/rollout/command-edits";
 import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/policy/rollout/policy-bundle";
-import { newestDocument, readDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
-import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
-import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
+import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
+import { promiseChanges } from "@berth/agent/policy/rollout/promise-changes";
 import type { GuestPromise } from "@berth/model";
 import { parsePolicy } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { loadAndPack, type SignOptions, sign } from "../commands/policy.ts";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { refuseErrors } from "../policy/findings.ts";
+import { evaluatePolicy } from "../policy/lost-updates.ts";
+import { loadAndPack } from "../policy/pack.ts";
+import { catchUp, findSigner, refuseCanary, type SignOptions, sign } from "../policy/sign.ts";
 
 export function refuseConflicts(guest: NewGuest, load: PolicyLoad, config: BerthConfig): void {
   const guests = [...load.promises, ...load.guarded].filter((each) => each.kind === "guest");
@@ -58,16 +58,12 @@ export async function pushGuest(
   { config, options, announce }: { config: BerthConfig; options: SignOptions; announce: () => void },
   session: Session,
 ): Promise<void> {
-  requirePusher(config.stateDir);
-  await catchUp(config, options, session);
+  await findSigner(options, session);
+  await catchUp(options, session);
   const newest = newestDocument(config.stateDir);
-  if (newest?.first !== undefined)
-    throw new CliError("REFUSED", `policy ${newest.number} is still a canary on ${newest.first}`, {
-      remedy: "Run `berth policy push --rest` or `berth policy rollback` first.",
-    });
+  refuseCanary(newest);
   const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, options, session);
-  const evaluate = (content: PolicyContent) =>
-    withUnpacked(content, config, (policyPath) => loadPolicy({ files: [], config: { ...config, policyPath } }));
+  const evaluate = (content: PolicyContent) => evaluatePolicy(content, config);
   const before = base.entry === null ? undefined : await evaluate(base);
   if (before !== undefined) refuseConflicts(guest, before, config);
   const { items } = await (await connect(options, session)).list("guests");
@@ -82,12 +78,15 @@ export async function pushGuest(
   announce();
   // Wait for the rollout, so that the next push from any host extends this policy.
   const invocation = { act: "policy push", options: { ...options, wait: true } } as const;
-  await sign(invocation, { ...content, extending: { signature: newest?.signature } }, session);
+  const marked = await withCommandEdits(
+    content,
+    base,
+    promiseChanges(before?.promises ?? [], after.promises).filter(({ name }) => name === guest.name),
+    `new ${guest.name}`,
+  );
+  await sign(invocation, { ...marked, after: newest?.signature ?? "" }, session);
   if (options.dryRun === true) return;
-  if (readDocument(config.stateDir, (newest?.number ?? 0) + 1)?.digest !== content.digest)
-    throw new CliError("REFUSED", `another host pushed a policy at the same moment, which lacks ${guest.name}`, {
-      remedy: "Repeat the command.",
-    });
+
   await noteInactiveNetwork(guest, after, options, session);
   session.note(
     `Your own files lack ${guest.name}. Before your next push, fetch the policy: \`berth policy pull DIR\`.`,
@@ -104,24 +103,6 @@ async function noteInactiveNetwork(guest: NewGuest, { promises }: PolicyLoad, op
       `warning: network ${network} is not active on ${asSeenBy}; ${name} starts only where it is.`,
       "yellow",
     );
-}
-
-/** Waits until this host has the newest policy, because extending an outdated one would drop a peer's later push. */
-async function catchUp({ stateDir }: BerthConfig, options: SignOptions, session: Session): Promise<void> {
-  const poll = async (): Promise<Progress> => {
-    const { rollout, peers, self } = await (await connect(options, session)).snapshot();
-    const others = peers.filter(({ member }) => member.hostId !== self && member.role !== "observer");
-    const reachable = others.filter(({ state }) => state === "up");
-    if (reachable.length * 2 < others.length - 1 || (others.length > 1 && reachable.length === 0))
-      return { done: false, left: "most hosts are unreachable, and may have a newer policy" };
-    const [own = 0] = storedNumbers(stateDir);
-    const ahead = reachable.find(({ member }) => (rollout?.hosts.get(member.hostId)?.newest ?? 0) > own);
-    return ahead === undefined ? { done: true } : { done: false, left: `${ahead.member.hostId} has a newer policy` };
-  };
-  await waitUntil(
-    { poll, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "fetching the newest policy" },
-    session,
-  );
 }
 
 async function ownPolicy(config: BerthConfig, options: SignOptions, session: Session): Promise<PolicyContent> {

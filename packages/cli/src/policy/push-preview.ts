@@ -1,4 +1,7 @@
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
+import { ownFiles } from "@berth/agent/policy/rollout/policy-bundle";
+import { newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
+import type { PromiseChange } from "@berth/agent/policy/rollout/promise-changes";
 import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";
@@ -11,9 +14,10 @@ import type { OutcomeOptions } from "../output/outcomes.ts";
 
 export interface PreviewOptions extends FleetOptions, OutcomeOptions, ConfirmOptions {}
 
-interface Candidate extends PolicyContent {
+export interface Candidate extends PolicyContent {
   readonly first?: string | undefined;
   readonly isWithdrawn?: boolean;
+  readonly undone?: readonly PromiseChange[] | undefined;
 }
 
 const effectView: ListView<PushEffect> = {
@@ -31,11 +35,16 @@ const effectView: ListView<PushEffect> = {
 const ownFilesCaveat = "Other hosts' own files are not known here: they are assumed to equal this host's.";
 
 export async function showPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
-  const { effects, self } = await preview(candidate, options, session);
+  const { effects: direct, warnings, self } = await preview(candidate, options, session);
+  const undone = candidate.undone?.map(
+    ({ kind, name, text }): PushEffect => ({ kind, name, host: null, effect: "undo", reason: text }),
+  );
+  const effects = [...direct, ...(undone ?? [])];
   if (effects.length > 0 || options.output !== "table") {
     await session.list(effectView, effects, { output: options.output, headers: true }, { asSeenBy: self });
   }
-  if (effects.length === 0) session.note("Nothing would stop, move or be deleted.");
+  if (effects.length === 0) session.note("Nothing would stop, move or be deleted. No running guest would change.");
+  for (const warning of warnings) session.note(warning, "yellow");
   if (candidate.entry === null) session.note(ownFilesCaveat);
 }
 
@@ -44,10 +53,12 @@ export async function confirmPush(candidate: Candidate, options: PreviewOptions,
   if (session.terminal.prompter === undefined) return;
   // A push must remain possible while the agent is down, because the new policy may be the fix.
   const lines = await preview(candidate, options, session).then(
-    ({ effects }) =>
-      effects.map(
+    ({ effects, warnings }) => [
+      ...effects.map(
         ({ kind, name, host, effect, reason }) => `${effect} ${kind} ${name} on ${host ?? "any host"}: ${reason}`,
       ),
+      ...warnings,
+    ],
     (error: unknown) => [`The effect on guests is unknown: ${reasonOf(error)}`],
   );
   if (candidate.entry === null) lines.push(ownFilesCaveat);
@@ -55,9 +66,10 @@ export async function confirmPush(candidate: Candidate, options: PreviewOptions,
 }
 
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {
-  const [{ evaluateForFleet }, { pushEffects }, { config }, client] = await Promise.all([
+  const [{ evaluateForFleet }, { pushEffects }, { capacityWarnings }, { config }, client] = await Promise.all([
     import("@berth/agent/status/views/fleet-evaluation"),
     import("@berth/agent/status/views/push-effects"),
+    import("@berth/agent/status/views/push-capacity"),
     readDaemonConfig(options, session),
     connect(options, session),
   ]);
@@ -68,8 +80,24 @@ async function preview(candidate: Candidate, options: PreviewOptions, session: S
   ]);
   const { self, policy } = snapshot;
   const next = await evaluateForFleet(candidate, config, snapshot, books);
+  // The policy in force may be the broken one that this push replaces.
+  const evaluate = (content: PolicyContent) =>
+    evaluateForFleet(content, config, snapshot, books).catch(() => undefined);
+  const before = new Map(await evaluate(newestForAll(config.stateDir) ?? ownFiles));
+  const newest = newestDocument(config.stateDir);
+  const onCanary = newest?.first && (await evaluate(newest))?.get(newest.first);
+  if (newest?.first && onCanary) before.set(newest.first, onCanary);
   return {
     self,
-    effects: pushEffects({ self, first: candidate.first, next, current: policy.promises, guests, placement: books }),
+    warnings: capacityWarnings(books, next).map((text) => `warning: ${text}.`),
+    effects: pushEffects({
+      self,
+      before,
+      first: candidate.first,
+      next,
+      current: policy.promises,
+      guests,
+      placement: books,
+    }),
   };
 }

@@ -44,6 +44,8 @@ export interface AgentConfig {
   readonly logLevel: "debug" | "info" | "warn" | "error";
   /** Accept commands such as drain from other members. @default true: members are already trusted with claims */
   readonly remoteOrders: boolean;
+  /** Sign the policy of members that lack the fleet key. @default false, because a policy controls every host */
+  readonly signForMembers: boolean;
   /** Relative share of guests that this host takes. @default 1 */
   readonly weight: number;
   /** Factor by which the memory assigned to guests may exceed this host's memory. @default 1: no overcommit */
@@ -109,6 +111,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     guestRules: {},
     logLevel: "info",
     remoteOrders: true,
+    signForMembers: false,
     weight: 1,
     memoryOvercommit: 1,
     powerUpWaitSeconds: 240,

@@ -1,6 +1,8 @@
 /** The agent's log: JSON lines on stderr, each with a stable `code` and a human-readable `msg`. */
+
 import { hiddenSecret, redactJson } from "@berth/model";
 import pino, { type DestinationStream, type Logger } from "pino";
+import { journalPrefix } from "./journal-priority.ts";
 
 /** Structured log fields. They must contain no secrets; keys named like secrets are redacted as a precaution. */
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -24,6 +26,8 @@ export interface AgentLogInit {
 const secretKeys = ["secret", "token", "password", "passwd", "privateKey", "fleetSecret", "networkKey", "xml"];
 
 export function createAgentLog({ level, destination }: AgentLogInit): AgentLog {
+  const prefixOf = destination === undefined ? journalPrefix() : () => "";
+  const levelOf = (line: string) => /^\{"level":"(\w+)"/.exec(line)?.[1] ?? "";
   const logger = pino(
     {
       level,
@@ -31,7 +35,7 @@ export function createAgentLog({ level, destination }: AgentLogInit): AgentLog {
       timestamp: () => `,"time":"${new Date().toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
       redact: { paths: secretKeys.flatMap((key) => [key, `*.${key}`]), censor: hiddenSecret },
-      hooks: { streamWrite: (line) => `${redactJson(line.trimEnd())}\n` },
+      hooks: { streamWrite: (line) => `${prefixOf(levelOf(line))}${redactJson(line.trimEnd())}\n` },
       serializers: { error: pino.stdSerializers.err },
     },
     destination ?? pino.destination({ dest: 2, sync: true }),

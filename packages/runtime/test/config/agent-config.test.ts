@@ -44,6 +44,7 @@ scsi_reservations: true
 restart_grace: 90
 shutdown_grace: 30
 fleet_poweroff: false
+sign_for_members: true
 notify: { mail: root, command: /bin/page "on call" }
 balance: auto
 `,
@@ -88,6 +89,7 @@ balance: auto
     restartGraceSeconds: 90,
     shutdownGraceSeconds: 30,
     fleetPoweroff: false,
+    signForMembers: true,
     notify: { mail: ["root"], command: ["/bin/page", "on call"] },
     balance: "auto",
   });

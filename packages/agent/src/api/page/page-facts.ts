@@ -29,13 +29,18 @@ const order: readonly FindingItem["level"][] = ["now", "itself", "today", "note"
 
 export function pageFacts(input: PageInput): PageFacts {
   const copies = input.guests.filter((copy) => copy.protected || copy.duplicate);
-  const findings = [...input.status.findings].sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
+  // `berth status` counts some notes as needing attention, and the page must agree with it.
+  const findings = input.status.findings
+    .map((finding) =>
+      finding.level === "note" && finding.needs_look ? { ...finding, level: "today" as const } : finding,
+    )
+    .sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
   const [first] = findings;
   return {
     ...input,
     copies,
     findings,
-    // Notes describe lasting conditions. They must not hide new problems or keep the banner amber.
+    // Other notes describe lasting conditions, which must not keep the banner amber.
     first: first?.level === "note" ? undefined : first,
     names: new Set(copies.map(({ name }) => name)),
     running: new Set(copies.filter(({ state }) => state === "running").map(({ name }) => name)),

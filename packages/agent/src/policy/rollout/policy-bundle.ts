@@ -18,6 +18,8 @@ export const unpackedMax = 64 * 1024 ** 2;
 
 /** Lists a bundle's executable files, separated by NUL. Release 0.2.0+500fbbe unpacks it as an ordinary file. */
 const executablesEntry = ".berth-executables";
+/** Lists what commands have changed (`command-edits.ts`). It is no part of the digest, nor of the unpacked files. */
+const editsEntry = ".berth-edits";
 
 /**
  * Packs files from the directory of the entry file.
@@ -42,9 +44,37 @@ export async function withAppended({ entry, bundle }: PolicyContent, addition: s
   const name = entry ?? "promises.cf";
   const before = files.get(name);
   files.set(name, Buffer.concat([...(before ? [before, Buffer.from("\n")] : []), Buffer.from(addition)]));
+  return rebuild(name, files);
+}
+
+export async function editsText({ entry, bundle }: PolicyContent): Promise<string | undefined> {
+  return entry === null ? undefined : (await readBundle(bundle)).get(editsEntry)?.toString();
+}
+
+export async function withEditsText(content: PolicyContent, text: string): Promise<PolicyContent> {
+  return content.entry === null
+    ? content
+    : rebuild(content.entry, (await readBundle(content.bundle)).set(editsEntry, Buffer.from(text)));
+}
+
+/** Returns the names of the files that only one policy has, or that differ. */
+export async function changedFiles(...policies: readonly [PolicyContent, PolicyContent]): Promise<string[]> {
+  const [a, b] = await Promise.all(
+    policies.map(({ entry, bundle }) => (entry === null ? undefined : readBundle(bundle))),
+  );
+  const names = [...new Set([...(a?.keys() ?? []), ...(b?.keys() ?? [])])].sort();
+  return names.filter(
+    (name) =>
+      name !== editsEntry &&
+      name !== executablesEntry &&
+      a?.get(name)?.toString("latin1") !== b?.get(name)?.toString("latin1"),
+  );
+}
+
+function rebuild(entry: string, files: ReadonlyMap<string, Buffer>): PolicyContent {
   const texts = [...files].map(([path, bytes]) => [path, bytes.toString("latin1")]);
   const sizes = [...files].map(([path, bytes]) => ({ name: path, size: bytes.length }));
-  return buildBundle(name, texts, "the fleet's policy", sizes);
+  return buildBundle(entry, texts, "the fleet's policy", sizes);
 }
 
 function buildBundle(
@@ -59,7 +89,8 @@ function buildBundle(
     const size = `${Math.ceil(bundle.length / 1_000)} kB compressed, and at most ${bundleCharsMax / 1_000} kB are allowed`;
     throw tooBig(directory, files, size);
   }
-  return { entry, bundle, digest: digestOf(`${entry}\0${text}`) };
+  const digested = JSON.stringify(Object.fromEntries(texts.filter(([name]) => name !== editsEntry)));
+  return { entry, bundle, digest: digestOf(`${entry}\0${digested}`) };
 }
 
 interface SizedFile {
@@ -128,6 +159,7 @@ export async function unpackPolicy(
   const files = await readBundle(bundle);
   const executables = new Set(files.get(executablesEntry)?.toString().split("\0"));
   files.delete(executablesEntry);
+  files.delete(editsEntry);
   if (!files.has(entry)) throw invalid(`it has no file ${entry}`);
   const [draft, replaced] = [`${directory}.new`, `${directory}.old`];
   for (const leftover of [draft, replaced]) await rm(leftover, { recursive: true, force: true });

@@ -1,6 +1,7 @@
 import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { type EnvironmentPromise, isManagedType } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
+import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import type { GuestItem } from "../items/status-items.ts";
 
 export interface PushEffect {
@@ -8,8 +9,11 @@ export interface PushEffect {
   readonly name: string;
   /** Null means whichever host has the guest or network. */
   readonly host: HostId | null;
-  /** `misplace`: the guest keeps running outside its class. `unprotect`: it keeps running without failover. */
-  readonly effect: "stop" | "pause" | "delete" | "move" | "misplace" | "unprotect";
+  /**
+   * `misplace`: the guest keeps running outside its class. `unprotect`: it keeps running without failover. `change`: the
+   * definition of a running guest changes. `undo`: the push takes back a change that its files do not know of.
+   */
+  readonly effect: "stop" | "pause" | "delete" | "move" | "misplace" | "unprotect" | "change" | "undo";
   readonly reason: string;
 }
 
@@ -24,6 +28,8 @@ export interface PushSources {
   readonly first?: HostId | undefined;
   /** The new policy as evaluated for each host: exactly for `self`, by name and advertised classes for the others. */
   readonly next: ReadonlyMap<HostId, HostPromises>;
+  /** The policy in force, evaluated like `next`. A host for which that fails is missing. */
+  readonly before: ReadonlyMap<HostId, HostPromises>;
   /** The policy in force on `self`. */
   readonly current: readonly EnvironmentPromise[];
   readonly guests: readonly Pick<GuestItem, "name" | "host" | "state" | "promised" | "protected">[];
@@ -40,7 +46,31 @@ const endings: Readonly<Partial<Record<EnvironmentPromise["state"], Verdict>>> =
 
 export function pushEffects(sources: PushSources): readonly PushEffect[] {
   const placed = placedEffects(sources);
-  return [...placed, ...unplacedEffects(sources, placed)];
+  return [...placed, ...unplacedEffects(sources, placed), ...definitionEffects(sources)];
+}
+
+function definitionEffects({ first, next, before, current, guests }: PushSources): readonly PushEffect[] {
+  return [...next].flatMap(([host, { promises }]) => {
+    if (first !== undefined && host !== first) return [];
+    const running = new Set(
+      guests.flatMap((guest) => (guest.host === host && guest.state !== "off" ? guest.name : [])),
+    );
+    const applied = promises.filter(
+      ({ kind, name, action }) => kind === "guest" && running.has(name) && action.policy === "fix",
+    );
+    const changes = promiseChanges(before.get(host)?.promises ?? current, applied).filter(
+      ({ isDefinition }) => isDefinition,
+    );
+    return [...Map.groupBy(changes, ({ name }) => name)].map(
+      ([name, own]): PushEffect => ({
+        kind: "guest",
+        name,
+        host,
+        effect: "change",
+        reason: own.map(({ text }) => text).join("; "),
+      }),
+    );
+  });
 }
 
 /** A guest in an unknown state counts as running. */

@@ -1,0 +1,43 @@
+/**
+ * A command such as `berth new` changes the fleet's policy, but nobody's own files. The policy lists those changes, so
+ * that a later push of such files can be refused. The list stays until somebody's own files have the change too.
+ */
+import { z } from "zod";
+import { editsText, type PolicyContent, withEditsText } from "./policy-bundle.ts";
+import { changeKey, type PromiseChange } from "./promise-changes.ts";
+
+const schema = z.object({
+  version: z.literal(1),
+  /** The command that made this very policy. */
+  command: z.string().optional(),
+  edits: z.array(
+    z.object({ kind: z.enum(["guest", "network"]), name: z.string(), part: z.string(), command: z.string() }),
+  ),
+});
+
+export type CommandEdits = z.infer<typeof schema>;
+
+export async function commandEditsOf(content: PolicyContent): Promise<CommandEdits> {
+  return schema.safeParse(JSON.parse((await editsText(content)) ?? "null")).data ?? { version: 1, edits: [] };
+}
+
+/** A change of the whole promise replaces every edit of it. */
+export function replaces(change: PromiseChange, edit: Pick<PromiseChange, "kind" | "name" | "part">): boolean {
+  return changeKey(change) === changeKey(change.part === "promise" ? { ...edit, part: "promise" } : edit);
+}
+
+/**
+ * Carries the list over to a policy that was made from `base` by `changes`.
+ * @param command the command that made the changes; undefined for a push of pulled files
+ */
+export async function withCommandEdits(
+  content: PolicyContent,
+  base: PolicyContent,
+  changes: readonly PromiseChange[],
+  command: string | undefined,
+): Promise<PolicyContent> {
+  const kept = (await commandEditsOf(base)).edits.filter((edit) => !changes.some((change) => replaces(change, edit)));
+  const added = command === undefined ? [] : changes.map(({ kind, name, part }) => ({ kind, name, part, command }));
+  const list: CommandEdits = { version: 1, command, edits: [...kept, ...added] };
+  return command === undefined && kept.length === 0 ? content : withEditsText(content, JSON.stringify(list));
+}

@@ -1,0 +1,120 @@
+import { dirname } from "node:path";
+import { withCommandEdits } from "@berth/agent/policy/rollout/command-edits";
+import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
+import { earlierPolicy, withdrawalOf } from "@berth/agent/policy/rollout/policy-push";
+import type { PolicyDocument } from "@berth/p2p/pushed-policy";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { CliError } from "../core/cli-error.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
+import { stateDirOf } from "../membership/fleet-options.ts";
+import { lostUpdates, noteUndone, policyChanges } from "./lost-updates.ts";
+import { loadAndPack } from "./pack.ts";
+import { readBase, writeBase } from "./policy-base.ts";
+import { showPush } from "./push-preview.ts";
+import { findSigner, type Invocation, reportPush, type SignOptions, sign } from "./sign.ts";
+
+export interface PushOptions extends SignOptions {
+  readonly first?: string;
+  readonly rest?: true;
+  readonly force?: true;
+}
+
+export async function push(path: string | undefined, options: PushOptions, session: Session): Promise<void> {
+  if (options.rest !== true) return pushFiles(path, { act: "policy push", options }, session);
+  if (path !== undefined)
+    throw new CliError("USAGE", "--rest takes no path: it deploys the policy that was pushed last");
+  const newest = newestDocument(await stateDirOf(options, session));
+  if (newest === undefined) throw new CliError("NOT_FOUND", "no policy is waiting on a canary host (--first)");
+  const invocation = { act: "policy push", options } as const;
+  if (newest.first === undefined) return unchanged(newest, invocation, session);
+  await findSigner(options, session);
+  await sign(invocation, { ...newest, first: undefined, rest: true }, session);
+}
+
+export async function pushFiles(
+  path: string | undefined,
+  invocation: Invocation & { readonly options: PushOptions },
+  session: Session,
+): Promise<void> {
+  const { act, options } = invocation;
+  const { config } = await readDaemonConfig(options, session);
+  const { stateDir } = config;
+  await requireHost(options.first, stateDir);
+  const { content, entry, requireSame } = await loadAndPack(path, options, session);
+  const newest = newestDocument(stateDir);
+  const found = readBase(dirname(entry));
+  const base = found?.fleet === newest?.fleet ? found : undefined;
+  const moveBase = (document: PolicyDocument) => {
+    try {
+      if (base !== undefined && options.dryRun !== true) writeBase(dirname(entry), document);
+    } catch (error) {
+      session.note(`warning: the next push of these files will count as outdated: ${reasonOf(error)}`, "yellow");
+    }
+  };
+  if (newest?.digest === content.digest && newest.first === options.first) {
+    moveBase(newest);
+    return unchanged(newest, invocation, session);
+  }
+  await findSigner(options, session);
+  await requireSame(stateDir);
+  const lost = await lostUpdates(content, base, newest, config);
+  if (lost !== undefined && options.dryRun !== true) noteUndone(lost, session);
+  if (lost !== undefined && options.force !== true) {
+    if (options.dryRun !== true)
+      throw new CliError("REFUSED", lost.why, {
+        remedy:
+          "Make your change in the newest policy, with `berth policy edit` or `berth policy pull DIR`. --force pushes regardless.",
+      });
+    session.note(`warning: ${lost.why}. The push needs --force.`, "yellow");
+  }
+  const wanted = { ...content, first: options.first, undone: lost?.undone };
+  if (base === undefined || newest === undefined) return sign(invocation, wanted, session);
+  const marked = await withCommandEdits(
+    content,
+    newest,
+    await policyChanges(newest, content, config),
+    act === "policy edit" ? act : undefined,
+  );
+  await sign(invocation, { ...wanted, ...marked, after: newest.signature }, session, moveBase);
+}
+
+export async function rollBack(options: SignOptions & { readonly to?: number }, session: Session): Promise<void> {
+  const { config } = await readDaemonConfig(options, session);
+  const { stateDir } = config;
+  const { number, entry, bundle, digest } = earlierPolicy(stateDir, options.to);
+  await findSigner(options, session);
+  session.note(number === 0 ? "Rolling back to each host's own files." : `Rolling back to policy ${number}.`);
+  const content = { entry, bundle, digest };
+  const withdrawal = withdrawalOf(stateDir, content);
+  if (withdrawal !== undefined) {
+    const { by, at, number: successor } = withdrawal;
+    session.note(
+      `That policy was withdrawn by ${by} at ${at}, with policy ${successor}. \`--to NUMBER\` chooses another.`,
+    );
+  }
+  // A rollback must work even if the newest policy cannot be evaluated.
+  await lostUpdates(content, { number, digest }, newestDocument(stateDir), config).then(
+    (lost) => lost && noteUndone(lost, session),
+    (error: unknown) => session.note(`What this undoes is unknown: ${reasonOf(error)}`),
+  );
+  await sign({ act: "policy rollback", options }, { ...content, isWithdrawn: withdrawal !== undefined }, session);
+}
+
+async function unchanged(document: PolicyDocument, invocation: Invocation, session: Session): Promise<void> {
+  if (invocation.options.dryRun === true) return showPush(document, invocation.options, session);
+  await reportPush(document, "unchanged", invocation, session);
+}
+
+async function requireHost(host: string | undefined, stateDir: string): Promise<void> {
+  if (host === undefined) return;
+  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { members, fleet } = openFleetHome(stateDir).members;
+  const guestHosts = members
+    .filter(({ hypervisor, role }) => hypervisor && role !== "observer")
+    .map(({ hostId }) => hostId);
+  if (guestHosts.includes(host)) return;
+  throw new CliError("NOT_FOUND", `fleet ${fleet} has no host "${host}" that runs guests`, {
+    unknown: { word: host, known: guestHosts },
+  });
+}

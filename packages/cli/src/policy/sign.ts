@@ -1,0 +1,184 @@
+import { newestDocument, readDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
+import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
+import { type SignRequest, signRequested } from "@berth/agent/policy/rollout/sign-request";
+import type { PolicyDocument } from "@berth/p2p/pushed-policy";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Command } from "commander";
+import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addConfirmOption } from "../core/confirm.ts";
+import { requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
+import { addFleetOptions, stateDirOf } from "../membership/fleet-options.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { type Candidate, confirmPush, type PreviewOptions, showPush } from "./push-preview.ts";
+import { statesOf } from "./rollout-status.ts";
+
+export interface SignOptions extends PreviewOptions, OutcomeOptions {
+  readonly dryRun?: true;
+  readonly wait?: true;
+  readonly timeout: string;
+  readonly operator?: string;
+}
+
+export function addSignOptions(command: Command): Command {
+  return addFleetOptions(addOutcomeOption(addConfirmOption(command)))
+    .option("-n, --dry-run", "only list what would stop, move, change or be deleted")
+    .option("--wait", "return once every reachable host follows it")
+    .option("--timeout <period>", "how long --wait waits", "2m")
+    .option("--operator <name>", "operator name for the audit trail (default: the current user)");
+}
+
+export interface Invocation {
+  readonly act: "policy push" | "policy rollback" | "policy edit";
+  readonly options: SignOptions;
+}
+
+type Push = Candidate & Pick<SignRequest, "rest" | "after">;
+
+/**
+ * Returns the host that will sign for this one, or undefined if this host has the fleet key.
+ * @throws AgentError NOT_AUTHORISED
+ */
+export async function findSigner(options: SignOptions, session: Session): Promise<string | undefined> {
+  try {
+    requirePusher(await stateDirOf(options, session));
+    return undefined;
+  } catch (own) {
+    if (!(own instanceof AgentError && own.code === "NOT_AUTHORISED") || own.message.includes("observer")) throw own;
+    const asked = connect(options, session).then((client) => client.signPolicy());
+    const { signer } = await asked.catch((error: unknown) => {
+      throw error instanceof AgentError && error.code === "NOT_AUTHORISED" ? error : own;
+    });
+    return signer;
+  }
+}
+
+/** Waits until this host has the newest policy, because extending an outdated one would drop a peer's later push. */
+export async function catchUp(options: SignOptions, session: Session): Promise<void> {
+  const stateDir = await stateDirOf(options, session);
+  const poll = async (): Promise<Progress> => {
+    const { rollout, peers, self } = await (await connect(options, session)).snapshot();
+    const others = peers.filter(({ member }) => member.hostId !== self && member.role !== "observer");
+    const reachable = others.filter(({ state }) => state === "up");
+    if (reachable.length * 2 < others.length - 1 || (others.length > 1 && reachable.length === 0))
+      return { done: false, left: "most hosts are unreachable, and may have a newer policy" };
+    const [own = 0] = storedNumbers(stateDir);
+    const ahead = reachable.find(({ member }) => (rollout?.hosts.get(member.hostId)?.newest ?? 0) > own);
+    return ahead === undefined ? { done: true } : { done: false, left: `${ahead.member.hostId} has a newer policy` };
+  };
+  await waitUntil(
+    { poll, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "fetching the newest policy" },
+    session,
+  );
+}
+
+/** An edit of a canary policy would give that policy to every host. */
+export function refuseCanary(newest: PolicyDocument | undefined): void {
+  if (newest?.first !== undefined)
+    throw new CliError("REFUSED", `policy ${newest.number} is still a canary on ${newest.first}`, {
+      remedy: "Run `berth policy push --rest` or `berth policy rollback` first.",
+    });
+}
+
+/** @param onSigned called before the wait for the hosts, which may fail although the policy is signed */
+export async function sign(
+  invocation: Invocation,
+  wanted: Push,
+  session: Session,
+  onSigned?: (document: PolicyDocument) => void,
+): Promise<void> {
+  const { options, act } = invocation;
+  if (options.dryRun === true) return showPush(wanted, options, session);
+  const stateDir = await stateDirOf(options, session);
+  const isRemote = (await findSigner(options, session)) !== undefined;
+  // A script that pushes its own files replaces whatever is the newest, as it always has.
+  const isUnconditional = session.terminal.prompter === undefined && !isRemote;
+  const {
+    entry,
+    bundle,
+    digest,
+    first,
+    rest,
+    after = isUnconditional ? undefined : (newestDocument(stateDir)?.signature ?? ""),
+  } = wanted;
+  await confirmPush(wanted, options, session);
+  const { operator = requesterName(session) } = options;
+  const request = { version: 1, act, operator, entry, bundle, digest, first, rest, after } as const;
+  const document = await (isRemote
+    ? signRemotely(request, options, session)
+    : signRequested(stateDir, request, session.terminal.nowMs()));
+  const requireOwn = () => {
+    if (after === undefined || readDocument(stateDir, document.number)?.digest === digest) return;
+    throw new CliError("REFUSED", "another signer pushed a policy at the same moment, which has replaced this one", {
+      remedy: "Check `berth policy log`, and repeat the command.",
+    });
+  };
+  requireOwn();
+  onSigned?.(document);
+  await reportPush(document, "asked", invocation, session);
+  requireOwn();
+}
+
+/** Waits until the signed policy has come back to this host, so that the next command builds on it. */
+async function signRemotely(request: SignRequest, options: SignOptions, session: Session): Promise<PolicyDocument> {
+  const stateDir = await stateDirOf(options, session);
+  const { signer, number = 0 } = await (await connect(options, session)).signPolicy(request);
+  const poll = async (): Promise<Progress> => {
+    const document = readDocument(stateDir, number);
+    return document !== undefined && document.first === request.first
+      ? { done: true }
+      : { done: false, left: `${signer} has signed policy ${number}, which has not arrived here` };
+  };
+  await waitUntil(
+    { poll, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "the rollout", quiet: true },
+    session,
+  );
+  return readDocument(stateDir, number) as PolicyDocument;
+}
+
+export async function reportPush(
+  document: PolicyDocument,
+  outcome: "asked" | "unchanged",
+  { act, options }: Invocation,
+  session: Session,
+): Promise<void> {
+  const { number: signed, digest, first = null, from } = document;
+  const audience = first === null ? "every host" : `${first} only`;
+  session.note(
+    outcome === "unchanged"
+      ? `That is already policy ${signed}, for ${audience}.`
+      : `Policy ${signed} is signed, for ${audience}. Each host validates it before following it: see \`berth policy status\`.`,
+  );
+  if (options.wait === true) await waitForHosts(document, options, session);
+  const details = { number: signed, digest, first };
+  const done = options.wait === true && outcome === "asked" ? "done" : outcome;
+  await printOutcomes([{ act, target: `policy/${signed}`, outcome: done, details }], options, session, from);
+}
+
+/** @throws CliError POLICY_INVALID if a host rejects the policy, NOT_DONE_YET */
+async function waitForHosts(
+  { number: signed, first }: PolicyDocument,
+  options: SignOptions,
+  session: Session,
+): Promise<void> {
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const poll = async (): Promise<Progress> => {
+    const { rows, newest } = await statesOf(options, session);
+    const isSeen =
+      newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
+    if (!isSeen) return { done: false, left: "the agent has not received it yet" };
+    const refused = rows.find(({ state }) => state === "refused");
+    if (refused !== undefined) {
+      throw new CliError("POLICY_INVALID", `${refused.host} does not follow policy ${signed}: ${refused.reason}`, {
+        remedy: "`berth policy rollback` returns all hosts to the previous policy.",
+      });
+    }
+    const behind = rows.filter(({ state }) => state === "behind").map(({ host }) => host);
+    return behind.length === 0 ? { done: true } : { done: false, left: `not yet followed by ${behind.join(", ")}` };
+  };
+  await waitUntil({ poll, timeoutSeconds, what: "the rollout" }, session);
+  session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
+}
