@@ -56,7 +56,9 @@ export class Site {
     const tokens = this.on("h1", "berth fleet init --fleet shop --tokens 2 2> /dev/null").trim().split("\n");
     for (const [at, host] of hosts.slice(1).entries())
       this.on(host, `BERTH_TOKEN=${tokens[at]} berth ${host === this.#witness ? "witness" : "fleet join"}`);
-    await this.until("three voters", () => hosts.every((host) => this.status(host)?.lease.voters_heard === 3));
+    await this.until("three voters", () =>
+      hosts.every((host) => host === this.#witness || this.status(host)?.lease.voters_heard === 3),
+    );
     for (const { name } of guests) copyFileSync(linuxGuestImage(), this.path(`guests/${name}.qcow2`));
     writeFileSync(this.path("site.cf"), policyOf(guests));
     this.on("h1", "chmod 666 /srv/guests/*; berth policy push /share/site.cf --wait");
