@@ -30,6 +30,10 @@ it("keeps stops in force through an upgrade and a downgrade, and lifts each rele
   await command("h1", "start web3");
   await expectRunning(["web2", "web3"]);
 
+  // The older voters store the maintenance slot as a stop, but cannot take part in a shutdown.
+  expect(() => berth("h1", "fleet", "shutdown")).toThrow(/ended with 6/);
+  expect(berth("h1", "maintain", "--allow-restart", "echo", "updated")).toBe("updated\n");
+
   for (const host of ["h2", "h3"]) {
     await stop(host);
     start(host, thisCheckout);
