@@ -23,7 +23,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
   dash: essential("sh"),
-  diffutils: essential("cmp"),
+  diffutils: essential("cmp diff"),
   findutils: essential("find"),
   grep: essential("grep"),
   "libc-bin": essential("getent"),

@@ -23,7 +23,7 @@ it.each([
   ["fleet key ex", "export"],
   ["plan --de", "--detailed-exitcode --define"],
   ["check --de", "--define"],
-  ["policy push --f", "--first"],
+  ["policy push --fi", "--first"],
   ["get guests -o j", "json"],
   ["get ne", "networks"],
   ["fleet role h2 ", "voter member observer"],
