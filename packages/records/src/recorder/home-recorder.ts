@@ -107,12 +107,23 @@ export class HomeRecorder {
     if (wanted === undefined || !this.#parts.isRunning() || ports.isRenamed(guest)) return undefined;
     if (!isRecordCurrent(held, view?.record?.version ?? view?.requiredRecord)) return undefined;
     const { off, renamedFrom } = held.extension ?? {};
-    // The guest may still run under its former name.
-    if (renamedFrom !== undefined && off === undefined) return undefined;
+    if (renamedFrom !== undefined && off === undefined && !this.#hasEndedHere(renamedFrom, held)) return undefined;
     const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
     if (isClaimed || !this.isKeptOff(guest)) return off && "wanted";
     // An earlier release's record of a removed guest may be older than one under another name (renames.ts).
     return wanted === "removed" ? held.extension && "removed" : "stopped";
+  }
+
+  /** Whether the run under a former name is over, and the record is its last one. */
+  #hasEndedHere(former: GuestId, held: StoredRecord): boolean {
+    const view = this.#ports.guest(former);
+    if (this.#ports.isActive(former) || view?.owned === true) return false;
+    const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
+    return (
+      !isClaimed &&
+      isRecordCurrent(held, this.#ports.records.get(former)) &&
+      isRecordCurrent(held, view?.requiredRecord)
+    );
   }
 
   *#record(guest: GuestId): Task {

@@ -11,6 +11,7 @@ import {
   type RecordedReplicas,
   type ReplicaEvidence,
   type Replicas,
+  versionHost,
 } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "../ports.ts";
@@ -310,6 +311,9 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const record = records.get(guest);
     if (record === undefined || !this.#owns(guest) || this.#ports.modeOf(guest) !== "quorum") return;
     if (this.#observing.has(guest) || this.#promoting.has(guest)) return;
+    // A record under this claim would outrank the changes that the guest's home has yet to report.
+    const isAtHome = record.extension?.off !== undefined && record.host !== versionHost(this.#ports.self);
+    if (isAtHome && !this.#ports.isActive(guest)) return;
     this.#observing.add(guest);
     try {
       yield* this.#observe(guest, storage.disksOfRecord(record), (_, { isUnmanaged }) => {
