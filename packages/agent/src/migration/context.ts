@@ -21,7 +21,7 @@ export interface MigrationDependencies
   extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh">;
+  readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh" | "request">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "leftovers" | "baseObstacles">;
   readonly recorder: { readonly machine: Pick<Recorder, "detachHistory" | "reattachHistory"> };
   readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;

@@ -12,6 +12,8 @@ export interface StartFacts {
   /** Set for a readiness check, in which the disks have not been acquired. */
   readonly isForecast?: boolean;
   readonly record: StateRecord & { readonly applied?: boolean };
+  /** The recorded disks, or the copies that have replaced them. @default record.disks */
+  readonly expected?: readonly RecordedDisk[];
   readonly starting: readonly WrittenDisk[];
   /** Set if the disks that policy moves were inspected at their new paths. */
   readonly moves?: DiskMoves | undefined;
@@ -30,7 +32,7 @@ export function staleRecord(held: StateVersion | undefined, required: StateVersi
 /** Names the host that has the guest's data. Undefined if the data is available here. */
 export function dataObstacle(facts: StartFacts): string | undefined {
   const { record, disks, firmware } = facts;
-  const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], facts));
+  const ofDisks = (facts.expected ?? record.disks).map((disk, index) => diskObstacle(disk, disks[index], facts));
   const ofFirmware = record.firmware.map((recorded, index) => {
     const here = firmware[index];
     if (hasOriginal(recorded, here) || canInstall(recorded, here)) return undefined;

@@ -15,6 +15,7 @@ import { dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
+import { type ReceivedDisks, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
 export interface StartCheckPorts
@@ -32,6 +33,7 @@ export interface StartCheckPorts
   /** The definition that policy states for the guest, if any. */
   statedXml(guest: GuestId): string | undefined;
   isDisposable(guest: GuestId): boolean;
+  receivedDisks(guest: GuestId): ReceivedDisks | undefined;
 
   /** An operator has accepted other data, so the guest's readiness may have changed. */
   onAccepted(guest: GuestId): void;
@@ -310,7 +312,12 @@ export class StartCheck {
   *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
     if (subjects.every(({ record }) => record.disks.length + record.firmware.length === 0))
       return subjects.map(({ record }) => ({ record, starting: [], disks: [], firmware: [] }));
-    const sources = subjects.flatMap(({ record, moves }) => [
+    const expected = subjects.map(({ record, moves }) => {
+      const hasLocalDisk = record.disks.some(({ shared }) => !shared);
+      const received = hasLocalDisk ? this.#ports.receivedDisks(record.guest) : undefined;
+      return { held: record, record: withReceivedDisks(record, received), moves };
+    });
+    const sources = expected.flatMap(({ record, moves }) => [
       ...record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
       ...(record.extension?.bases ?? []).map(({ path }) => sourceAt(path)),
     ]);
@@ -320,13 +327,14 @@ export class StartCheck {
       this.#ports.inspectFirmware(places),
     ]);
     const facts: StartFacts[] = [];
-    for (const { record, moves } of subjects) {
+    for (const { held, record, moves } of expected) {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
       // Marking a replica before a start gives another host's description of the disks this host's name.
       const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
       facts.push({
-        record,
+        record: held,
+        expected: record.disks,
         starting: isOwn ? starting : yield* withUnrecordedChains(this.#ports, record, starting),
         moves,
         isOwn,

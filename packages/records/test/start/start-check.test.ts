@@ -167,3 +167,15 @@ describe("a manual start", () => {
     expect(seen.acquired).toEqual(["/vm/db"]);
   });
 });
+
+it.each([
+  ["the recorded run", {}, "copy", true],
+  ["an earlier run", { epoch: 0 }, "copy", false],
+  ["a run on another host", { host: "h3" }, "copy", false],
+  ["a file that has been replaced", {}, "other", false],
+])("judges a migrated disk by the receipt of %s", (_title, change, id, isReady) => {
+  const { check, world, finish } = startingHost(onDisk());
+  world.files.set("/vm/db", present(id));
+  world.received = { host: "h1", epoch: 1, copies: [{ path: "/vm/db", shared: false, ids: ["copy"] }], ...change };
+  expect(finish(check.dataObstacles(["db1"])).size === 0).toBe(isReady);
+});

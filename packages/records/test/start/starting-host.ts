@@ -2,6 +2,7 @@ import type { StateVersion } from "@berth/claims";
 import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
 import type { LogEntry } from "../../src/ports.ts";
 import type { DefinedDomain } from "../../src/start/leftovers.ts";
+import type { ReceivedDisks } from "../../src/start/received-disks.ts";
 import { type Acquire, StartCheck } from "../../src/start/start-check.ts";
 import { StartSequence } from "../../src/start/start-sequence.ts";
 import type { RecordedFirmware, StoredRecord } from "../../src/state-record.ts";
@@ -43,6 +44,7 @@ export function startingHost(first?: StoredRecord) {
     required: undefined as StateVersion | undefined,
     uuid: undefined as string | undefined,
     isDisposable: false,
+    received: undefined as ReceivedDisks | undefined,
     isManaged: false,
     needsDefinition: false,
     runsLocally: true,
@@ -109,6 +111,7 @@ export function startingHost(first?: StoredRecord) {
     localStates: { obstacle: () => immediately(() => world.localState) },
     statedXml: () => world.stated,
     isDisposable: () => world.isDisposable,
+    receivedDisks: () => world.received,
     newerOverlays: (path, known) =>
       immediately(() => {
         const found = world.overlays.get(path);

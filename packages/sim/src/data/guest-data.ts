@@ -42,6 +42,8 @@ interface HostFiles {
   firmware: Firmware | undefined;
   /** Called when the firmware file is written or removed, as by inotify. A replaced file loses its watchers. */
   readonly firmwareWatchers: Set<() => void>;
+  /** The local disk that the last completed migration copied here, and the record that described its original. */
+  received?: { readonly image: Image; readonly host: string; readonly epoch: number };
   /** The image that the last start opened. */
   opened: Image | undefined;
   /** Number of missing prerequisites, such as a bridge, that keep the host from starting the guest. */

@@ -97,6 +97,12 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
   };
   return {
     ...disks,
+    receivedDisks(guest: string) {
+      const received = ports.data.get(guest)?.on(node).received;
+      if (received === undefined) return undefined;
+      const { path, inode } = received.image;
+      return { ...received, copies: [{ ...found(path, inode, false), path }] };
+    },
     newerOverlays: (path: string, known: ReadonlySet<string>) => probe([path], () => overlaysOf(path, known)),
     watch(paths: readonly string[], changed: () => void): () => void {
       const files = paths.map((path) => userOf(path)?.on(node));

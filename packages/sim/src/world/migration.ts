@@ -188,12 +188,22 @@ export class Migration {
         if (this.#copy !== undefined) this.#data()?.migrate(from.node, source, to.node, this.#copy);
         break;
       case "answer":
+        this.#keepReceipt();
         from.hypervisor.end(source, "move");
         this.#data()?.replaceFirmware(from.node, undefined);
         this.#end({ outcome: "done" });
     }
     to.agent?.observe();
     return undefined;
+  }
+
+  /** Stands for the disk ledger, from which the destination learns that the source has set its disk aside. */
+  #keepReceipt(): void {
+    const [data, { node, agent }] = [this.#data(), this.#to];
+    const image = this.#copy && data?.imageOf(node, this.#copy);
+    const record = agent?.records?.machines.startCheck.recordOf(this.#action.guest);
+    if (data !== undefined && image?.isShared === false && record !== undefined)
+      data.on(node).received = { image, host: record.host, epoch: record.epoch };
   }
 
   #data(): GuestData | undefined {

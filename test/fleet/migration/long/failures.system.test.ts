@@ -1,5 +1,7 @@
 /** Failures during live migration between real libvirtds. Run with `npm run moves`. */
+
 import { rmSync } from "node:fs";
+import { watch } from "node:fs/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { readDisk } from "../../../support/fleet/disk-record.ts";
 import type { Fleet } from "../../../support/fleet/fleet.ts";
@@ -301,6 +303,15 @@ describe("a migrating guest with a local disk", () => {
   afterAll(() => fleet?.stop());
 
   commonCases("local");
+
+  it("restarts from the copy when the destination loses power just after the handover", async () => {
+    const { from, to, endsOn } = await startSlowMigration("local", "destination dies at the handover");
+    for await (const { filename } of watch(from.disk(localFolder))) if (filename?.includes(".stale-")) break;
+    to.daemon("agent").signal("SIGKILL");
+    await to.powerCut();
+    await to.boot();
+    expect(await endsOn(to)).toBe(1);
+  });
 
   it("cannot be moved by `virsh migrate`, whose error suggests `berth move`", async () => {
     const [from, to] = await route(fleet, "local");

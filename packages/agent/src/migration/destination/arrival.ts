@@ -143,7 +143,18 @@ export class Arrival {
     for (const path of paths)
       if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} already exists`);
     const { id, guest, ticket, from: peer } = this;
-    await this.#context.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
+    const record = this.#context.startCheck.recordOf(guest);
+    const run = record && { host: record.host, epoch: record.epoch };
+    await this.#context.ledger.put({
+      id,
+      guest,
+      peer,
+      ticket,
+      run,
+      paths,
+      side: "arriving",
+      at: new Date().toISOString(),
+    });
     for (const disk of disks) {
       await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
       await mover.createDisk({ ...disk, backing: [] });

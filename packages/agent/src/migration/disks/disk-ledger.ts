@@ -23,6 +23,8 @@ const entrySchema = z.object({
    * handover.
    */
   ticket: z.string().optional(),
+  /** At the destination: the author and epoch of the record whose disks are copied. */
+  run: z.object({ host: z.string(), epoch: z.number() }).optional(),
   paths: z.array(z.string()),
 });
 

@@ -4,10 +4,11 @@ import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
 import { guestRule } from "../../policy/promised-guests.ts";
 import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
+import { readReceipt } from "./disk-receipts.ts";
 import { hostPolicyPorts } from "./policy-ports.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "agent" | "domains" | "network" | "events" | "eventLog">,
+  extends Pick<HostContext, "agent" | "config" | "domains" | "network" | "events" | "eventLog">,
     DiskDependencies,
     Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
@@ -31,6 +32,7 @@ export function hostStartCheck(dependencies: Dependencies): StartCheck {
       const promise = policy.promises.get(guest);
       return promise !== undefined && guestRule(promise, agent).rule.data === "disposable";
     },
+    receivedDisks: (guest) => readReceipt(dependencies.config.stateDir, guest),
     guest: (guest) => dependencies.ownership.guest(guest),
     cachedMetadata: (source) =>
       mayBeVolume(source) ? cachedMetadataOf(classifyDisk(source, diskHost(policy.resolveVolume))) : undefined,
