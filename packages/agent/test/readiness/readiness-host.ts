@@ -27,6 +27,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const ownership = { guest: (guest: string) => ({ guest, phase: "idle", owned: false, reason: "", claim }) as const };
   const startCheck = hostStartCheck({
     ownership,
+    config: { ...config, stateDir: "/nonexistent" },
     renames: { formerNames: () => [] },
     imageDigests: { of: async () => undefined },
     localStates: { obstacle: () => immediately(() => undefined) },
