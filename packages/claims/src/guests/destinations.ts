@@ -47,7 +47,11 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId,
 
 /** Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
 function isSilent(context: ControllerContext, host: HostId, now: Now): boolean {
-  return !reachesQuorum(context, now) && now.bootMs - (context.gossip.lastSeenMs(host) ?? 0) > silentMs;
+  return !reachesQuorum(context, now) && !isSeenLately(context, host, now);
+}
+
+export function isSeenLately({ gossip }: ControllerContext, host: HostId, now: Now): boolean {
+  return now.bootMs - (gossip.lastSeenMs(host) ?? 0) <= silentMs;
 }
 
 function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {

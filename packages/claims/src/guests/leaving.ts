@@ -4,7 +4,7 @@ import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
-import { canTake, destinationOf } from "./destinations.ts";
+import { canTake, destinationOf, isSeenLately } from "./destinations.ts";
 import { drainLimit } from "./drain-terms.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
@@ -203,12 +203,13 @@ function reasonToLeave(
 
 /** These reasons apply only if another host can take the guest: running on the wrong host beats not running. */
 function betterElsewhere(
-  { rules, holder }: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   destination: () => Leaving["next"],
   now: Now,
 ): Leaving | undefined {
+  const { rules, holder } = context;
   const { short, hasTriedElsewhere, endedManually: isManual } = g.runs;
   const crashes = !isManual && rules.triesAnotherHost(short, hasTriedElsewhere);
   // The last observation may predate a copy that has just been started or migrated here.
@@ -219,6 +220,11 @@ function betterElsewhere(
   if (!failed && !hasBegun && isActive(g) && holder.hasJustRegained(now)) return undefined;
   const next = destination();
   if (next === undefined) return undefined;
+  // With a long lease, a host can be silent for a minute before it is late, and its classes may have changed too.
+  if (!failed && !hasBegun && isActive(g) && !isSeenLately(context, next, now)) {
+    context.wakeGuest(g, now.bootMs + strandedPollMs);
+    return undefined;
+  }
   if (!failed) return { why: "its class is no longer defined here", next, live: true };
   // Avoid the guest for a while, and record the release so that later evaluations complete the handover.
   avoidAfterFailure(g, now.bootMs + avoidMs);
