@@ -7,6 +7,7 @@ import { childNamed, descend, newElement, textOf, type XmlElement } from "./xml-
 export const seedDirectory = "/run/libvirt/berth/seeds";
 
 const userDataName = "seed:user-data";
+const setupName = "setup:cloud-init";
 
 export function isSeedPath(path: string): boolean {
   return path.startsWith(`${seedDirectory}/`) && /^[^/]+\.iso$/.test(path.slice(seedDirectory.length + 1));
@@ -23,13 +24,39 @@ export function seedDisk(guest: string): XmlElement {
 }
 
 /** The content is JSON, which cloud-init reads as YAML. */
-export function userDataElement({ user, keys }: CloudLogin): XmlElement {
-  const account = { name: user, shell: "/bin/bash", sudo: "ALL=(ALL) NOPASSWD:ALL", ssh_authorized_keys: keys };
-  const config = { users: [account], ...(user === "root" && { disable_root: false }) };
+export function userDataElement({ user, keys, password }: CloudLogin): XmlElement {
+  const account = {
+    name: user,
+    shell: "/bin/bash",
+    sudo: "ALL=(ALL) NOPASSWD:ALL",
+    ...(keys.length > 0 && { ssh_authorized_keys: keys }),
+    ...(password !== undefined && { hashed_passwd: password, lock_passwd: false }),
+  };
+  const hasLogin = keys.length > 0 || password !== undefined;
+  const config = hasLogin ? { users: [account], ...(user === "root" && { disable_root: false }) } : {};
   return newElement(userDataName, { "xmlns:seed": "urn:berth:seed:1" }, [JSON.stringify(config)]);
 }
 
+/** A separate element, so that a release which knows only the other one leaves it alone. */
+export function setupElement({ userData, hotplug }: CloudLogin): XmlElement | undefined {
+  if (userData === undefined && hotplug === undefined) return undefined;
+  return newElement(setupName, { "xmlns:setup": "urn:berth:setup:1", hotplug: hotplug && "online" }, [userData]);
+}
+
+/** Debian leaves added CPUs and memory offline. */
+const hotplugHook = `#!/bin/sh
+mkdir -p /etc/udev/rules.d
+cat > /etc/udev/rules.d/80-berth-hotplug.rules <<'RULES'
+ACTION=="add", SUBSYSTEM=="cpu", ATTR{online}=="0", ATTR{online}="1"
+ACTION=="add", SUBSYSTEM=="memory", ATTR{state}=="offline", ATTR{state}="online"
+RULES
+udevadm control --reload
+udevadm trigger --action=add --subsystem-match=cpu --subsystem-match=memory
+`;
+
 export interface CloudSeed {
+  /** The operator's own user data in base64, which replaces the file `user-data`. */
+  readonly ownUserData?: string;
   readonly path: string;
   /** File contents by name, as cloud-init's NoCloud data source expects them. */
   readonly files: Readonly<Record<string, string>>;
@@ -43,5 +70,18 @@ export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
   // The instance ID must be stable, or cloud-init would set the guest up again with new host keys.
   const identity = { "instance-id": text(childNamed(domain, "uuid")), "local-hostname": name };
   const userData = text(descend(domain, "metadata", userDataName)) ?? "{}";
-  return { path, files: { "meta-data": `${JSON.stringify(identity)}\n`, "user-data": `#cloud-config\n${userData}\n` } };
+  const login = `#cloud-config\n${userData}\n`;
+  const files = { "meta-data": `${JSON.stringify(identity)}\n`, "user-data": login };
+  const setup = descend(domain, "metadata", setupName);
+  if (setup === undefined) return { path, files };
+  // Berth's own settings are vendor data, which the operator's user data overrides key by key.
+  const ownUserData = textOf(setup);
+  const parts = [
+    ...(ownUserData === "" ? [] : [{ type: "text/cloud-config", content: login }]),
+    ...(setup.attributes.has("hotplug")
+      ? [{ type: "text/cloud-boothook", filename: "berth-hotplug", content: hotplugHook }]
+      : []),
+  ];
+  const vendorData = `#cloud-config-archive\n${JSON.stringify(parts)}\n`;
+  return { path, files: { ...files, "vendor-data": vendorData }, ...(ownUserData !== "" && { ownUserData }) };
 }

@@ -3,7 +3,7 @@
  * UUID and MAC address are derived from the guest's name, so every host builds the same guest.
  */
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
-import { seedDisk, userDataElement } from "./cloud-seed.ts";
+import { seedDisk, setupElement, userDataElement } from "./cloud-seed.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
 import { buildMachine } from "./vmware/machine-building.ts";
@@ -28,6 +28,8 @@ export interface BuildRequest {
   readonly network?: string;
   /** Addresses and host name that policy states; they are recorded in the metadata. */
   readonly interface?: EnvironmentInterface;
+  /** Further devices. @default none */
+  readonly devices?: readonly XmlElement[];
   readonly capabilities: HostCapabilities;
   /** Keeps the UUIDs and MAC addresses of different fleets distinct. */
   readonly identitySeed: string;
@@ -171,10 +173,13 @@ function needsEfi(kind: GuestKind): boolean {
   return kind.osType === "hvm" && machineOf(kind) === "virt";
 }
 
-/** The network comes after the disk as a fallback, because a new disk is empty. */
-function bootOrder(request: BuildRequest): string[] {
-  const disk = request.diskPath === undefined ? [] : ["hd"];
-  return request.network === undefined ? disk : [...disk, "network"];
+/** Installers come after the disk, because a new disk is empty and an installed one must boot. */
+function bootOrder({ diskPath, network, devices: further = [] }: BuildRequest): string[] {
+  return [
+    ...(diskPath === undefined ? [] : ["hd"]),
+    ...(further.some(({ attributes }) => attributes.get("device") === "cdrom") ? ["cdrom"] : []),
+    ...(network !== undefined || further.some(({ name }) => name === "interface") ? ["network"] : []),
+  ];
 }
 
 export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">): XmlElement | undefined {
@@ -182,6 +187,7 @@ export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">
   return newElement("metadata", {}, [
     guest.interface && addressesElement(guest.interface),
     guest.login && userDataElement(guest.login),
+    guest.login && setupElement(guest.login),
   ]);
 }
 
@@ -193,11 +199,14 @@ function addressesElement(wanted: EnvironmentInterface): XmlElement {
 
 function cloudDevices({ name, login, seedPath }: BuildRequest, kind: GuestKind): XmlElement[] {
   if (login === undefined) return seedPath === undefined ? [] : [seedElement(seedPath)];
+  return [seedDisk(name), ...displayDevices(isX86(kind))];
+}
+
+export function displayDevices(hasVga: boolean): XmlElement[] {
   return [
-    seedDisk(name),
     // The display has no password, so it listens on a socket instead of a port that every local user can reach.
     newElement("graphics", { type: "vnc" }, [newElement("listen", { type: "socket" })]),
-    newElement("video", {}, [newElement("model", { type: isX86(kind) ? "vga" : "virtio" })]),
+    newElement("video", {}, [newElement("model", { type: hasVga ? "vga" : "virtio" })]),
   ];
 }
 
@@ -209,6 +218,7 @@ function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElem
     request.diskPath === undefined ? undefined : diskElement(request.diskPath, type),
     ...(isFull ? cloudDevices(request, kind) : []),
     request.network === undefined ? undefined : interfaceElement(request, request.network, type),
+    ...(request.devices ?? []),
     ...(isFull ? ports(machineOf(kind)) : []),
     newElement("serial", { type: "pty" }),
     newElement("console", { type: "pty" }),

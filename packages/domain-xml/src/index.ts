@@ -12,7 +12,10 @@ export type { DefinitionEdit, Difference, EditScope, EditVersions, PartChange } 
 export { pairChildren } from "./element-identity.ts";
 export { kindOf, type LiveCall, type NetworkSection, sameAttribute, sameText } from "./element-kinds.ts";
 export * from "./exclusive-resources.ts";
+export * from "./guest-changes.ts";
+export * from "./guest-clone.ts";
 export * from "./guest-disks.ts";
+export * from "./guest-hardware.ts";
 export * from "./guest-identity.ts";
 export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";

@@ -24,7 +24,7 @@ function writeElement(element: XmlElement, indent: string, lines: string[]): voi
 }
 
 /** Writes an element without indentation, which would become part of its text. */
-function writeInline(element: XmlElement): string {
+export function writeInline(element: XmlElement): string {
   const inside = element.children.map((node) => (typeof node === "string" ? encodeText(node) : writeInline(node)));
   const tag = startTag(element);
   return inside.length === 0 ? `<${tag}/>` : `<${tag}>${inside.join("")}</${element.name}>`;

@@ -73,11 +73,17 @@ export interface PlacementTags {
   readonly agentTimeoutSeconds?: number;
 }
 
-/** The login that cloud-init creates in a guest, from the tags `cloud_user` and `cloud_key`. */
+/** What cloud-init sets up in a guest, from the tags that begin with `cloud_`. */
 export interface CloudLogin {
   readonly user: string;
-  /** Lines of `authorized_keys`; at least one. */
+  /** Lines of `authorized_keys`. Without keys and password, the user is not created. */
   readonly keys: readonly string[];
+  /** A hash, as in /etc/shadow. */
+  readonly password?: string;
+  /** The operator's own user data, in base64. */
+  readonly userData?: string;
+  /** Whether the guest is told to use the CPUs and memory that are added while it runs. */
+  readonly hotplug?: true;
 }
 
 export interface GuestPromise extends EnvironmentPromiseBase {
@@ -86,6 +92,8 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly interface?: EnvironmentInterface;
   readonly placement?: PlacementTags;
   readonly login?: CloudLogin;
+  /** The XML of further devices of a guest that is built from resources, from the tag `libvirt_device`. */
+  readonly devices?: readonly string[];
 }
 
 /** An evaluated promise for a virtual network. Networks are local to a host and need no claim. */

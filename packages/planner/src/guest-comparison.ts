@@ -5,20 +5,17 @@
  * definition here so that both are handled alike. The result depends only on the input strings and is cached by them,
  * so a convergence run over unchanged guests compares nothing.
  */
+
 import {
-  attributeOf,
   ComparisonCache,
-  childrenNamed,
   conflictingUuid,
   type Difference,
-  descend,
-  domainSize,
   machinePart,
   metadataElement,
   newElement,
   parseXml,
   seedDisk,
-  sizeOfAttributeKib,
+  sizeElements,
   usesDisk,
   writeXml,
   type XmlElement,
@@ -28,6 +25,7 @@ import type { AppliedDefinition, NormalizedDefinition } from "./applied-definiti
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { volumeDrift } from "./disk-drift.ts";
 import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
+import { taggedDevices, withDeviceChanges } from "./tagged-devices.ts";
 
 export interface GuestDefinitions {
   readonly inactive: string | undefined;
@@ -108,6 +106,7 @@ export function statedText(promise: EnvironmentPromise): string {
   const { cpus, memoryKib, spec } = promise.resources;
   if (spec !== undefined) return spec.xml;
   const guest = promise.kind === "guest" ? promise : undefined;
+  if (guest?.devices) return JSON.stringify([cpus, memoryKib, guest.interface, guest.login, guest.devices]);
   return JSON.stringify([cpus, memoryKib, guest?.interface, ...(guest?.login ? [guest.login] : [])]);
 }
 
@@ -124,17 +123,25 @@ function compare(
     return { ok: false, failure: { code: "OBSERVED_XML_INVALID", message } };
   }
   const complete = promise.resources.spec !== undefined;
-  const wanted = complete ? specRoot(promise) : partialDefinition(promise, observed);
+  const devices = taggedDevices(promise);
+  if ("code" in devices) return { ok: false, failure: devices };
+  const tagged = withDeviceChanges(devices, complete ? undefined : applied?.stated, observed);
+  const wanted = complete ? specRoot(promise) : partialDefinition(promise, observed, tagged.devices);
   if ("code" in wanted) return { ok: false, failure: wanted };
   const conflict = complete ? uuidFailure(wanted, promise.name, domain.uuid) : undefined;
   if (conflict !== undefined) return { ok: false, failure: conflict };
   if (reading?.refused !== undefined) return { ok: false, failure: definitionRejected(promise.name, reading.refused) };
   const stated = statedText(promise);
-  const definitions = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, redacted };
-  const edit = compareDefinition({ stated, wanted, complete, revertObstacle, ...definitions });
+  const definitions = { inactive: tagged.definition, inactiveXml: inactive, active: now, applied, reading, redacted };
+  const compared = compareDefinition({ stated, wanted, complete, revertObstacle, ...definitions });
+  const edit = { ...compared, differences: [...tagged.differences, ...compared.differences] };
   const usesVolume = volume !== undefined && usesDisk(observed, volume);
   const otherwise = edit.otherwise === undefined ? {} : { otherwiseXml: writeXml(edit.otherwise) };
-  const drift = [...(edit.drift ?? []), ...(volume === undefined ? [] : volumeDrift(observed, volume))];
+  const drift = [
+    ...tagged.drift,
+    ...(edit.drift ?? []),
+    ...(volume === undefined ? [] : volumeDrift(observed, volume)),
+  ];
   return {
     ok: true,
     differences: edit.differences,
@@ -176,40 +183,20 @@ export function uuidFailure(wanted: XmlElement, name: string, observedUuid: stri
 }
 
 /** Used only for comparison with an existing guest. The guest's disk is not included. */
-function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElement {
+function partialDefinition(promise: GuestPromise, observed: XmlElement, tagged: readonly XmlElement[]): XmlElement {
   const { cpus, memoryKib } = promise.resources;
   const network = promise.interface?.network;
   if (promise.type === "esx") return machinePart({ cpus, memoryKib, network });
-  const devices = [promise.login && seedDisk(promise.name), network === undefined ? undefined : interfaceOn(network)];
+  const devices = [
+    promise.login && seedDisk(promise.name),
+    network === undefined ? undefined : interfaceOn(network),
+    ...tagged,
+  ];
   return newElement("domain", {}, [
     metadataElement(promise),
-    memoryKib === undefined ? undefined : newElement("memory", { unit: "KiB" }, [String(memoryKib)]),
-    memoryKib === undefined ? undefined : newElement("currentMemory", { unit: "KiB" }, [String(memoryKib)]),
-    ...(memoryKib === undefined ? [] : cellElements(memoryKib, observed)),
-    cpus === undefined ? undefined : vcpuElement(cpus, domainSize(observed).vcpusMaximum),
+    ...sizeElements({ cpus, memoryKib }, observed),
     devices.some(Boolean) ? newElement("devices", {}, devices) : undefined,
   ]);
-}
-
-/** With memory hot-plug, memory is the NUMA cell plus any persistent DIMMs, and `maxMemory` is only ever raised. */
-function cellElements(memoryKib: number, observed: XmlElement): readonly XmlElement[] {
-  const numa = descend(observed, "cpu", "numa");
-  const [cell, ...others] = numa === undefined ? [] : childrenNamed(numa, "cell");
-  const size = cell === undefined ? undefined : sizeOfAttributeKib("memory", cell);
-  const now = domainSize(observed);
-  if (cell === undefined || size === undefined || others.length > 0) return [];
-  const own = memoryKib - (now.memoryKib - size);
-  if (own <= 0) return [];
-  const named = newElement("cell", { id: attributeOf(cell, "id"), memory: String(own), unit: "KiB" });
-  const cpu = newElement("cpu", {}, [newElement("numa", {}, [named])]);
-  if (memoryKib <= now.memoryMaximumKib) return [cpu];
-  return [cpu, newElement("maxMemory", { unit: "KiB" }, [String(memoryKib)])];
-}
-
-/** Sets the current vCPU count. The maximum is raised if necessary, and never lowered. */
-function vcpuElement(cpus: number, maximum: number): XmlElement {
-  if (cpus >= maximum) return newElement("vcpu", {}, [String(cpus)]);
-  return newElement("vcpu", { current: String(cpus) }, [String(maximum)]);
 }
 
 function interfaceOn(network: string): XmlElement {

@@ -6,6 +6,7 @@
  * Power steps follow, and undefine comes last. A guest that is to stop is stopped before its definition is changed, so
  * that a rejected definition cannot keep it running.
  */
+
 import {
   buildDomain,
   type ComparisonCache,
@@ -38,6 +39,7 @@ import type { FetchedXml, PlanFailure, PlannerSettings, PromisePlan } from "./pl
 import { powerSteps, startsGuest } from "./power-steps.ts";
 import { describeStart, type StartState, startState } from "./start-state.ts";
 import type { Step } from "./step.ts";
+import { taggedDevices } from "./tagged-devices.ts";
 
 export interface GuestContext {
   readonly domains: ReadonlyMap<string, ObservedDomain>;
@@ -231,7 +233,10 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
     return { steps: [], pending: [], warnings: [], failure: { code: "CAPABILITIES_UNUSABLE", message } };
   }
   const diskPath = volumePath(promise, context.settings);
-  const network = builtNetwork(intent, context);
+  const devices = taggedDevices(promise);
+  if ("code" in devices) return { steps: [], pending: [], warnings: [], failure: devices };
+  const hasOwnNic = promise.interface === undefined && devices.some(({ name }) => name === "interface");
+  const network = hasOwnNic ? undefined : builtNetwork(intent, context);
   const built = buildDomain({
     name: promise.name,
     type: promise.type,
@@ -245,6 +250,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
     ...(network === undefined ? {} : { network }),
     ...(promise.interface === undefined ? {} : { interface: promise.interface }),
     ...(promise.login === undefined ? {} : { login: promise.login }),
+    devices,
     capabilities,
     identitySeed: context.settings.identitySeed,
   });

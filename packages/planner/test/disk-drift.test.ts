@@ -231,3 +231,22 @@ test("a definition record is marked as in sync only while no disk has drifted", 
   pivot(model, overlay);
   expect([isInSync(original), isInSync(overlay)]).toEqual([false, true]);
 });
+
+describe("a disk from a tag", () => {
+  const tagged = (...devices: string[]) =>
+    guest("g", { resources: { memoryKib: 65_536 }, ...(devices.length > 0 && { devices }) });
+  const targets = (model: LibvirtModel) => [...disksByTarget(model.domains.get("g")?.inactive as XmlElement).keys()];
+
+  test("stays on its overlay when another one is added, and leaves with its tag", () => {
+    const [model, second] = [new LibvirtModel(), file("/hdd/more.img").replace("vdb", "vdc")];
+    converge(model, tagged(original));
+    pivot(model, overlay);
+    converge(model, tagged(original));
+    converge(model, tagged(original, second));
+    expectNextStartOn(model, overlay);
+    converge(model, tagged(second));
+    expect(targets(model)).toEqual(["vdc"]);
+    converge(model, tagged());
+    expect(targets(model)).toEqual([]);
+  });
+});

@@ -26,13 +26,14 @@ export {
 } from "./editor/policy-advice.ts";
 export { type DefinedName, definedNames } from "./editor/policy-names.ts";
 export { type PolicyPlace, placeAt } from "./editor/policy-place.ts";
+export { NotEditable, PromiseEditor, quoted } from "./editor/promise-editor.ts";
 export * from "./evaluate/evaluate-policy.ts";
 export { type JsonParse, type JsonValue, jsonDepthMax } from "./evaluate/json-value.ts";
 export { generatedHeading } from "./evaluate/load-policy.ts";
 export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
-export { defaultCloudUser, isPublicKey, isUserName } from "./guest-environments/cloud-login.ts";
+export { defaultCloudUser, deviceTag, isPublicKey, isUserName, tagValues } from "./guest-environments/build-tags.ts";
 export { contradictionOf, environmentKey } from "./guest-environments/contradiction.ts";
 export { dependenciesOf } from "./guest-environments/dependencies.ts";
 export { canonify } from "./hard-classes/canonify.ts";

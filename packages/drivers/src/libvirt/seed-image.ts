@@ -25,7 +25,8 @@ export async function writeSeed(domain: XmlElement): Promise<void> {
     await mkdir(directory, { recursive: true });
     // The agent's umask would deny QEMU's user access to the directories.
     for (const each of [dirname(directory), directory]) await chmod(each, (await stat(each)).mode | 0o111);
-    await writeSeedImage(seed.path, seed.files);
+    const own = seed.ownUserData !== undefined && { "user-data": Buffer.from(seed.ownUserData, "base64") };
+    await writeSeedImage(seed.path, { ...seed.files, ...own });
   } catch (error) {
     const message = `its cloud-init seed cannot be built: ${reasonOf(error)}`;
     throw new AgentError("OPERATION_FAILED", message, { cause: error });
@@ -33,7 +34,7 @@ export async function writeSeed(domain: XmlElement): Promise<void> {
 }
 
 /** Builds the image and replaces the file atomically, so a QEMU that has the old file open is unaffected. */
-export async function writeSeedImage(path: string, files: Readonly<Record<string, string>>): Promise<void> {
+export async function writeSeedImage(path: string, files: Readonly<Record<string, string | Buffer>>): Promise<void> {
   const work = await mkdtemp(join(dirname(path), ".new-"));
   try {
     for (const [name, text] of Object.entries(files)) await writeFile(join(work, name), text);

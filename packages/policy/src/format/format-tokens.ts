@@ -16,6 +16,7 @@ export type TokenRole =
 export interface FormatToken {
   readonly role: TokenRole;
   readonly text: string;
+  readonly offset: number;
   /** Number of line feeds since the previous token. */
   readonly newlines: number;
   /** Whether the token is in a bundle, where promises put their attributes on separate lines. */
@@ -45,7 +46,7 @@ export function tokenize(text: string): readonly FormatToken[] {
     if (found.text.startsWith("@if")) branches.push(state);
     if (found.text.startsWith("@else") && found.role === "macro") state = branches.at(-1) ?? state;
     if (found.text.startsWith("@endif")) branches.pop();
-    tokens.push({ ...found, newlines, isInBundle: state.isBundle });
+    tokens.push({ ...found, offset: from, newlines, isInBundle: state.isBundle });
     state = after(found, state);
     at = from + found.text.length;
   }

@@ -17,7 +17,7 @@ import { parseInteger } from "../functions/number-text.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { hostByName } from "./attribute-problem.ts";
-import { readLogin } from "./cloud-login.ts";
+import { readBuildTags } from "./build-tags.ts";
 import { contradictionOf, environmentKey } from "./contradiction.ts";
 import { AttributeReader, type PositionedText } from "./environment-attributes.ts";
 import { suspendedNetwork } from "./guest-combinations.ts";
@@ -81,7 +81,7 @@ function readPromise(
   warnOfUnsupportedAttributes(type, state, reader);
   const tags = {
     ...readPlacement(iteration, shared.meta),
-    ...readLogin(iteration, reader, { type, resources, meta: shared.meta }),
+    ...readBuildTags(iteration, reader, { type, resources, meta: shared.meta }),
   };
   const guest = Object.assign(shared, { kind: "guest" as const, type }, tags);
   return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };

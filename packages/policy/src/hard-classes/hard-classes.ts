@@ -26,6 +26,7 @@ function agentClasses(): string[] {
     "community_edition",
     "berth",
     "berth_cloud_init",
+    "berth_guest_tags",
     "feature",
     ...features,
   ];

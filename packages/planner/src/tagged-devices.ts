@@ -1,0 +1,63 @@
+/** The devices that tags add to a guest which is built from resources. */
+import {
+  type DefinitionEdit,
+  devicesIn,
+  editDefinition,
+  newElement,
+  parseXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
+import { keptImages } from "./disk-drift.ts";
+import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
+
+export function taggedDevices({
+  name,
+  devices = [],
+}: Pick<GuestPromise, "name" | "devices">): readonly XmlElement[] | PlanFailure {
+  const elements: XmlElement[] = [];
+  for (const parse of devices.map((xml) => parseXml(xml))) {
+    if (!parse.ok)
+      return {
+        code: "SPEC_INVALID",
+        message: `The tag libvirt_device of ${name} is not valid XML: ${parse.problem.message}`,
+      };
+    elements.push(parse.root);
+  }
+  return elements;
+}
+
+export interface DeviceChanges extends DefinitionEdit {
+  /** The tagged devices, with the images that their disks have now. */
+  readonly devices: readonly XmlElement[];
+  readonly drift: readonly PolicyDrift[];
+}
+
+/**
+ * Applies what has changed in the tags. Comparing only the current ones would never remove a device.
+ * @param statedBefore the `statedText` that was last applied
+ */
+export function withDeviceChanges(
+  devices: readonly XmlElement[],
+  statedBefore: string | undefined,
+  observed: XmlElement,
+): DeviceChanges {
+  const tags: string[] | undefined = statedBefore?.startsWith("[") ? (JSON.parse(statedBefore)[4] ?? []) : undefined;
+  const earlier = tags && taggedDevices({ name: "", devices: tags });
+  const unchanged = { definition: observed, differences: [] };
+  if (devices.length + (tags?.length ?? 0) === 0) return { ...unchanged, devices, drift: [] };
+  const before = earlier === undefined || "code" in earlier ? undefined : domainOf(earlier);
+  const { inPolicy, inEarlier, drift } = keptImages(domainOf(devices), before, observed);
+  const [from, to] = [before && inEarlier(before), inPolicy(domainOf(devices))];
+  return {
+    ...(from === undefined
+      ? unchanged
+      : editDefinition({ from, to, onto: observed, stated: to, statedBefore: from }, "changes")),
+    devices: devicesIn(to),
+    drift: drift.map(({ what }) => ({ what, remedy: "state the current source and format in its libvirt_device tag" })),
+  };
+}
+
+function domainOf(devices: readonly XmlElement[]): XmlElement {
+  return newElement("domain", {}, [newElement("devices", {}, devices)]);
+}
