@@ -109,7 +109,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "new",
     group: "Policy commands:",
-    summary: "generate policy for a new guest from a cloud image",
+    summary: "generate policy for a new guest from a cloud image or an installer",
     load: () => import("./commands/new.ts"),
   },
   {
@@ -141,6 +141,42 @@ export const commandTable: readonly CommandEntry[] = [
     group: "Policy commands:",
     summary: "list the classes that are defined on this host",
     load: () => import("./commands/classes.ts"),
+  },
+  {
+    name: "set",
+    group: "Guest commands:",
+    summary: "change a guest's memory, CPUs or disk size",
+    load: () => import("./commands/set.ts"),
+  },
+  {
+    name: "attach",
+    group: "Guest commands:",
+    summary: "add a disk, a network interface or an ISO image to a guest",
+    load: () => import("./commands/attach.ts"),
+  },
+  {
+    name: "detach",
+    group: "Guest commands:",
+    summary: "remove a disk, a network interface or an ISO image from a guest",
+    load: () => import("./commands/detach.ts"),
+  },
+  {
+    name: "clone",
+    group: "Guest commands:",
+    summary: "copy a guest, even while it runs",
+    load: () => import("./commands/clone.ts"),
+  },
+  {
+    name: "snapshot",
+    group: "Guest commands:",
+    summary: "create, list, revert to or delete a guest's snapshots",
+    load: () => import("./commands/snapshot.ts"),
+  },
+  {
+    name: "delete",
+    group: "Guest commands:",
+    summary: "delete a guest, and optionally its disks",
+    load: () => import("./commands/delete.ts"),
   },
   {
     name: "console",

@@ -282,6 +282,8 @@ export const domainProcedures = {
   jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
   /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` if no job is running */
   abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
+  /** Takes the XML of the backup, and that of a checkpoint to create at the same moment. */
+  beginBackup: procedure("DOMAIN_BACKUP_BEGIN", 421, [domain, text, withoutFlags(nullable(text))], nothing),
   /** The source is libvirt's DHCP leases, the guest agent (not on a read-only connection) or the host's ARP table. */
   interfaceAddresses: procedure("DOMAIN_INTERFACE_ADDRESSES", 353, [domain, addressSource], interfaces),
   /** Reads the guest's clock through its guest agent. */

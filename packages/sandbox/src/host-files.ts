@@ -53,7 +53,7 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
     // Simulated links carry only peer traffic. A cut still aborts a migration, because its hosts become unreachable to
     // each other.
     moves: { address: network.listenAddress(host).split("/")[2] },
-    http_listen: "",
+    http_listen: network.pageAddress(host),
     ...(plan.watchdog === true ? { watchdog: paths.watchdog } : {}),
     pass_period: 5,
     shutdown_timeout: 2,

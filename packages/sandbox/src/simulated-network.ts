@@ -12,6 +12,7 @@ export interface Route {
 
 /** Peer port of every host; only the addresses differ. */
 const peerPort = 7946;
+const pagePort = 7948;
 /** The link to host n listens on this port plus n (below the ephemeral range), on the dialing host's address. */
 const linkPort = 8000;
 /** Number of random subnets to try, because another simulation may be using one. */
@@ -53,6 +54,10 @@ export class SimulatedNetwork {
 
   listenAddress(host: string): string {
     return `/ip4/${addressOf(this.#subnet, this.#index(host))}/tcp/${peerPort}`;
+  }
+
+  pageAddress(host: string): string {
+    return `${addressOf(this.#subnet, this.#index(host))}:${pagePort}`;
   }
 
   dialAddress({ from, to }: Route): string {

@@ -7,6 +7,8 @@ export type GuestState = "running" | "paused" | "off" | "undefined-there";
 export interface HostStatus {
   readonly name: string;
   readonly powered: boolean;
+  /** The address of its status page. */
+  readonly page?: string;
   readonly agent: ProcessState;
   readonly deadMan: ProcessState;
   /** The agent's last report; absent before its first response and while the host is powered off. */

@@ -93,7 +93,13 @@ export class Simulation {
         const said = host.powered ? watches.get(host.name)?.report : undefined;
         const { name, powered } = host;
         const processes = { agent: host.stateOf("agent"), deadMan: host.stateOf("dead-man") };
-        return { name, powered, ...processes, ...(said === undefined ? {} : { said }) };
+        return {
+          name,
+          powered,
+          page: `http://${network.pageAddress(name)}/`,
+          ...processes,
+          ...(said === undefined ? {} : { said }),
+        };
       }),
       guests: guestsOf(hosts, reports),
       cuts: network.cuts,

@@ -36,6 +36,7 @@ export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";
 export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts";
 export { GuestStorage } from "./guest-storage.ts";
 export { ImageDigests } from "./image-digests.ts";
+export * as imageFiles from "./image-files.ts";
 export {
   backingChain,
   classifyProbed,

@@ -9,6 +9,9 @@ export interface ToolOptions {
   readonly timeoutMs?: number;
   /** The Debian package to name if the program is missing. */
   readonly package?: string;
+  /** Receives the standard output as it arrives. */
+  readonly onOutput?: (text: string) => void;
+  readonly signal?: AbortSignal;
 }
 
 /** Runs a program without a shell and returns its standard output. @throws ToolError */
@@ -33,12 +36,15 @@ export class ToolError extends AgentError {
 const reportedCharsMax = 300;
 const outputCharsMax = 4 * 1024 * 1024;
 
-export const runTool: RunTool = ([program, ...args], { input, env, timeoutMs = 10_000, package: name } = {}) => {
+export const runTool: RunTool = (
+  [program, ...args],
+  { input, env, timeoutMs = 10_000, package: name, onOutput, signal: abort } = {},
+) => {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const output = { stdout: "", stderr: "" };
   const fail = (what: string, exit: ToolError["exit"]) =>
     reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
-  const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env } });
+  const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort });
   // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
   const timer = setTimeout(() => {
     child.kill("SIGKILL");
@@ -47,6 +53,7 @@ export const runTool: RunTool = ([program, ...args], { input, env, timeoutMs = 1
   for (const stream of ["stdout", "stderr"] as const)
     child[stream]?.setEncoding("utf8").on("data", (text: string) => {
       if (output[stream].length < outputCharsMax) output[stream] += text;
+      if (stream === "stdout") onOutput?.(text);
     });
   child.stdin?.on("error", () => {}).end(input);
   child.on("error", ({ code, message }: NodeJS.ErrnoException) => {

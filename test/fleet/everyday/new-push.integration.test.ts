@@ -44,6 +44,16 @@ it("extends the host's local policy if none was ever pushed", async () => {
   expect(readFileSync(join(root, "own/policy.cf"), "utf8").startsWith(own)).toBe(true);
 });
 
+it("names the line of a promise that stands for several guests, and pushes nothing", () => {
+  const log = on("h1", "policy log").stdout;
+  for (const line of ["set web1 --cpus 2", "delete web1"])
+    expect(on("h1", line)).toMatchObject({
+      status: 6,
+      stderr: expect.stringMatching(/policy.cf:13: .* comes from a variable/),
+    });
+  expect(on("h1", "policy log").stdout).toBe(log);
+});
+
 it("refuses files that lack the new guest", () => {
   expect(on("h2", "policy push site")).toMatchObject({
     status: 6,
@@ -65,4 +75,11 @@ it("preserves the existing policy, its other files and both new guests when two 
 it("refuses a guest name that another host added, and a pull into an existing directory", () => {
   expect(create("h1", "one")).toMatchObject({ status: 6, stderr: expect.stringContaining("already promised") });
   expect(on("h1", "policy pull site")).toMatchObject({ status: 6 });
+});
+
+it("serves the status page at the address that the simulation prints", async () => {
+  const [address = ""] = /http:\S+/.exec(run("sim status --dir fleet").stdout) ?? [];
+  await expect
+    .poll(async () => (await fetch(`${address}?guest=one`)).text(), { timeout: 60_000 })
+    .toMatch(/Memory<dd>128MiB.*Checks/);
 });

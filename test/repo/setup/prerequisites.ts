@@ -110,6 +110,16 @@ const table = {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
   },
+  "life-packages": {
+    packages: {
+      "cockpit-ws": "/usr/lib/cockpit/cockpit-ws",
+      "cockpit-system": "/usr/share/cockpit/shell",
+      dbus: "/usr/bin/dbus-daemon",
+      "ipxe-qemu": "/usr/lib/ipxe/qemu",
+      openssl: "/usr/bin/openssl",
+      virtnbdbackup: "/usr/bin/virtnbdbackup",
+    },
+  },
   "site-packages": {
     packages: { dbus: "/usr/bin/dbus-daemon" },
     download: { path: () => sitePackages, fetch: downloadSitePackages },

@@ -95,10 +95,16 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/firmware/*.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest"],
   },
+  life: {
+    description: "a guest's whole life by command and in Cockpit, with installation by PXE and backups",
+    files: ["test/fleet/life/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages"],
+    serial: true,
+  },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "virtinst"],
+    needs: ["libvirt", "systemd-host"],
   },
   monitoring: {
     description: "the status page in Chromium, alerts and dashboard in promtool",

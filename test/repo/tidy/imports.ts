@@ -28,7 +28,20 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
     "p2p",
   ],
   sandbox: ["claims", "runtime", "drivers", "agent"],
-  cli: ["model", "policy", "claims", "planner", "runtime", "storage", "drivers", "p2p", "agent", "sandbox"],
+  cockpit: ["agent"],
+  cli: [
+    "model",
+    "policy",
+    "domain-xml",
+    "claims",
+    "planner",
+    "runtime",
+    "storage",
+    "drivers",
+    "p2p",
+    "agent",
+    "sandbox",
+  ],
   sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "agent"],
 };
 

@@ -43,12 +43,17 @@ export class Browser {
   /** Page errors: script exceptions and Content Security Policy violations. */
   readonly complaints: string[] = [];
 
-  private constructor() {
+  private constructor(networkPid: number | undefined) {
     this.#profileDirectory = mkdtempSync(join(tmpdir(), "berth-chromium-"));
     // Chromium refuses to run its sandbox as root. The only page that it loads is the test's own.
     const asRoot = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
     const all = [...switches, ...asRoot, `--user-data-dir=${this.#profileDirectory}`, "about:blank"];
-    this.#process = spawn(chromium, all, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
+    const [program = "", ...args] = [
+      ...(networkPid === undefined ? [] : ["nsenter", `--target=${networkPid}`, "--net"]),
+      chromium,
+      ...all,
+    ];
+    this.#process = spawn(program, args, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
     let rest = "";
     (this.#process.stdio[4] as Readable).setEncoding("utf8").on("data", (text: string) => {
       const messages = `${rest}${text}`.split("\0");
@@ -57,8 +62,9 @@ export class Browser {
     });
   }
 
-  static async open(options: ViewOptions = {}): Promise<Browser> {
-    const browser = new Browser();
+  /** @param networkPid a process of the test's, in whose network namespace the browser runs */
+  static async open(options: ViewOptions = {}, networkPid?: number): Promise<Browser> {
+    const browser = new Browser(networkPid);
     const { targetId } = await browser.#send("Target.createTarget", { url: "about:blank" });
     const { sessionId } = await browser.#send("Target.attachToTarget", { targetId, flatten: true });
     browser.#session = String(sessionId);
@@ -101,6 +107,10 @@ export class Browser {
   async until(expression: string): Promise<void> {
     const pollScript = "(done) => { const look = () => ((EXPRESSION) ? done(true) : setTimeout(look, 100)); look(); }";
     await this.value(`new Promise(${pollScript.replace("EXPRESSION", () => expression)})`);
+  }
+
+  async type(text: string): Promise<void> {
+    await this.#send("Input.insertText", { text });
   }
 
   async picture(): Promise<Buffer> {

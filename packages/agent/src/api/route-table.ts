@@ -1,6 +1,7 @@
 /**
  * The routes of the API; `npm run reference` generates the manual's table from them. A GET is served from one snapshot
- * and waits for no hypervisor or peer, so status works while both are unreachable.
+ * and waits for no hypervisor or peer, so status works while both are unreachable. Only the details of guests are
+ * fetched, for a limited time.
  */
 
 import * as z from "zod";
@@ -29,6 +30,7 @@ import { RefusedRequest } from "./api-failure.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { eventsQuery, matchesQuery, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
+import { guestRoutes } from "./guest-routes.ts";
 import { send } from "./http-connection.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
@@ -156,6 +158,7 @@ export const routes: readonly Route[] = [
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
+  ...guestRoutes,
   post(
     "/v1/policy/sign",
     "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",
@@ -236,7 +239,9 @@ function list(kind: string, snapshot: AgentSnapshot, items: readonly object[]): 
 
 function describe(kind: DescribedKind, listKind: string): View {
   return (snapshot, { agent, name }) => {
-    const item = describeResource(kind, nameOf(kind, name, snapshot), snapshot, agent.events());
+    const known = nameOf(kind, name, snapshot);
+    const query = { guest: kind === "guest" ? known : undefined, sinceId: 0, sinceMs: undefined, follow: false };
+    const item = describeResource(kind, known, snapshot, withPeerEvents(agent.events(), query, snapshot));
     if (item === undefined)
       throw new RefusedRequest(404, "NOT_FOUND", `${snapshot.self} has no ${kind} named "${name}"`);
     return list(listKind, snapshot, [item]);

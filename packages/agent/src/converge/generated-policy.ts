@@ -7,6 +7,8 @@ export interface Appending {
    * running its `main` once there is one.
    */
   readonly keepsMain: boolean;
+  /** The names of the existing bundles and bodies. */
+  readonly taken?: ReadonlySet<string>;
 }
 
 /**
@@ -28,6 +30,9 @@ export function shortDigest(text: string): string {
   return hash("sha256", text).slice(0, 6);
 }
 
-export function quoted(text: string): string {
-  return `"${text.replace(/[\\"]/g, "\\$&").replace(/\$(?=[({])/g, "$(const.dollar)")}"`;
+/** The bundle of a deleted guest may remain, and a handwritten one may have any name. */
+export function freeLabel(wanted: string, appending: Appending | undefined): string {
+  let label = wanted;
+  for (let number = 2; appending?.taken?.has(label); number += 1) label = `${wanted}_${number}`;
+  return label;
 }

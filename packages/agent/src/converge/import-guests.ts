@@ -64,8 +64,8 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
 
 type HypervisorImport = Pick<ImportedGuests, "existing" | "notes">;
 
-async function readHypervisor(
-  host: BerthHost,
+export async function readHypervisor(
+  host: Pick<BerthHost, "guestDefinitions" | "networkDefinitions">,
   observed: HostObservation,
   isWanted: ImportRequest["isWanted"],
 ): Promise<HypervisorImport> {

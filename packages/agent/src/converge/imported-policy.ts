@@ -1,5 +1,5 @@
-import { blockWords, canonify } from "@berth/policy";
-import { quoted, selfStarting, shortDigest } from "./generated-policy.ts";
+import { blockWords, canonify, quoted } from "@berth/policy";
+import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
 
 export interface Existing {
   readonly name: string;
@@ -8,6 +8,7 @@ export interface Existing {
   /** The `environment_state` that leaves the guest or network unchanged. */
   readonly state: "create" | "suspended" | "down";
   readonly xml: string;
+  readonly meta?: readonly string[];
 }
 
 export interface ImportInit {
@@ -27,11 +28,14 @@ export function canBePromised(name: string): boolean {
   return !/\$[({]/.test(name);
 }
 
-export function importedPolicy({ existing, environmentHost, bundle, placementOnly }: ImportInit): string {
+export function importedPolicy(
+  { existing, environmentHost, bundle, placementOnly }: ImportInit,
+  appending?: Appending,
+): string {
   const described = existing.filter(({ type }) => placementOnly !== true || type.endsWith("_net"));
   const bodies = new Map<Existing, string>();
   // CFEngine treats any body named `control` as a control body.
-  const taken = new Set([...blockWords, "control"]);
+  const taken = new Set([...blockWords, "control", ...(appending?.taken ?? [])]);
   const suffix = shortDigest(JSON.stringify([existing, environmentHost]));
   for (const item of described) {
     // The suffix is needed because another import may have the same network, or a guest name that canonifies alike.
@@ -43,23 +47,29 @@ export function importedPolicy({ existing, environmentHost, bundle, placementOnl
   const definitions = described.map((item) => {
     return `body environment_resources ${bodies.get(item)}\n{\n  env_spec => ${quoted(item.xml.trimEnd())};\n}\n`;
   });
+  const label = freeLabel(`imported_${suffix}`, appending);
   return [
-    ...(bundle === undefined ? [selfStarting("import", `imported_${suffix}`)] : []),
-    `bundle agent ${bundle ?? `imported_${suffix}`}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
+    ...(bundle === undefined ? [selfStarting("import", label, appending)] : []),
+    `bundle agent ${bundle ?? label}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
     ...definitions,
   ].join("\n");
 }
 
-function promiseOf({ name, type, state }: Existing, body: string | undefined, environmentHost: string): string {
+function promiseOf(
+  { name, type, state, meta = [] }: Existing,
+  body: string | undefined,
+  environmentHost: string,
+): string {
   // A network is stopped on hosts outside `environment_host`, so another host would lose its own network of that name.
   // Use `if` instead.
   const isLimited = type.endsWith("_net") && environmentHost !== "any";
   const condition = isLimited ? `\n    if                    => ${quoted(environmentHost)},` : "";
+  const tags = meta.length === 0 ? "" : `,\n    meta                  => { ${meta.map(quoted).join(", ")} }`;
   const resources = body === undefined ? "" : `,\n    environment_resources => ${body}`;
   return `  ${quoted(name)}${condition}
     environment_type      => ${quoted(type)},
     environment_host      => ${quoted(isLimited ? "any" : environmentHost)},
-    environment_state     => ${quoted(state)}${resources};
+    environment_state     => ${quoted(state)}${resources}${tags};
 `;
 }
 

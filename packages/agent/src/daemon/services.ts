@@ -32,10 +32,12 @@ import { OwnStarts } from "../guests/own-starts.ts";
 import { MembershipManager } from "../membership/membership-manager.ts";
 import { MigrationService } from "../migration/migration-service.ts";
 import { Notifier } from "../notify/notifier.ts";
+import { FleetDetails } from "../operations/fleet-details.ts";
 import { FleetPowerOff } from "../operations/fleet-power-off.ts";
 import { MaintenanceCheck } from "../operations/maintenance-check.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { PolicySigning } from "../operations/policy-signing.ts";
+import { GuestTasks } from "../operations/tasks/guest-tasks.ts";
 import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
 import { HostRequirements } from "../readiness/host-requirements.ts";
@@ -96,6 +98,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     operations: new Operations({ ...base, maintenance }, source),
     notifier: new Notifier(base, source),
     policySigning: new PolicySigning(base, source),
+    guestTasks: new GuestTasks(base),
+    details: new FleetDetails(base),
   };
   subscribe(services);
   subscribeRecords(services);
@@ -107,6 +111,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.consoles,
+    services.guestTasks,
     services.readinessService,
     services.localStates,
     services.imageDigests,
@@ -238,6 +243,8 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("protocol-note", (note) => {
     eventLog.write(note);
     moves.onProtocolEvent(note);
+    // A deleted guest can be undefined only after its release.
+    if (note.code === "RELEASED" && policy.promises.get(note.guest ?? "")?.state === "delete") reconciler.request();
   });
   events.on("persisted", (records) => {
     for (const record of records) if (record.kind === "config") network.setFenceMs(record.value.profile.fenceMs);

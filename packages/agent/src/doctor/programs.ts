@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink rm seq sha256sum sleep sort stat tail timeout touch uname",
+    "b2sum cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink rm seq sha256sum sleep sort stat sync tail timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),
@@ -44,6 +44,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   genisoimage: { programs: "genisoimage", relation: "Suggests" },
   kmod: { programs: "modprobe", relation: "Suggests", neededBy: "/sbin/lvm" },
   lvm2: { programs: "lvchange lvm", relation: "Suggests" },
+  openssl: { programs: "openssl", relation: "Suggests" },
   "openssh-client": { programs: "ssh", relation: "Suggests" },
   "sg3-utils": { programs: "sg_persist", relation: "Suggests" },
   "xen-utils-common": { programs: "xl", relation: "Suggests", neededBy: "/proc/xen/privcmd" },

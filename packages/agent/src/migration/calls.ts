@@ -8,6 +8,7 @@
 
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
+import { guestCalls } from "../guests/guest-calls.ts";
 import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
@@ -125,6 +126,7 @@ export const moveCalls = {
     z.object({ number: z.int().optional(), refusal: z.string().optional() }),
   ],
   ...operatorCalls,
+  ...guestCalls,
   // Calls from the source to the destination.
   examine: [
     z.object({ guest, xml: text.optional(), disks: z.array(disk) }),

@@ -8,6 +8,7 @@ import type { HostContext } from "../core/host-context.ts";
 import type { RpcHandlers } from "../core/rpc.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
 import type { ActionResult } from "../guests/action-executor.ts";
+import type { GuestCall } from "../guests/guest-calls.ts";
 import type { moveCalls } from "./calls.ts";
 import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
@@ -130,8 +131,8 @@ export class MigrationService implements Service {
     return settling;
   }
 
-  /** `Operations`, `PortMonitor` and `PolicySigning` register the omitted calls. */
-  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts" | "signPolicy"> {
+  /** `Operations`, `PortMonitor`, `GuestTasks` and `PolicySigning` register the omitted calls. */
+  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts" | "signPolicy" | GuestCall> {
     const taken = () => ({});
     return {
       plan: (_from, request) => planMove(this.#context, request),

@@ -28,7 +28,9 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   if (existing !== undefined && (!describes || isUnchanged))
     return [...needsOf(existing), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
   const before = isWaived ? undefined : record?.policy?.stated;
-  const stated = spec === undefined ? builtRequirements(basis) : needsOf(spec.xml);
+  const ofDevices = promise.devices && needsOf(`<domain><devices>${promise.devices.join("")}</devices></domain>`);
+  const tagged = ofDevices?.filter(({ kind }) => kind !== "machine" && kind !== "device-model") ?? [];
+  const stated = spec === undefined ? [...builtRequirements(basis), ...tagged] : needsOf(spec.xml);
   // Convergence reverts no change to something that this host lacks, such as an ejected and deleted medium.
   const removed =
     before === undefined || existing === undefined ? [] : requirementsBeyond(needsOf(before), needsOf(existing));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
+import { type PageInput, pageFacts } from "../../src/api/page/page-facts.ts";
 import { outages, type TimelineEntry } from "../../src/status/incidents/outages.ts";
 
 const entry = (by: string, seconds: number, code: string, about: Partial<TimelineEntry> = {}): TimelineEntry => ({
@@ -58,3 +59,11 @@ describe("outage timelines", () => {
     ]);
   });
 });
+
+it.each([true, false])(
+  "puts a note into the banner exactly if status says that it needs attention (%s)",
+  (needs_look) => {
+    const input = { guests: [], status: { findings: [{ level: "note", needs_look }] } } as unknown as PageInput;
+    expect(pageFacts(input).first !== undefined).toBe(needs_look);
+  },
+);

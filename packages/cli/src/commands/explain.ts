@@ -12,6 +12,7 @@ import type { Painter } from "../output/color.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";
+import { detailsScreen, fetchDetails } from "../views/details-view.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };
 
@@ -33,9 +34,20 @@ export function define(command: Command, session: Session): void {
         const screen = isScreen
           ? items.map((item) => explanationScreen(item, options.headers, session.paint, session.maxWidth)).join("")
           : await session.render(explanationView, items, outputChoice(options), { asSeenBy, unreachable });
-        return { text: screen, notes: [] };
+        return { text: isScreen ? screen + (await factsScreen(guest, client)) : screen, notes: [] };
       });
     });
+}
+
+const eventsMax = 5;
+
+async function factsScreen(guest: string, client: AgentClient): Promise<string> {
+  const [details] = await fetchDetails(client, guest);
+  if (details === undefined) return "";
+  const events = (await client.events({ guest })).items
+    .slice(-eventsMax)
+    .map(({ at, code, text }) => `  ${printable(`${at}  ${code}  ${text}`)}\n`);
+  return `\n${detailsScreen(details)}${events.length === 0 ? "" : `\nRecent events:\n${events.join("")}`}`;
 }
 
 /** @throws CliError NOT_FOUND for a name that no policy and no host knows */

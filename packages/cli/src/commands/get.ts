@@ -10,12 +10,13 @@ import { type HostListOptions, hostKinds, listHost } from "../lists/host-lists.t
 const kinds = ["guests", "hosts", "networks", "claims", "promises", "holds", "moves"] as const;
 type Kind = (typeof kinds)[number];
 
-type Options = HostListOptions & AgentOptions & WatchOptions & { readonly local?: true };
+type Options = HostListOptions & AgentOptions & WatchOptions & { readonly details?: true; readonly local?: true };
 
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
     .argument("[name...]", "only these names")
+    .option("-d, --details", "for guests: add their size, use, uptime, disks and NICs")
     .option("--local", "query this host's hypervisors and policy directly, without the agent")
     .option("-f, --file <file>", "with --local: policy file (default: the configured policy, if it exists)", repeated);
   addWatchOption(addSocketOption(addHostOptions(addOutputOptions(command))))
@@ -24,6 +25,8 @@ export function define(command: Command, session: Session): void {
 }
 
 async function get(kind: Kind, names: readonly string[], options: Options, session: Session): Promise<void> {
+  if (options.details === true && (kind !== "guests" || (await isLocal(options, session))))
+    throw new CliError("USAGE", "--details applies only to the guests of a fleet");
   if (await isLocal(options, session)) {
     const hostKind = hostKinds.find((one) => one === kind);
     if (hostKind === undefined) throw needsAgent(kind, options);
@@ -32,8 +35,10 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
     return listHost(hostKind, names, options, session);
   }
   const client = await connect(options, session);
-  const { output, headers } = options;
-  await show(session, options, () => renderFleetList({ kind, names, choice: { output, headers } }, client, session));
+  const { output, headers, details } = options;
+  await show(session, options, () =>
+    renderFleetList({ kind, names, details, choice: { output, headers } }, client, session),
+  );
 }
 
 /** True if the command line names policy or hypervisors, or there is no agent socket and no fleet state. */

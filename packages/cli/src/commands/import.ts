@@ -2,7 +2,7 @@ import { nameFinder } from "@berth/agent/api/typed-name";
 import type { HostObservation } from "@berth/agent/converge/converge";
 import type { Existing } from "@berth/agent/converge/imported-policy";
 import { isActive, isCloudType, type ObservedDomain } from "@berth/model";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { unreachableText } from "../converge/pass-notes.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readHostConfig } from "../core/host-config.ts";
@@ -10,10 +10,13 @@ import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from
 import type { OutputChoice, Session } from "../core/session.ts";
 import { refuseMissing } from "../lists/host-lists.ts";
 import type { ListView } from "../output/list-view.ts";
+import type { SignOptions } from "../policy/sign.ts";
 
 type ImportOptions = HostOptions &
+  SignOptions &
   OutputChoice & {
     readonly all?: true;
+    readonly push?: true;
     readonly host?: string;
     readonly bundle?: string;
     readonly placementOnly?: true;
@@ -26,6 +29,17 @@ export function define(command: Command, session: Session): void {
     .option("--host <class>", "class of the hosts that may run them (default: this host's name)")
     .option("--bundle <name>", "write only a bundle of this name, to add to an existing policy")
     .option("--placement-only", "state only where and whether each guest runs, and not its definition")
+    .addOption(
+      new Option("--push", "add them to the fleet's policy, from whichever host has them").conflicts([
+        "bundle",
+        "uri",
+        "embedded",
+      ]),
+    )
+    .option("-n, --dry-run", "with --push: only say what would happen")
+    .option("-y, --yes", "with --push: do not ask for confirmation")
+    .option("--timeout <period>", "with --push: how long to wait for the hosts", "5m")
+    .option("--operator <name>", "with --push: operator name for the audit trail (default: the current user)")
     .addHelpText("after", help)
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
@@ -33,6 +47,7 @@ export function define(command: Command, session: Session): void {
 async function writePolicy(typed: readonly string[], options: ImportOptions, session: Session): Promise<void> {
   const all = options.all === true;
   if (all && typed.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
+  if (options.push === true) return (await import("../guests/push-import.ts")).pushImport(typed, options, session);
   const { bundle, placementOnly } = options;
   if (bundle !== undefined && !/^[A-Za-z_]\w*$/.test(bundle))
     throw new CliError("USAGE", `--bundle ${bundle}: use letters, digits and underscores, and no digit first`);
@@ -91,7 +106,7 @@ const importView: ListView<Existing> = {
 };
 
 const help = `
-Changes nothing: the policy goes to stdout, and notes about it to stderr.
+Without --push this changes nothing: the policy goes to stdout, and notes about it to stderr.
   berth import --all > guests.cf
   berth plan guests.cf               nothing to do: the guests match the policy
 

@@ -1,14 +1,17 @@
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { type NewGuest, newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
 import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { defaultCloudUser } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
+import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
+import { requireOnHosts } from "../guests/remote-guest.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
@@ -17,12 +20,17 @@ type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "its name")
-    .requiredOption("--image <file>", "cloud image, at this path on every host")
-    .requiredOption("--ssh-key <file>", "public keys")
+    .option("--image <file>", "cloud image, at this path on every host")
+    .option("--iso <file>", "instead: install on an empty disk from this ISO image")
+    .option("--pxe", "instead: install on an empty disk from the network")
+    .option("--ssh-key <file>", "public keys")
+    .option("--password-file <file>", "password for the console")
+    .option("--user-data <file>", "your own cloud-init user data")
     .option("--memory <size>", "memory", "2G")
     .option("--cpus <count>", "virtual CPUs", "2")
     .option("--disk <size>", "disk size (default: 20G, or the image's)")
     .option("--network <name>", "virtual network", "default")
+    .addOption(new Option("--bridge <name>", "instead: a bridge of the hosts").conflicts("network"))
     .option("--host <class>", "hosts that may run it", "any")
     .option("--user <name>", "login, with sudo", defaultCloudUser)
     .option("--push", "add it to the fleet's policy, and wait");
@@ -30,9 +38,13 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
-  const guest = readNewGuest(name, options);
+  const guest = await readNewGuest(name, options);
   const { config } = await readDaemonConfig(options, session);
-  const announce = () => checkStorage(guest, config, session);
+  const announce = async () => {
+    checkStorage(guest, config, session);
+    if (options.push === true) await checkHosts(name, options, session);
+    noteNextSteps(guest, options, session);
+  };
   const { pushGuest, refuseConflicts } = await import("../guests/push-guest.ts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (options.push === true) return pushGuest(guest, { config, options, announce }, session);
@@ -40,20 +52,48 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   const followed = withFollowedPolicy(config);
   if (existsSync(followed.policyPath))
     refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config);
-  announce();
+  await announce();
   session.data(newGuestPolicy(guest));
 }
 
-function checkStorage({ name, image, user }: NewGuest, { volumeDir }: BerthConfig, session: Session): void {
+function checkStorage({ name, image }: NewGuest, { volumeDir }: BerthConfig, session: Session): void {
   const disk = `${volumeDir}/${name}.qcow2`;
   if (existsSync(disk))
-    throw new CliError("REFUSED", `${disk} already exists, and ${name} would start from it instead of the image`, {
-      remedy: "Choose another name, or move that file away.",
-    });
+    throw new CliError(
+      "REFUSED",
+      `${disk} already exists, and ${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`,
+      {
+        remedy: "Choose another name, or move that file away.",
+      },
+    );
   if (!isSharedPath(disk))
     session.note(
       `The disk ${disk} will be local, so ${name} cannot fail over. To change that, put volume_dir on shared storage.`,
     );
+  if (image === undefined) return;
   if (!isSharedPath(image)) session.note(`${image} is not on shared storage: copy it to that path on every host.`);
-  session.note(`The disk depends on ${image}: never change or remove it. The login is ${user}.`);
+  session.note(`The disk depends on ${image}: never change or remove it.`);
+}
+
+async function checkHosts(name: string, options: NewOptions, session: Session): Promise<void> {
+  const guest = { name, client: await connect(options, session) };
+  if (options.bridge !== undefined) await requireOnHosts({ kind: "bridge", name: options.bridge }, guest, session);
+  if (options.iso !== undefined) await requireOnHosts({ kind: "file", name: resolve(options.iso) }, guest, session);
+}
+
+function noteNextSteps(
+  { name, image, user, keys, password, userData }: NewGuest,
+  { iso }: NewOptions,
+  session: Session,
+): void {
+  if (keys.length > 0 || password !== undefined) session.note(`The login is ${user}.`);
+  if ((password ?? userData) !== undefined)
+    session.note(
+      "The guest's definition will contain its password hash and user data. Every local user of its hosts can read that.",
+    );
+  if (image === undefined)
+    session.note(
+      `Install it on its display: \`berth console ${name} --vnc\`. It boots from its disk once that is bootable.`,
+    );
+  if (iso !== undefined) session.note(`Afterward, eject the installer: \`berth detach ${name} --cdrom\`.`);
 }

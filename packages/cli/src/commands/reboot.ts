@@ -31,7 +31,9 @@ async function reboot(guest: string, options: Options, session: Session): Promis
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
   const what = force ? `reset on ${host}, and loses what it has not written to disk` : `rebooted on ${host}`;
-  await confirmAction([`${guest} will be ${what}.`], options, session);
+  const sentence = `${guest} will be ${what}.`;
+  if (options.dryRun === true) return session.note(sentence);
+  await confirmAction([sentence], options, session);
   await send();
   const isDone = (copies: readonly GuestItem[]) => copies.some(({ state }) => state === "running");
   if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, client, session);

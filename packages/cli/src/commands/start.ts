@@ -12,13 +12,18 @@ export function define(command: Command, session: Session): void {
   addPowerOptions(command).action((text: string, options: PowerOptions) => start(parseGuest(text), options, session));
 }
 
-async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
+export async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
   const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "start", guest, operator }, operator });
-  await send();
   const wasStopped = plan.unchanged !== true;
+  if (options.dryRun === true) {
+    const why = whyKeptDown(await copiesOf(guest, client));
+    const result = why === undefined ? "and it will start" : `but it stays off: ${why}`;
+    return session.note(wasStopped ? `The stop of ${guest} will end, ${result}.` : `${guest} is not stopped.`);
+  }
+  await send();
   session.note(wasStopped ? `${guest} is no longer stopped.` : `${guest} is not stopped.`);
   let copies = await copiesOf(guest, client);
   const keptDown = whyKeptDown(copies);

@@ -22,7 +22,7 @@ export function define(command: Command, session: Session): void {
     .action((text: string, options: Options) => stop(parseGuest(text), options, session));
 }
 
-async function stop(guest: string, options: Options, session: Session): Promise<void> {
+export async function stop(guest: string, options: Options, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const seconds = options.for === undefined ? undefined : parsePeriod("--for", options.for);
   if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))
@@ -31,7 +31,9 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
-  await confirmAction([`${guest} will be shut down, and stays off on every host ${end}.`], options, session);
+  const sentence = `${guest} will be shut down, and stays off on every host ${end}.`;
+  if (options.dryRun === true) return session.note(sentence);
+  await confirmAction([sentence], options, session);
   await send();
   const stopped = (await copiesOf(guest, client))[0]?.stopped;
   if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);

@@ -1,16 +1,18 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import { addDryRunOption } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {
+  readonly dryRun?: true;
   readonly operator?: string;
 }
 
 export function define(command: Command, session: Session): void {
   command.argument("[host]", "the host to undrain (default: this host)");
-  addAgentOptions(addOutcomeOption(addOperatorOption(command)))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addDryRunOption(command))))
     .addHelpText("after", help)
     .action(async (named: string | undefined, options: Options) => {
       const { operator = requesterName(session) } = options;
@@ -18,6 +20,8 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const { plan, send, remoteOperator } = await prepare(client, request);
       const { host, unchanged } = plan;
+      if (options.dryRun === true && !unchanged)
+        return session.note(`The drain of ${host} will end. No guest moves back.`);
       if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
       else {
         const isCordoned = (await client.list("hosts")).items.some(({ name, cordoned }) => name === host && cordoned);

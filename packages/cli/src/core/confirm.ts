@@ -26,6 +26,20 @@ export async function confirmAction(
   throw new CliError("REFUSED", "not confirmed: nothing was done");
 }
 
+/** For the loss of data, which a script must confirm with `--yes` too. @throws CliError REFUSED */
+export async function confirmLoss(
+  sentences: readonly string[],
+  options: ConfirmOptions,
+  session: Session,
+): Promise<void> {
+  for (const sentence of sentences) session.note(sentence);
+  if (options.yes !== true && session.terminal.prompter === undefined)
+    throw new CliError("REFUSED", "not confirmed: nothing was done", {
+      remedy: "This cannot be undone, so a script must pass --yes.",
+    });
+  await confirmAction([], options, session);
+}
+
 const countdownSeconds = 20;
 
 /**

@@ -107,3 +107,7 @@ export function repeated(text: string, before: readonly string[] = []): readonly
 export function subCommand(command: Command, word: string): Command | undefined {
   return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }
+
+export function addDryRunOption(command: Command): Command {
+  return command.option("-n, --dry-run", "only say what would happen");
+}

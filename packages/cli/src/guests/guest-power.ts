@@ -3,12 +3,14 @@ import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
 import { addOperatorOption } from "../core/operation.ts";
+import { addDryRunOption } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, type Wait, waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
 
 export interface PowerOptions extends AgentOptions, OutcomeOptions {
   readonly wait: boolean;
+  readonly dryRun?: true;
   readonly timeout: string;
   readonly operator?: string;
 }
@@ -18,7 +20,7 @@ export function addPowerOptions(command: Command): Command {
     .argument("<guest>", "guest/NAME or NAME")
     .option("--no-wait", "return once the command is accepted")
     .option("--timeout <period>", "how long to wait", "5m");
-  return addAgentOptions(addOutcomeOption(addOperatorOption(command)));
+  return addAgentOptions(addOutcomeOption(addOperatorOption(addDryRunOption(command))));
 }
 
 export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {

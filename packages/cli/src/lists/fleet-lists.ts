@@ -32,6 +32,8 @@ export interface FleetListRequest {
   /** Names to list; an empty array selects all items. */
   readonly names: readonly string[];
   readonly choice: OutputChoice;
+  /** Also fetches the details of guests from their hosts. */
+  readonly details?: boolean | undefined;
 }
 
 /** @throws CliError NOT_FOUND for a name that no host reports */
@@ -52,6 +54,11 @@ export async function renderFleetList(
       import("../migration/plan-moves.ts"),
     ]);
     return screenOf(request, moveView, await listMoves(client), session);
+  }
+  if (kind === "guests" && request.details === true) {
+    const { detailedGuestView, fetchDetails } = await import("../views/details-view.ts");
+    const details = await fetchDetails(client, request.names.length === 1 ? request.names[0] : undefined);
+    return screenOf(request, detailedGuestView(details), await client.list(kind), session);
   }
   const list = async <Kind extends keyof ListItems>(which: Kind) =>
     screenOf<ListItems[Kind]>(request, views[which], await client.list(which), session);

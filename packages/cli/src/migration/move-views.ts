@@ -44,9 +44,8 @@ function planDetails({ how, reason, remedy, memory_bytes, disk_bytes, transport 
   const parts = [
     `${formatBytes(memory_bytes)} of memory${transport === "direct" ? " (direct, unencrypted)" : ""}`,
     disk_bytes > 0 && `${formatBytes(disk_bytes)} of local disks`,
-    transport === "relay" && reason !== null && `through the relay because ${reason}`,
   ];
-  return parts.filter((text) => text !== false).join(", ");
+  return parts.filter((text) => text !== false).join(", ") + (reason === null ? "" : `; ${reason}`);
 }
 
 export function isTransferring({ phase }: MoveItem): boolean {

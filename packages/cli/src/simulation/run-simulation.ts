@@ -26,6 +26,8 @@ export async function runSimulation(init: Omit<SimulationInit, "launcher">, sess
   if (!session.terminal.stdout.isTerminal) session.note(`${init.hosts.length} hosts in ${init.folder}; try: ${footer}`);
   try {
     const simulation = await Simulation.up({ ...init, launcher, onLine: (line) => screen.printEvent(line) });
+    if (!session.terminal.stdout.isTerminal)
+      session.note(`The status page is at ${simulation.status().hosts[0]?.page}`);
     interrupted.addEventListener("abort", () => void simulation.down());
     if (interrupted.aborted) void simulation.down();
     await follow(simulation, screen);

@@ -47,6 +47,7 @@ export function renderSimulation(status: SimulationStatus, options: ViewOptions)
     ...grid(status, options),
     "",
     cutsText(status, paint),
+    ...pageText(status),
     ...(options.degraded ? degradedTexts(status, paint) : []),
     ...(timeline.length > 0 ? ["", ...timeline] : []),
   ];
@@ -153,6 +154,11 @@ function hearsText({ said, powered }: HostStatus, count: number): string {
 
 function guestCell(state: GuestState, powered: boolean): Cell {
   return powered ? glyphs[state] : { text: "" };
+}
+
+function pageText({ hosts }: SimulationStatus): string[] {
+  const host = hosts.find(({ agent }) => agent === "running");
+  return host?.page === undefined ? [] : [`status page of ${host.name}: ${host.page}`];
 }
 
 function cutsText({ cuts }: SimulationStatus, paint: Painter): string {

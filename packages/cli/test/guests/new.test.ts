@@ -17,6 +17,8 @@ beforeEach(() => {
   header.write("QFI\xfb", "latin1");
   header.writeBigUInt64BE(3n << 30n, 24);
   file("base.img", header);
+  file("broken", "#cloud-config\na: 1\n- b\n");
+  file("users", "#cloud-config\nusers: [ada]\n");
   file("key.pub", `${key}\r\n`);
   file("key", "-----BEGIN OPENSSH PRIVATE KEY-----\nsecret\n");
   file("config.yaml", `policy: ${directory}/promises.cf\nvolume_dir: ${directory}\nstate_dir: ${directory}/state\n`);
@@ -82,6 +84,12 @@ describe("berth new", () => {
     [["--ssh-key", "DIR/config.yaml"], "line 1 is not an SSH public key"],
     [["--image", "DIR/none"], "no such file"],
     [["--image", "DIR/key.pub"], "is not a qcow2 image"],
+    [["--pxe"], "exactly one of --image, --iso, --pxe"],
+    [["--bridge", "br 0"], "not an interface name"],
+    [["--password-file", "DIR/key"], "must contain one line"],
+    [["--user-data", "DIR/config.yaml"], "none of cloud-init's formats"],
+    [["--user-data", "DIR/broken"], "line 3 is not valid YAML"],
+    [["--user-data", "DIR/users"], "would replace the login"],
     [["--disk", "2G"], "at least 3072M"],
     [["--memory", "2048"], "M, G or T"],
     [["--cpus", "0"], "from 1 to"],

@@ -106,7 +106,8 @@ function volumeXml({ path, capacityBytes, backing }: VolumeStep): string {
     newElement("volume", {}, [
       newElement("name", {}, [basename(path)]),
       capacityBytes === undefined ? undefined : newElement("capacity", { unit: "bytes" }, [String(capacityBytes)]),
-      newElement("target", {}, [newElement("format", { type: "qcow2" })]),
+      // libvirt 9 defaults to an older format, which has no bitmaps for backups and cannot grow once it has snapshots.
+      newElement("target", {}, [newElement("format", { type: "qcow2" }), newElement("compat", {}, ["1.1"])]),
       backing &&
         newElement("backingStore", {}, [
           newElement("path", {}, [backing.path]),

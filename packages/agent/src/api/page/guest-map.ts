@@ -1,5 +1,6 @@
 /** Hosts are always in the same order, so that the layout stays familiar on a wall display. */
 
+import { formatBytes } from "@berth/model";
 import { isStarting } from "../../status/findings/guest-findings.ts";
 import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
 import { counted, formatDuration, html, type Markup } from "./markup.ts";
@@ -82,7 +83,12 @@ function hostState(host: HostItem, { status }: PageFacts, count: number): Markup
     ...(host.draining === true ? [count > 0 ? "draining" : "drained"] : []),
     ...(host.hypervisor_up === false ? ["libvirt not responding"] : []),
   ];
-  return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}`;
+  return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}${capacity(host)}`;
+}
+
+function capacity({ cpus, memory_bytes: total, memory_free_bytes: free }: HostItem): Markup | undefined {
+  if (!cpus || !total || free === null) return undefined;
+  return html` <span class="capacity">${counted(cpus, "CPU")}, ${formatBytes(free)} of ${formatBytes(total)} free</span>`;
 }
 
 function unreachableState(host: HostItem, status: PageFacts["status"]): Markup {

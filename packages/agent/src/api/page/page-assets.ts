@@ -4,4 +4,4 @@ import { readFileSync } from "node:fs";
 const read = (name: string): string => readFileSync(new URL(name, import.meta.url), "utf8");
 
 export const pageStyle: string = read("./status-page.css");
-export const pageScript: string = read("./status-page.js");
+export const pageScript: string = read("./status-script.js");

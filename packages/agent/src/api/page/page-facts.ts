@@ -1,6 +1,7 @@
 import type { DeferredChange } from "@berth/p2p/agent-notice";
+import type { DetailsItem } from "../../operations/fleet-details.ts";
 import type { TimelineEntry } from "../../status/incidents/outages.ts";
-import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
+import type { EventItem, ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
 
 export interface PageInput {
@@ -12,6 +13,9 @@ export interface PageInput {
   readonly entries: readonly TimelineEntry[];
   readonly explain: (guest: string) => ExplanationItem | undefined;
   readonly requestedGuest?: string;
+  readonly details?: readonly DetailsItem[];
+  /** The events of all hosts that concern a guest, oldest first. */
+  readonly eventsOf?: (guest: string) => readonly EventItem[];
 }
 
 export interface PageFacts extends PageInput {

@@ -7,7 +7,9 @@ import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts
 import { peerItems } from "../../status/views/fleet-hosts.ts";
 import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { agentStatus } from "../agent-status.ts";
+import { withPeerEvents } from "../event-query.ts";
 import type { RunningAgent } from "../running-agent.ts";
+import { explainedMax } from "./guest-map.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
@@ -17,6 +19,9 @@ const contentPolicy =
   "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 /** How far back events are shown, so that an outage during the night is still visible in the morning. */
 const historyMs = 24 * 3_600_000;
+
+/** Anybody may request the page, so its requests must not multiply the work of other hosts. */
+const patience = { maxAgeMs: 5_000, waitMs: 600 };
 
 interface Asset {
   readonly type: string;
@@ -36,9 +41,17 @@ function digest(text: string): string {
 /** File names of the style sheet and the script. They contain a content hash. */
 export const assetNames = [style, script];
 
-export function sendPage(name: string, query: URLSearchParams, response: ServerResponse, agent: RunningAgent): void {
+export async function sendPage(
+  name: string,
+  query: URLSearchParams,
+  response: ServerResponse,
+  agent: RunningAgent,
+): Promise<void> {
   const asset = assets.get(name);
-  const { type, text } = asset ?? { type: "text/html", text: statusPage(pageInput(agent, query), { style, script }) };
+  const { type, text } = asset ?? {
+    type: "text/html",
+    text: statusPage(await pageInput(agent, query), { style, script }),
+  };
   response.writeHead(200, {
     "content-type": `${type}; charset=utf-8`,
     "content-length": Buffer.byteLength(text),
@@ -51,11 +64,24 @@ export function sendPage(name: string, query: URLSearchParams, response: ServerR
   response.end(text);
 }
 
-function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
+async function pageInput(agent: RunningAgent, query: URLSearchParams): Promise<PageInput> {
   const snapshot = agent.snapshot();
   const sinceMs = snapshot.wallClockMs - historyMs;
   const requestedGuest = query.get("guest") ?? "";
+  const known = guestItemsByName(snapshot);
+  const promised = [...known].flatMap(([name, copies]) => (copies[0]?.protected ? name : []));
+  const shown = new Set(
+    [requestedGuest, ...(promised.length <= explainedMax ? promised : [])].filter((name) => known.has(name)),
+  );
+  const events = agent.events(0, sinceMs);
   return {
+    details: (await agent.details?.of([...shown], snapshot, patience)) ?? [],
+    eventsOf: (guest) =>
+      withPeerEvents(
+        events.filter((event) => event.guest === guest),
+        { guest, sinceId: 0, sinceMs, follow: false },
+        snapshot,
+      ),
     status: agentStatus(agent, snapshot),
     guests: guestItems(snapshot),
     peers: peerItems(snapshot),
@@ -65,7 +91,7 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
       ),
       ...[...changesElsewhere(snapshot).values()].flat(),
     ],
-    entries: timelineEntries(snapshot, agent.events(0, sinceMs), sinceMs),
+    entries: timelineEntries(snapshot, events, sinceMs),
     explain: (guest) => explainWhereItIs(snapshot, guest),
     ...(requestedGuest !== "" && { requestedGuest }),
   };

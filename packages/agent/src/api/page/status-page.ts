@@ -4,6 +4,7 @@
  */
 
 import { shellWord } from "@berth/model";
+import { detailRows } from "../../status/views/details-text.ts";
 import { explainedMax, guestMap } from "./guest-map.ts";
 import { html, type Markup, sprite } from "./markup.ts";
 import { type PageFacts, type PageInput, pageFacts } from "./page-facts.ts";
@@ -11,6 +12,7 @@ import { connectivity, pendingChanges, recentIncidents, replication } from "./si
 import { commandBox, furtherFindings, pageTitle, verdict } from "./verdict.ts";
 
 const affectedMax = 6;
+const eventsMax = 5;
 const signs = { yes: "✓", no: "✕", unknown: "?" } as const;
 
 const refreshSeconds = 5;
@@ -39,7 +41,21 @@ function guestReasons(facts: PageFacts): Markup {
   return html`<div id="whys" data-part>${[...wanted].map((name) => reason(name, facts, name === requestedGuest))}</div>`;
 }
 
-function reason(name: string, { explain, status, guests }: PageFacts, isRequested: boolean): Markup {
+function guestFacts(name: string, { details = [], eventsOf }: PageFacts): Markup {
+  const rows = details.filter((each) => each.name === name).flatMap(detailRows);
+  // An operator's events name people, and the page needs no login.
+  const events =
+    eventsOf?.(name)
+      .filter(({ code }) => code !== "OPERATOR")
+      .slice(-eventsMax)
+      .reverse() ?? [];
+  const list = (items: readonly (readonly [string, string])[]) =>
+    html`<dl>${items.map(([term, text]) => html`<dt>${term}<dd>${text}`)}</dl>`;
+  return html`${list(rows)}${events.length > 0 && html`<h3>Recent events (UTC)</h3>${list(events.map(({ at, text }) => [at.slice(11, 19), text]))}`}`;
+}
+
+function reason(name: string, facts: PageFacts, isRequested: boolean): Markup {
+  const { explain, status, guests } = facts;
   const explanation = explain(name);
   if (explanation === undefined) return html``;
   const steps = explanation.steps.map(({ check, verdict, text }) => {
@@ -48,5 +64,5 @@ function reason(name: string, { explain, status, guests }: PageFacts, isRequeste
   });
   const addresses = guests.flatMap((copy) => (copy.name === name && copy.addresses) || []).join(", ");
   const command = `berth explain guest/${shellWord(name)}${explanation.host === status.host ? "" : ` --on ${explanation.host}`}`;
-  return html`<section class="why${isRequested && " asked"}" id="why-${name}" tabindex="-1" aria-label="Why ${name} is where it is"><a class="close" href="${isRequested ? "?" : "#map"}">Close</a><h2>${name}</h2><p class="so">${explanation.conclusion}</p>${addresses !== "" && html`<p>Addresses: ${addresses}</p>`}<ol>${steps}</ol>${explanation.blind_spots.map((spot) => html`<p><small>${spot}</small></p>`)}${commandBox({ command })}</section>`;
+  return html`<section class="why${isRequested && " asked"}" id="why-${name}" tabindex="-1" aria-label="Why ${name} is where it is"><a class="close" href="${isRequested ? "?" : "#map"}">Close</a><h2>${name}</h2><p class="so">${explanation.conclusion}</p>${addresses !== "" && html`<p>Addresses: ${addresses}</p>`}${guestFacts(name, facts)}<h3>Checks</h3><ol>${steps}</ol>${explanation.blind_spots.map((spot) => html`<p><small>${spot}</small></p>`)}${commandBox({ command })}</section>`;
 }

@@ -62,7 +62,7 @@ async function planTo(
       ...(method.running.privateNetworks ?? []).map(
         (name) => `network ${name} has no uplink, so it reaches only the guests that are on ${to} too`,
       ),
-      transport.kind === "relay" && transport.why,
+      transport.kind === "relay" && transport.why && `it goes through the relay because ${transport.why}`,
     ];
     const reason = remarks.filter(Boolean).join("; ") || null;
     return { how: "live", memory_bytes: method.running.memoryBytes, disk_bytes, transport: transport.kind, reason };

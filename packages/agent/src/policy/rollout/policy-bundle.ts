@@ -47,6 +47,18 @@ export async function withAppended({ entry, bundle }: PolicyContent, addition: s
   return rebuild(name, files);
 }
 
+/** Returns undefined unless the policy has that file with exactly the text `before`, in UTF-8. */
+export async function withReplaced(
+  { entry, bundle }: PolicyContent,
+  name: string,
+  before: string,
+  after: string,
+): Promise<PolicyContent | undefined> {
+  if (entry === null) return undefined;
+  const files = await readBundle(bundle);
+  return files.get(name)?.equals(Buffer.from(before)) ? rebuild(entry, files.set(name, Buffer.from(after))) : undefined;
+}
+
 export async function editsText({ entry, bundle }: PolicyContent): Promise<string | undefined> {
   return entry === null ? undefined : (await readBundle(bundle)).get(editsEntry)?.toString();
 }

@@ -1,6 +1,8 @@
 /** Compares two evaluated policies, part by part, so that a change can be named and recognized in a later policy. */
+
 import { attributeOf, descend, elementsOf, parseXml, textOf, writeXml, type XmlElement } from "@berth/domain-xml";
 import type { EnvironmentPromise } from "@berth/model";
+import { deviceTag } from "@berth/policy";
 
 export interface PromiseChange {
   readonly kind: EnvironmentPromise["kind"];
@@ -57,8 +59,10 @@ function changeText(from: Part | undefined, to: Part | undefined): string {
 }
 
 /** Each policy is evaluated in a temporary directory of its own, whose path a definition may contain. */
-function xmlOf({ resources }: EnvironmentPromise): string {
-  return resources.spec?.xml.replaceAll(/\/policy-check-\w+\//g, "/") ?? "";
+function xmlOf(promise: EnvironmentPromise): string {
+  if (promise.kind === "guest" && promise.devices)
+    return `<domain><devices>${promise.devices.join("")}</devices></domain>`;
+  return promise.resources.spec?.xml.replaceAll(/\/policy-check-\w+\//g, "/") ?? "";
 }
 
 function partsOf(promise: EnvironmentPromise, readsXml: boolean): ReadonlyMap<string, Part> {
@@ -78,7 +82,7 @@ function partsOf(promise: EnvironmentPromise, readsXml: boolean): ReadonlyMap<st
       environment_type: type,
       environment_state: state,
       environment_host: hostClass,
-      meta,
+      meta: meta.filter((tag) => !tag.startsWith(deviceTag)),
       depends_on: dependsOn,
       action,
     },

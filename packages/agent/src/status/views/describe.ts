@@ -1,6 +1,5 @@
 import { hostTags } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
-import type { AgentEvent } from "../../core/events/event-file.ts";
 import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, EventItem, GuestItem, ReplicationItem } from "../items/status-items.ts";
@@ -20,7 +19,7 @@ export function describeResource(
   kind: DescribedKind,
   name: string,
   snapshot: AgentSnapshot,
-  events: readonly AgentEvent[],
+  events: readonly EventItem[],
 ): object | undefined {
   switch (kind) {
     case "guest":
@@ -32,7 +31,7 @@ export function describeResource(
   }
 }
 
-function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly AgentEvent[]): object | undefined {
+function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]): object | undefined {
   const known = knownGuests(snapshot).get(name);
   if (known === undefined) return undefined;
   const { domain, promise, view } = known;
@@ -111,7 +110,7 @@ function claimJson({
   };
 }
 
-function describeHost(name: string, snapshot: AgentSnapshot, events: readonly AgentEvent[]): object | undefined {
+function describeHost(name: string, snapshot: AgentSnapshot, events: readonly EventItem[]): object | undefined {
   const host = hostItems(snapshot).find((item) => item.name === name);
   if (host === undefined) return undefined;
   const peer = peerItems(snapshot).find((item) => item.name === name);
@@ -172,6 +171,6 @@ function passJson(kind: "guest" | "network", name: string, { lastPass }: AgentSn
   return { outcome, reason: failure?.message ?? reason, at: lastPass?.startedAt ?? null, pending, warnings };
 }
 
-function eventsOf(events: readonly AgentEvent[], concerns: (event: AgentEvent) => boolean): readonly EventItem[] {
+function eventsOf(events: readonly EventItem[], concerns: (event: EventItem) => boolean): readonly EventItem[] {
   return events.filter(concerns).slice(-eventsMax);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { promiseChanges } from "../../../src/policy/rollout/promise-changes.ts";
 
-const guest = (name: string, resources: object) => ({ kind: "guest", name, resources }) as never;
+const guest = (name: string, resources: object) => ({ kind: "guest", name, meta: [], resources }) as never;
 const withDevices = (devices: string) => [
   guest("db", { spec: { xml: `<domain><devices>${devices}</devices></domain>` } }),
 ];

@@ -3,8 +3,7 @@
  * complete without this script, which only adds dynamic behavior.
  */
 const root = document.documentElement;
-const notice = document.getElementById("fresh");
-const field = document.querySelector(".harbour input");
+const field = () => document.querySelector(".harbour input");
 const everyMs = 2000;
 /** Age at which the page counts as stale. It exceeds a lease's duration, after which anything shown may be wrong. */
 const staleMs = 10_000;
@@ -30,8 +29,7 @@ function patch(old, next) {
   for (const [at, child] of [...old.childNodes].entries()) patch(child, children[at]);
 }
 
-function show(text) {
-  const next = new DOMParser().parseFromString(text, "text/html");
+export function show(next) {
   const focus = document.activeElement?.getAttribute("href");
   for (const part of next.querySelectorAll("[data-part]")) patch(document.getElementById(part.id), part);
   if (focus && document.activeElement === document.body) {
@@ -48,24 +46,32 @@ function tellAge() {
   const isOld = ageMs > staleMs;
   root.classList.toggle("stale", isOld);
   const seconds = Math.round(ageMs / 1000);
-  notice.textContent = isOld ? `This agent has not responded for ${seconds} s. This page is out of date.` : "";
+  document.getElementById("fresh").textContent = isOld
+    ? `This agent has not responded for ${seconds} s. This page is out of date.`
+    : "";
 }
 
-async function renew() {
+async function fetchPage() {
+  const answer = await fetch(location.pathname + location.search, {
+    cache: "no-store",
+    signal: AbortSignal.timeout(5000),
+  });
+  if (answer.ok) show(new DOMParser().parseFromString(await answer.text(), "text/html"));
+}
+
+async function renew(refresh) {
   try {
-    const signal = AbortSignal.timeout(5000);
-    const answer = await fetch(location.pathname + location.search, { cache: "no-store", signal });
-    if (answer.ok) show(await answer.text());
+    await refresh();
   } catch {
     // A failed refresh is shown only once the page has become stale.
   }
   tellAge();
-  setTimeout(renew, everyMs);
+  setTimeout(renew, everyMs, refresh);
 }
 
 /** Highlights the guests whose names contain the search text. */
 function find() {
-  const word = field.value.trim().toLowerCase();
+  const word = field().value.trim().toLowerCase();
   const map = document.getElementById("map");
   map.classList.toggle("seek", word !== "");
   for (const boat of map.querySelectorAll(".quay li")) {
@@ -95,10 +101,11 @@ document.addEventListener("click", ({ target }) => {
 });
 
 document.addEventListener("keydown", (event) => {
+  if (event.target.closest?.("dialog")) return;
   if (event.key === "Escape") document.querySelector(".why:target .close, .why.asked .close")?.click();
-  if (event.key === "/" && document.activeElement !== field) {
+  if (event.key === "/" && document.activeElement !== field()) {
     event.preventDefault();
-    field.focus();
+    field().focus();
   }
   const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
   if (step === undefined || !document.activeElement?.closest(".quay li")) return;
@@ -106,6 +113,11 @@ document.addEventListener("keydown", (event) => {
   links[links.indexOf(document.activeElement) + step]?.focus();
 });
 
-field.addEventListener("input", find);
-root.classList.add("live");
-setTimeout(renew, everyMs);
+/** The Cockpit page calls this with its own way to reach the agent. */
+export function keepFresh(refresh) {
+  field().addEventListener("input", find);
+  root.classList.add("live");
+  setTimeout(renew, everyMs, refresh);
+}
+
+if (field() !== null) keepFresh(fetchPage);

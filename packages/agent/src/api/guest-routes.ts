@@ -1,0 +1,40 @@
+import * as z from "zod";
+import { type GuestCall, guestCalls } from "../guests/guest-calls.ts";
+import { authoriseCallTo } from "../operations/check-request.ts";
+import { envelope } from "../status/items/envelope.ts";
+import { knownGuests } from "../status/views/fleet-guests.ts";
+import { RefusedRequest } from "./api-failure.ts";
+import { type Route, route } from "./route.ts";
+
+const patience = { maxAgeMs: 0, waitMs: 3_000 };
+
+export const guestRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    path: "/v1/details",
+    permission: "observer",
+    summary: "the size, use, disks and NICs of one guest or all; waits up to 3 s for their hosts",
+    schema: z.object({ guest: z.string().min(1).max(256).optional() }),
+    async handle({ agent }, { guest }) {
+      const snapshot = agent.snapshot();
+      const guests = guest === undefined ? [...knownGuests(snapshot).keys()] : [guest];
+      return envelope("GuestDetailsList", snapshot.self, (await agent.details?.of(guests, snapshot, patience)) ?? []);
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/guest-calls/HOST",
+    permission: "admin",
+    summary: "For `berth clone`, `snapshot` and the like: a call to the host that has the guest",
+    schema: z.strictObject({ call: z.enum(Object.keys(guestCalls) as GuestCall[]), request: z.looseObject({}) }),
+    async handle({ agent, name: host }, { call, request }) {
+      authoriseCallTo(host, agent.snapshot());
+      if (agent.guestTasks === undefined)
+        throw new RefusedRequest(404, "NOT_FOUND", "this agent cannot work on guests");
+      const { data, error } = guestCalls[call][0].safeParse(request);
+      if (error !== undefined) throw new RefusedRequest(400, "OPERATION_INVALID", z.prettifyError(error));
+      // Text is not redacted. A definition must keep its passwords on its way into the policy.
+      return JSON.stringify(await agent.guestTasks.call(host, call, data as never));
+    },
+  }),
+];

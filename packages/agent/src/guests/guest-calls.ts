@@ -1,0 +1,121 @@
+/** Calls to the host that has a guest: for its details, and for one-time tasks that no policy describes. */
+import { guestId as guest } from "@berth/p2p/schemas/common-schema";
+import { z } from "zod";
+
+const text = z.string();
+const amount = z.number().nonnegative();
+const path = text.startsWith("/");
+/** Becomes part of a file name. */
+const newName = text.regex(/^\w[\w.-]{0,62}$/);
+
+const hardware = z.object({
+  vcpus: amount,
+  vcpus_max: amount,
+  memory_bytes: amount,
+  memory_max_bytes: amount,
+  disks: z
+    .array(
+      z.object({
+        target: text,
+        device: text,
+        source: text.nullable(),
+        format: text.nullable(),
+        writable: z.boolean(),
+        size_bytes: amount.optional(),
+        used_bytes: amount.optional(),
+      }),
+    )
+    .readonly(),
+  nics: z.array(z.object({ mac: text, type: text, source: text })).readonly(),
+});
+
+const details = z.object({
+  name: guest,
+  host: text,
+  active: z.boolean(),
+  /** Since the guest started on this host, or migrated to it. */
+  uptime_seconds: amount.optional(),
+  /** 100 means that all virtual CPUs are busy. */
+  cpu_percent: amount.optional(),
+  /** What the guest's process occupies of its host's memory. */
+  memory_used_bytes: amount.optional(),
+  ...hardware.shape,
+  /** Set if the guest will have other hardware after its next start. */
+  next_start: hardware.optional(),
+});
+
+const snapshot = z.object({
+  name: text,
+  created_at: text,
+  parent: text.nullable(),
+  current: z.boolean(),
+  memory: z.boolean(),
+  external: z.boolean(),
+});
+
+const task = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("grow-disk"), target: text, bytes: z.int().positive() }),
+  z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive() }),
+  /** Only checks that an existing image is free. */
+  z.object({ kind: z.literal("use-disk"), target: newName, path }),
+  z.object({ kind: z.literal("clone"), name: newName, uuid: z.guid() }),
+  z.object({ kind: z.literal("create-snapshot"), name: newName }),
+  z.object({ kind: z.literal("revert-snapshot"), name: text }),
+  z.object({ kind: z.literal("delete-snapshot"), name: text }),
+  /** Deletes only those of the guest's images that `paths` names, which the operator has confirmed. */
+  z.object({ kind: z.literal("delete-disks"), paths: z.array(path).optional() }),
+]);
+
+const taskPlan = z.object({
+  sentences: z.array(text),
+  /** The files that the task creates or deletes. */
+  paths: z.array(path).optional(),
+  /** The definition of a clone. */
+  xml: text.optional(),
+  /** The guest runs, and must be stopped for the task. */
+  needsStop: z.boolean().optional(),
+});
+
+const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
+const job = z.object({ guest, id: text });
+
+export const guestCalls = {
+  planTask: [z.object({ guest, task }), taskPlan],
+  startTask: [z.object({ guest, task, operator: text.min(1).max(256) }), taskPlan.extend({ id: text })],
+  followTask: [
+    job.extend({ cancel: z.boolean().optional() }),
+    z.object({ done: z.boolean(), fraction: amount.optional(), failure: text.optional() }),
+  ],
+  snapshots: [z.object({ guest }), z.object({ items: z.array(snapshot) })],
+  /** The definitions of a guest and its networks. Empty if the host has no such guest. */
+  exportGuest: [
+    z.object({ guest }),
+    z.object({
+      existing: z
+        .array(z.object({ name: text, type: text, state: z.enum(["create", "suspended", "down"]), xml: text }))
+        .readonly(),
+      notes: z.array(text).readonly(),
+      /** The class that only this host has. */
+      hostClass: text,
+    }),
+  ],
+  /** `fresh` bypasses the caches. Guests that the host does not define are left out. */
+  guestDetails: [
+    z.object({ guests: z.array(guest).max(100), fresh: z.boolean().optional() }),
+    z.object({ items: z.array(details) }),
+  ],
+  hostHas: [z.object({ kind: z.enum(["file", "bridge", "network"]), name: text }), z.object({ has: z.boolean() })],
+  /** Which guests use these images, apart from `except`. */
+  imageUsers: [
+    z.object({ except: guest.optional(), images: z.array(image) }),
+    z.object({ items: z.array(z.object({ path, guest: text })) }),
+  ],
+} as const;
+
+export type GuestCall = keyof typeof guestCalls;
+export type GuestDetails = z.infer<typeof details>;
+export type Hardware = z.infer<typeof hardware>;
+export type SnapshotItem = z.infer<typeof snapshot>;
+export type GuestTask = z.infer<typeof task>;
+export type TaskPlan = z.infer<typeof taskPlan>;
+export type KnownImage = z.infer<typeof image>;

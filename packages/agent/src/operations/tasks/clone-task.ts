@@ -1,0 +1,133 @@
+import { dirname } from "node:path";
+import {
+  clonedDefinition,
+  cloneObstacle,
+  cloudSeedOf,
+  firmwareLocations,
+  parseXml,
+  writeXml,
+  writtenDisks,
+} from "@berth/domain-xml";
+import { formatBytes } from "@berth/model";
+import { imageFiles, runTool } from "@berth/storage";
+import { imageDirectory } from "./disk-tasks.ts";
+import {
+  freePath,
+  inspect,
+  type PlannedTask,
+  refusal,
+  requireSpace,
+  type TaskDisk,
+  type TaskGuest,
+  type TaskOf,
+} from "./task-context.ts";
+
+interface Copy extends TaskDisk {
+  readonly to: string;
+  readonly bytes: number;
+}
+
+const draftOf = (path: string) => `${path}.berth-copy`;
+
+export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clone">): Promise<PlannedTask> {
+  const { deps, guest, isActive } = subject;
+  const { texts } = await (await deps.hypervisors.of(guest)).domainXml([guest], "inactive", {
+    fresh: new Set([guest]),
+  });
+  const parse = parseXml(texts.get(guest) ?? "");
+  if (!parse.ok) throw refusal(`the definition of ${guest} cannot be read`);
+  const original = parse.root;
+  const copies = await planCopies(
+    subject,
+    writtenDisks(original).map(({ target }) => target),
+    name,
+  );
+  // The variables go beside the disks, so that every host which can start the clone finds them.
+  const nvram = await freePath(deps, `${imageDirectory(subject)}/${name}_VARS`, ".fd");
+  const clone = clonedDefinition(original, {
+    name,
+    uuid,
+    nvram,
+    disks: new Map(copies.map(({ target, to }) => [target, to])),
+  });
+  const obstacle = cloneObstacle(original, clone);
+  if (obstacle !== undefined) throw refusal(`${guest} cannot be cloned: ${obstacle}`);
+  const firmware = firmwareLocations(original);
+  const found = await inspect(
+    deps,
+    firmware.flatMap(({ kind, path }) => (kind === "nvram" ? path : [])),
+  );
+  const variables = found.find(({ status }) => status.is !== "missing")?.path;
+  const paths = [...copies.map(({ to }) => to), ...(variables === undefined ? [] : [nvram])];
+  return {
+    sentences: [
+      ...copies.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
+      ...(isActive ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
+      ...(firmware.some(({ kind }) => kind === "tpm")
+        ? [`${name} gets a new TPM, so a disk that the old one unlocks will ask for its key.`]
+        : []),
+      cloudSeedOf(clone) === undefined
+        ? `${name} gets its own UUID and MAC addresses, but keeps the host name, SSH host keys and any static address of ${guest}.`
+        : `${name} gets its own UUID and MAC addresses, and cloud-init sets it up as a new instance.`,
+    ],
+    paths,
+    xml: writeXml(clone),
+    async run(onProgress, signal) {
+      await imageFiles.remove(paths.map(draftOf));
+      try {
+        if (variables !== undefined) await runTool(["cp", variables, draftOf(nvram)]);
+        if (copies.length > 0) await copyDisks(subject, copies, onProgress, signal);
+        signal.throwIfAborted();
+        for (const path of paths) await imageFiles.publish(draftOf(path), path);
+      } finally {
+        await imageFiles.remove(paths.map(draftOf));
+      }
+    },
+  };
+}
+
+async function planCopies(
+  { deps, guest, disks, images, isActive }: TaskGuest,
+  targets: readonly string[],
+  name: string,
+): Promise<readonly Copy[]> {
+  const copies: Copy[] = [];
+  for (const target of targets) {
+    const disk = disks.find((each) => each.target === target);
+    if (disk === undefined)
+      throw refusal(`${guest} gets its disk ${target} only at its next start; stop or restart it first`);
+    const { file, format } = disk;
+    if (file === undefined && !isActive)
+      throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
+    const directory = file === undefined ? deps.config.volumeDir : dirname(file);
+    const to = await freePath(deps, `${directory}/${name}${copies.length === 0 ? "" : `-${target}`}`);
+    const bytes =
+      file === undefined
+        ? await images.capacityBytes(target)
+        : (await imageFiles.sizes({ path: file, format })).chainBytes;
+    copies.push({ ...disk, to, bytes });
+  }
+  for (const [directory, there] of Map.groupBy(copies, ({ to }) => dirname(to)))
+    await requireSpace(
+      directory,
+      there.reduce((sum, { bytes }) => sum + bytes, 0),
+    );
+  return copies;
+}
+
+async function copyDisks(
+  { images, isActive }: TaskGuest,
+  copies: readonly Copy[],
+  onProgress: (fraction: number) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  if (isActive)
+    return images.backUp(new Map(copies.map(({ target, to }) => [target, draftOf(to)])), onProgress, signal);
+  for (const [index, { file = "", format, to }] of copies.entries())
+    await imageFiles.copy(
+      { path: file, format },
+      draftOf(to),
+      (fraction) => onProgress((index + fraction) / copies.length),
+      signal,
+    );
+}

@@ -1,0 +1,127 @@
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import type { GuestId, HostId } from "@berth/claims";
+import { canonify } from "@berth/policy";
+import { isFound } from "@berth/records/disks";
+import { AgentError } from "@berth/runtime/agent-error";
+import { readHypervisor } from "../../converge/import-guests.ts";
+import type { Service } from "../../core/service.ts";
+import type { GuestCall } from "../../guests/guest-calls.ts";
+import { LocalDetails } from "../../guests/guest-details.ts";
+import { appendAuditAsync } from "../../membership/audit-trail.ts";
+import type { CallRequest, CallResponse } from "../../migration/calls.ts";
+import { localImageUsers } from "./image-users.ts";
+import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
+import { TaskRunner, taskText } from "./task-runner.ts";
+
+/** Serves the calls of `guest-calls.ts`, and sends them for this host's commands. */
+export class GuestTasks implements Service {
+  readonly #deps: TaskDependencies;
+  readonly #runner: TaskRunner;
+
+  constructor(deps: TaskDependencies) {
+    const [runner, details] = [new TaskRunner(deps), new LocalDetails(deps)];
+    this.#deps = deps;
+    this.#runner = runner;
+    const authorized =
+      <Request, Response>(serve: (request: Request, from: HostId) => Response) =>
+      (from: HostId, request: Request) => {
+        this.#authorize(from);
+        return serve(request, from);
+      };
+    deps.moves.rpc.register({
+      planTask: authorized(({ guest, task }) => runner.plan(guest, task)),
+      startTask: authorized((request, from) => runner.start(request, () => this.#audit(request, "", from))),
+      followTask: authorized((request) => {
+        const status = runner.follow(request);
+        if (status.done) details.forgetSizes();
+        return status;
+      }),
+      exportGuest: authorized(({ guest }) => this.#export(guest)),
+      snapshots: (_from, { guest }) => this.#snapshots(guest),
+      guestDetails: async (_from, { guests, fresh }) => {
+        if (!deps.domains.isReachable) throw refusal("its hypervisor does not respond");
+        return { items: await details.read(guests, fresh) };
+      },
+      hostHas: async (_from, request) => ({ has: await this.#has(request) }),
+      imageUsers: async (_from, { except, images }) => ({ items: await localImageUsers(deps, except, images) }),
+    });
+  }
+
+  async call<Name extends GuestCall>(
+    host: HostId,
+    call: Name,
+    request: CallRequest<Name>,
+  ): Promise<CallResponse<Name>> {
+    const { home, moves } = this.#deps;
+    if (call === "startTask" && host !== home.self)
+      await this.#audit(request as CallRequest<"startTask">, `ask ${host} to `, home.self);
+    return moves.rpc.call(host, call, request);
+  }
+
+  stop(): void {
+    this.#runner.stop();
+  }
+
+  #authorize(from: HostId): void {
+    const { agent, home } = this.#deps;
+    if (!guestHosts(this.#deps).includes(from))
+      throw new AgentError(
+        "NOT_AUTHORISED",
+        `${from} is a witness or an observer; run this on a host that runs guests`,
+      );
+    if (from !== home.self && !agent.remoteOrders)
+      throw new AgentError("NOT_AUTHORISED", `it has \`remote_orders: false\`; run this on ${home.self}`);
+  }
+
+  #audit({ guest, task, operator }: CallRequest<"startTask">, prefix: string, from: HostId): Promise<void> {
+    const entry = {
+      at: new Date().toISOString(),
+      operator,
+      act: prefix + taskText(guest, task),
+      reason: `requested on ${from}`,
+    };
+    return appendAuditAsync(this.#deps.home.stateDir, entry);
+  }
+
+  async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
+    await using images = await this.#runner.open(guest);
+    const items = (await images.snapshots()).map(
+      ({ name, createdMs, parent = null, isCurrent, hasMemory, overlays }) => ({
+        name,
+        created_at: new Date(createdMs).toISOString(),
+        parent,
+        current: isCurrent,
+        memory: hasMemory,
+        external: overlays.length > 0,
+      }),
+    );
+    return { items };
+  }
+
+  async #export(guest: GuestId): Promise<CallResponse<"exportGuest">> {
+    const hypervisor = await this.#deps.hypervisors.of(guest);
+    const reader = {
+      guestDefinitions: (_uri: string, names: readonly string[]) =>
+        hypervisor.domainXml(names, "inactive", { fresh: new Set(names) }),
+      networkDefinitions: (_uri: string, names: readonly string[]) => hypervisor.networkXml(names, "inactive"),
+    };
+    const { uri } = hypervisor;
+    const observed = {
+      type: uri.startsWith("xen") ? "xen" : "kvm",
+      uri,
+      observation: await hypervisor.observe({ skipMonitor: true }),
+    } as const;
+    const hostClass = canonify(hostname().split(".")[0] ?? "");
+    return { ...(await readHypervisor(reader, observed, ({ name }) => name === guest)), hostClass };
+  }
+
+  async #has({ kind, name }: CallRequest<"hostHas">): Promise<boolean> {
+    const { domains, config } = this.#deps;
+    if (kind === "network")
+      return domains.observation?.what.networks.some((each) => each.name === name && each.active) === true;
+    if (kind === "bridge")
+      return config.embedded || (!name.includes("/") && existsSync(`/sys/class/net/${name}/bridge`));
+    return (await inspect(this.#deps, [name])).every(isFound);
+  }
+}

@@ -1,0 +1,108 @@
+import type { GuestId, HostId } from "@berth/claims";
+import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
+import { formatBytes } from "@berth/model";
+import { sourceAt } from "@berth/records/disks";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type DiskSource, diskHost, type InspectedDisk, imageFiles, inspectDisks } from "@berth/storage";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import type { MigrationRpc } from "../../migration/migration-rpc.ts";
+import type { StateRecordStore } from "../../storage/records/state-record-store.ts";
+import type { StateRecorder } from "../../storage/records/state-recorder.ts";
+
+export interface TaskDependencies
+  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog"> {
+  readonly membership: Membership;
+  readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly recorder: Pick<StateRecorder, "machine">;
+  readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
+}
+
+export type TaskOf<Kind extends GuestTask["kind"]> = Extract<GuestTask, { readonly kind: Kind }>;
+
+/** A task is planned twice: for the operator to confirm, and again just before it runs. */
+export interface PlannedTask extends TaskPlan {
+  run(onProgress: (fraction: number) => void, signal: AbortSignal): Promise<void>;
+}
+
+export interface TaskDisk extends InspectedDisk {
+  readonly target: string;
+  readonly format: string;
+  /** Undefined for a block device or a network disk. */
+  readonly file: string | undefined;
+}
+
+export interface TaskGuest {
+  readonly deps: TaskDependencies;
+  readonly guest: GuestId;
+  readonly images: GuestImages;
+  readonly isActive: boolean;
+  readonly definition: XmlElement;
+  /** The disks that the guest writes. */
+  readonly disks: readonly TaskDisk[];
+}
+
+/** The message reaches the operator through a call, which carries no separate remedy. */
+export function refusal(message: string): AgentError {
+  return new AgentError("OPERATION_INVALID", message);
+}
+
+export function guestHosts({ membership }: TaskDependencies): readonly HostId[] {
+  return membership.members.members.flatMap(({ hostId, hypervisor, role }) =>
+    hypervisor && role !== "observer" ? hostId : [],
+  );
+}
+
+/** @throws AgentError if some storage does not respond */
+export async function inspect(
+  { policy, home }: TaskDependencies,
+  disks: readonly (DiskSource | string)[],
+): Promise<readonly InspectedDisk[]> {
+  const sources = disks.map((disk) => (typeof disk === "string" ? sourceAt(disk) : disk));
+  const found = await inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
+  for (const [index, { status }] of found.entries())
+    if (status.is === "unknown") throw refusal(`${sources[index]?.place} cannot be checked: ${status.why}`);
+  return found;
+}
+
+export async function readTaskGuest(deps: TaskDependencies, guest: GuestId, images: GuestImages): Promise<TaskGuest> {
+  const [isActive, definition] = [await images.isActive(), await images.definition()];
+  const [written, elements] = [writtenDisks(definition), disksByTarget(definition)];
+  const found = await inspect(
+    deps,
+    written.map(({ source }) => source),
+  );
+  const disks = written.map(({ target }, index) => {
+    const here = found[index] as InspectedDisk;
+    return {
+      ...here,
+      target,
+      format: imageFormat(elements.get(target) ?? definition) ?? "raw",
+      file: here.stamp && here.path,
+    };
+  });
+  return { deps, guest, images, isActive, definition, disks };
+}
+
+/** Returns `stem` with the extension, numbered if necessary so that no file has the name. */
+export async function freePath(deps: TaskDependencies, stem: string, extension = ".qcow2"): Promise<string> {
+  const paths = Array.from({ length: 50 }, (_, index) => `${stem}${index === 0 ? "" : `-${index + 1}`}${extension}`);
+  const found = await inspect(deps, paths);
+  const path = paths.find((_, index) => found[index]?.status.is === "missing");
+  if (path === undefined) throw refusal(`${paths[0]} exists or cannot be inspected, and so do its numbered variants`);
+  return path;
+}
+
+/** Left free, because a full file system pauses every guest on it. */
+const reserveBytes = 256 * 2 ** 20;
+
+export async function requireSpace(directory: string, bytes: number): Promise<void> {
+  const free = await imageFiles.freeBytes(directory);
+  if (free < bytes + reserveBytes)
+    throw refusal(
+      `${directory} has ${formatBytes(free)} free, and needs ${formatBytes(bytes + reserveBytes)}; free some space there`,
+    );
+}

@@ -1,0 +1,24 @@
+import type { Hardware } from "@berth/agent/guests/guest-calls";
+import { guestHardware } from "@berth/domain-xml";
+import { statedDevices } from "./change-hardware.ts";
+import type { RemoteGuest } from "./remote-guest.ts";
+
+export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
+  /** The hardware of the running guest. */
+  readonly running: Hardware | undefined;
+}
+
+/** The devices that a guest has now, or will have. One that is off gets what policy has added only at its start. */
+export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
+  const [now, { policy }] = await Promise.all([guest.details(), guest.client.snapshot()]);
+  const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
+  const stated = guestHardware(statedDevices(promise));
+  const versions = now.active ? [stated, now, now.next_start ?? now] : [now, stated];
+  return {
+    running: now.active ? now : undefined,
+    disks: [...new Map(versions.flatMap(({ disks }) => disks.map((disk) => [disk.target, disk] as const))).values()],
+    nics: [...new Map(versions.flatMap(({ nics }) => nics.map((nic) => [nic.mac, nic] as const))).values()].filter(
+      ({ mac }) => mac !== "",
+    ),
+  };
+}

@@ -1,0 +1,82 @@
+import type { Appending } from "@berth/agent/converge/generated-policy";
+import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
+import { type PolicyContent, withAppended, withReplaced } from "@berth/agent/policy/rollout/policy-bundle";
+import type { EnvironmentPromise, GuestPromise } from "@berth/model";
+import { NotEditable, PromiseEditor, parsePolicy } from "@berth/policy";
+import { CliError } from "../core/cli-error.ts";
+
+export interface EditedPolicy {
+  readonly content: PolicyContent;
+  /** The guests and networks whose promises may have changed. */
+  readonly names: readonly string[];
+  /** Whether the edit adds these promises. */
+  readonly adds?: true;
+}
+
+/** The path of a file inside the pushed policy, which is evaluated in a temporary directory. */
+const bundleName = (file: string) => file.replace(/^.*\/policy-check-\w+\/unpacked\//, "");
+
+/** The fleet's newest policy, and the edits that a command can make to it. */
+export class PolicyDraft {
+  readonly content: PolicyContent;
+  /** Undefined if the fleet has no policy yet. */
+  readonly load: PolicyLoad | undefined;
+
+  constructor(content: PolicyContent, load: PolicyLoad | undefined) {
+    this.content = content;
+    this.load = load;
+  }
+
+  get promises(): readonly EnvironmentPromise[] {
+    return [...(this.load?.promises ?? []), ...(this.load?.guarded ?? [])];
+  }
+
+  get guests(): readonly GuestPromise[] {
+    return this.promises.filter((each) => each.kind === "guest");
+  }
+
+  /** @throws CliError NOT_FOUND */
+  promiseOf(guest: string): GuestPromise {
+    const promise = this.guests.find(({ name }) => name === guest);
+    if (promise !== undefined) return promise;
+    throw new CliError("NOT_FOUND", `the fleet's policy has no guest "${guest}"`, {
+      unknown: { word: guest, known: this.guests.map(({ name }) => name) },
+    });
+  }
+
+  async append(names: readonly string[], textOf: (appending: Appending | undefined) => string): Promise<EditedPolicy> {
+    const blocks = [...(this.load?.sources ?? [])].flatMap(([file, text]) => parsePolicy(text, file).ast.blocks);
+    const hasSequence = blocks.some(
+      (block) => block.kind === "body" && block.attributes.some(({ name }) => name.text === "bundlesequence"),
+    );
+    const appending = this.load && { keepsMain: !hasSequence, taken: new Set(blocks.map(({ name }) => name.text)) };
+    return { content: await withAppended(this.content, textOf(appending)), names, adds: true };
+  }
+
+  /** @throws CliError REFUSED, with the line, if the promise is handwritten in a way that a command cannot change */
+  async edit(guest: string, change: (editor: PromiseEditor, promise: GuestPromise) => void): Promise<EditedPolicy> {
+    const [promise, sources] = [this.promiseOf(guest), this.load?.sources ?? new Map<string, string>()];
+    try {
+      const editor = new PromiseEditor(sources, promise);
+      change(editor, promise);
+      let { content } = this;
+      for (const [file, text] of editor.files) {
+        const next = await withReplaced(content, bundleName(file), sources.get(file) ?? "", text);
+        if (next === undefined)
+          throw new NotEditable(`${bundleName(file)} is not plain UTF-8, or is not part of the pushed policy`, promise);
+        content = next;
+      }
+      return { content, names: [guest] };
+    } catch (error) {
+      if (!(error instanceof NotEditable)) throw error;
+      const file = bundleName(error.position.file);
+      throw new CliError(
+        "REFUSED",
+        `${file}:${error.position.line}: a command cannot change ${guest} safely, because ${error.message}`,
+        {
+          remedy: `Nothing was changed. \`berth policy edit ${file}\` opens the policy.`,
+        },
+      );
+    }
+  }
+}

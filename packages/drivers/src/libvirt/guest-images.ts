@@ -1,0 +1,211 @@
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  childrenNamed,
+  descend,
+  describeSource,
+  disksByTarget,
+  type GuestDisk,
+  guestDisks,
+  imageFormat,
+  newElement,
+  textOf,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type Connection, connect, type Domain } from "node-libvirt";
+import { rootOf } from "./migration/running-disks.ts";
+
+export interface GuestSnapshot {
+  readonly name: string;
+  readonly createdMs: number;
+  readonly parent: string | undefined;
+  readonly isCurrent: boolean;
+  readonly hasMemory: boolean;
+  /** libvirt loads the memory before it adds the CPUs that were hot-plugged, which fails. */
+  readonly hasAddedCpus: boolean;
+  /** The disks and media that the guest had then. */
+  readonly disks: readonly GuestDisk[];
+  /** For an external snapshot: the overlays that it began, and the images that hold its data. */
+  readonly overlays: readonly {
+    readonly target: string;
+    readonly path: string;
+    readonly base: string;
+    readonly baseFormat: string;
+  }[];
+}
+
+interface QemuDrive {
+  readonly inserted?: {
+    readonly ro: boolean;
+    readonly "node-name": string;
+    readonly "dirty-bitmaps"?: readonly { readonly name: string }[];
+  };
+}
+
+const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
+const progressMs = 250;
+
+/** One-time operations on the images of a QEMU guest. They can take hours, so they have their own connection. */
+export class GuestImages {
+  readonly #libvirt: Connection;
+  readonly #domain: Domain;
+
+  private constructor(libvirt: Connection, domain: Domain) {
+    this.#libvirt = libvirt;
+    this.#domain = domain;
+  }
+
+  static async open(uri: string, guest: string): Promise<GuestImages> {
+    const libvirt = await connect(uri);
+    try {
+      return new GuestImages(libvirt, await libvirt.domains.lookupByName(guest));
+    } catch (error) {
+      await libvirt.close();
+      throw error;
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#libvirt.close();
+  }
+
+  isActive(): Promise<boolean> {
+    return this.#libvirt.domains.isActive(this.#domain);
+  }
+
+  /** The live definition, or the persistent one of a guest that is off. */
+  async definition(): Promise<XmlElement> {
+    return rootOf(await this.#libvirt.domains.xml(this.#domain));
+  }
+
+  async capacityBytes(target: string): Promise<number> {
+    return (await this.#libvirt.domains.blockInfo(this.#domain, target)).capacityBytes;
+  }
+
+  /** libvirt would also shrink the disk. */
+  resize(target: string, bytes: number): Promise<void> {
+    return this.#libvirt.domains.blockResize(this.#domain, target, bytes, { bytes: true });
+  }
+
+  /** Copies disks of the running guest to new qcow2 files, all as they were at the same moment. */
+  async backUp(
+    files: ReadonlyMap<string, string>,
+    onProgress: (fraction: number) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { domains } = this.#libvirt;
+    const disks = [...files].map(([name, file]) =>
+      newElement("disk", { name, type: "file", backup: "yes" }, [
+        newElement("driver", { type: "qcow2" }),
+        newElement("target", { file }),
+      ]),
+    );
+    await domains.beginBackup(
+      this.#domain,
+      writeXml(newElement("domainbackup", {}, [newElement("disks", {}, disks)])),
+      null,
+      noDeadline,
+    );
+    try {
+      for (
+        let job = await domains.jobStats(this.#domain);
+        job.type !== "none";
+        job = await domains.jobStats(this.#domain)
+      ) {
+        onProgress(Number(job.params.get("disk_processed")) / Number(job.params.get("disk_total")) || 0);
+        signal.throwIfAborted();
+        await delay(progressMs);
+      }
+    } catch (error) {
+      await domains.abortJob(this.#domain).catch(() => {});
+      throw error;
+    }
+    const { type, params } = await domains.jobStats(this.#domain, { completed: true });
+    if (type !== "completed")
+      throw new AgentError(
+        "OPERATION_FAILED",
+        `the copy did not complete: ${params.get("errmsg") ?? `the job is ${type}`}`,
+      );
+  }
+
+  /** Oldest first. */
+  async snapshots(): Promise<readonly GuestSnapshot[]> {
+    const { snapshots } = this.#libvirt;
+    const found: GuestSnapshot[] = [];
+    for (const each of await snapshots.list(this.#domain))
+      found.push({
+        ...snapshotIn(rootOf(await snapshots.xml(each))),
+        name: each.name,
+        isCurrent: (await snapshots.isCurrent(each)) === 1,
+      });
+    return found.sort((a, b) => a.createdMs - b.createdMs);
+  }
+
+  /** @param overlays the new file of each disk, for an external snapshot */
+  async createSnapshot(name: string, overlays?: ReadonlyMap<string, string>): Promise<void> {
+    const disks = [...(overlays ?? [])].map(([target, file]) =>
+      newElement("disk", { name: target, snapshot: "external" }, [newElement("source", { file })]),
+    );
+    const xml = writeXml(
+      newElement("domainsnapshot", {}, [newElement("name", {}, [name]), overlays && newElement("disks", {}, disks)]),
+    );
+    await this.#libvirt.snapshots.create(
+      this.#domain,
+      xml,
+      overlays ? { diskOnly: true, atomic: true } : {},
+      noDeadline,
+    );
+  }
+
+  async hasCheckpoints(): Promise<boolean> {
+    return (await this.#libvirt.checkpoints.list(this.#domain)).length > 0;
+  }
+
+  /** Also removes a running guest's bitmaps, including those that a power cut has left without a checkpoint. */
+  async forgetCheckpoints(): Promise<void> {
+    const { checkpoints, monitor } = this.#libvirt;
+    const isActive = await this.isActive();
+    for (const each of await checkpoints.list(this.#domain)) await checkpoints.delete(each, { metadataOnly: true });
+    const drives = isActive ? ((await monitor.execute(this.#domain, "query-block")) as readonly QemuDrive[]) : [];
+    for (const inserted of drives.flatMap((drive) => (drive.inserted?.ro === false ? drive.inserted : [])))
+      for (const { name } of inserted["dirty-bitmaps"] ?? [])
+        await monitor.execute(this.#domain, "block-dirty-bitmap-remove", { node: inserted["node-name"], name });
+  }
+
+  revertSnapshot({ name, hasMemory }: GuestSnapshot): Promise<void> {
+    return this.#libvirt.snapshots.revert({ name, domain: this.#domain }, { running: hasMemory }, noDeadline);
+  }
+
+  async markCurrent({ name }: GuestSnapshot): Promise<void> {
+    const { snapshots } = this.#libvirt;
+    const xml = await snapshots.xml({ name, domain: this.#domain }, { secure: true });
+    await snapshots.create(this.#domain, xml, { redefine: true, current: true });
+  }
+
+  deleteSnapshot({ name }: GuestSnapshot): Promise<void> {
+    return this.#libvirt.snapshots.delete({ name, domain: this.#domain }, {}, noDeadline);
+  }
+}
+
+function snapshotIn(root: XmlElement): Omit<GuestSnapshot, "name" | "isCurrent"> {
+  const text = (...path: string[]) => textOf(descend(root, ...path) ?? newElement(""));
+  const before = disksByTarget(descend(root, "domain") ?? root);
+  const external = childrenNamed(descend(root, "disks") ?? root, "disk").filter(
+    ({ attributes }) => attributes.get("snapshot") === "external",
+  );
+  return {
+    createdMs: Number(text("creationTime")) * 1000,
+    parent: text("parent", "name") || undefined,
+    hasMemory: descend(root, "memory")?.attributes.get("snapshot") === "internal",
+    hasAddedCpus: childrenNamed(descend(root, "domain", "vcpus") ?? root, "vcpu").some(
+      ({ attributes }) => attributes.get("enabled") === "yes" && attributes.get("hotpluggable") === "yes",
+    ),
+    disks: guestDisks(descend(root, "domain") ?? root),
+    overlays: external.map((disk) => {
+      const target = disk.attributes.get("name") ?? "";
+      const base = before.get(target) ?? newElement("disk");
+      return { target, path: describeSource(disk), base: describeSource(base), baseFormat: imageFormat(base) ?? "raw" };
+    }),
+  };
+}

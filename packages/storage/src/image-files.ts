@@ -1,0 +1,84 @@
+/** Changes image files in child processes, so that storage which hangs cannot block the agent's own threads. */
+import { AgentError } from "@berth/runtime/agent-error";
+import { runTool, type ToolOptions } from "./run-tool.ts";
+
+export interface ImageFile {
+  readonly path: string;
+  readonly format: string;
+}
+
+const slow = { timeoutMs: 10 * 60_000 };
+const copyTimeoutMs = 7 * 86_400_000;
+
+function qemuImg(args: readonly string[], options: ToolOptions = slow): Promise<string> {
+  return runTool(["qemu-img", ...args], { package: "qemu-utils", ...options });
+}
+
+/** Works while a guest has the image open. `usedBytes` is what the top image occupies, and `chainBytes` all of them. */
+export async function sizes({ path, format }: ImageFile) {
+  const text = await qemuImg(["info", "--force-share", "--backing-chain", "--output=json", "-f", format, path], {});
+  const chain: { "virtual-size": number; "actual-size"?: number }[] = JSON.parse(text);
+  const used = chain.map((image) => image["actual-size"] ?? image["virtual-size"]);
+  const bytes = chain[0]?.["virtual-size"] ?? 0;
+  // A block device reports that it occupies nothing.
+  if (path.startsWith("/dev/")) return { bytes, usedBytes: bytes, chainBytes: bytes };
+  return { bytes, usedBytes: used[0] ?? 0, chainBytes: used.reduce((sum, each) => sum + each, 0) };
+}
+
+export async function freeBytes(directory: string): Promise<number> {
+  const [blocks, size] = (await runTool(["stat", "--file-system", "--format=%a %S", directory])).split(" ");
+  return Number(blocks) * Number(size);
+}
+
+/** Replaces an existing file, unless a process has it open as an image. */
+export async function create(path: string, from: number | ImageFile): Promise<void> {
+  const args = typeof from === "number" ? [path, String(from)] : ["-b", from.path, "-F", from.format, path];
+  await qemuImg(["create", "-f", "qcow2", ...args]);
+  await runTool(["sync", path], slow);
+}
+
+/** Removes the dirty bitmaps of a qcow2 image that no process has open. */
+export async function removeBitmaps(path: string): Promise<void> {
+  const info = JSON.parse(await qemuImg(["info", "--output=json", "-f", "qcow2", path]));
+  for (const { name } of info["format-specific"].data.bitmaps ?? [])
+    await qemuImg(["bitmap", "--remove", "-f", "qcow2", "--", path, name]);
+}
+
+/** Uses the snapshot's ID, because qemu-img would take a name such as `2` for the ID of another one. */
+export async function applySnapshot(path: string, name: string): Promise<void> {
+  const { snapshots = [] } = JSON.parse(await qemuImg(["info", "--output=json", "-f", "qcow2", path]));
+  const id = snapshots.find((each: { name: string }) => each.name === name)?.id;
+  if (id === undefined) throw new AgentError("OPERATION_FAILED", `${path} has no snapshot ${name}`);
+  await qemuImg(["snapshot", "-a", id, path]);
+}
+
+/** qemu-img refuses to shrink an image. */
+export async function grow({ path, format }: ImageFile, bytes: number): Promise<void> {
+  await qemuImg(["resize", "-f", format, path, String(bytes)]);
+}
+
+/** The copy is one qcow2 image, which depends on no backing image. */
+export async function copy(
+  { path, format }: ImageFile,
+  to: string,
+  onProgress: (fraction: number) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const onOutput = (text: string) => {
+    for (const [, percent] of text.matchAll(/\(([\d.]+)\/100%/g)) onProgress(Number(percent) / 100);
+  };
+  // The agent's own priority is above that of the guests.
+  const command = ["nice", "-n", "20", "qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", path, to] as const;
+  await runTool(command, { timeoutMs: copyTimeoutMs, onOutput, signal }).finally(() => signal.throwIfAborted());
+}
+
+/** Gives a complete file its final name, durably. Fails if that name is taken. */
+export async function publish(draft: string, path: string): Promise<void> {
+  const script =
+    'sync "$1" && mv -nT "$1" "$2" && if [ -e "$1" ]; then echo "$2 exists" >&2; exit 1; fi && sync "$(dirname "$2")"';
+  await runTool(["sh", "-c", script, "sh", draft, path], slow);
+}
+
+export async function remove(paths: readonly string[]): Promise<void> {
+  await runTool(["rm", "-f", "--", ...paths], slow);
+}

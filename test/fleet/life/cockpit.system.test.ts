@@ -1,0 +1,155 @@
+/** Drives Debian's Cockpit in Chromium. `BERTH_PICTURES=DIRECTORY` keeps screenshots. The tests depend on their order. */
+import { writeFileSync } from "node:fs";
+import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
+import { Browser } from "../../support/browser/browser.ts";
+import { Site } from "./site.ts";
+
+vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
+
+const site = new Site();
+let browser: Browser;
+
+const frame = "document.querySelector('iframe[name$=berth]')";
+const find = (selector: string) => `${frame}?.contentDocument.querySelector(${JSON.stringify(selector)})`;
+const soon = (expression: string) => expect.poll(() => browser.value(expression), { timeout: 90_000, interval: 250 });
+const textOf = (selector: string) => soon(`${find(selector)}?.textContent ?? ""`);
+
+async function click(selector: string, label = ""): Promise<void> {
+  const all = `[...${frame}?.contentDocument.querySelectorAll(${JSON.stringify(selector)}) ?? []]`;
+  await soon(
+    `${all}.filter((each) => each.textContent.includes("${label}")).slice(0, 1).map((each) => each.click()).length`,
+  ).toBe(1);
+}
+
+async function picture(name: string): Promise<void> {
+  if (process.env.BERTH_PICTURES) writeFileSync(`${process.env.BERTH_PICTURES}/${name}.png`, await browser.picture());
+}
+
+async function logIn(user: string): Promise<void> {
+  await browser?.close();
+  browser = await Browser.open({ width: 1600, height: 1000 }, site.machines.host("h3").pid);
+  await browser.go("http://127.0.0.1:9090/berth");
+  await soon("document.activeElement.id").toBe("login-user-input");
+  await browser.type(user);
+  await browser.value("document.getElementById('login-password-input').focus()");
+  await browser.type("open sesame");
+  await browser.value("document.getElementById('login-button').click()");
+}
+
+async function proceed(dryRun: RegExp): Promise<void> {
+  await textOf(":modal [role=status]").toContain("Nothing has changed yet");
+  await textOf(":modal pre").toMatch(dryRun);
+  await picture("dry-run");
+  await click(":modal .proceed");
+  await textOf(":modal").toContain("Done.");
+  await click(":modal .title button");
+}
+
+async function typeAndSee(keys: string, answer: string): Promise<void> {
+  // The cursor blinks, so only a large change of the lit pixels shows that text has arrived.
+  const lit = `${find(".display canvas")}.getContext("2d").getImageData(0, 0, 720, 400).data.filter((value, index) => index % 4 === 0 && value > 99).length`;
+  await soon(lit).toBeGreaterThan(1_000);
+  const before = await browser.value<number>(lit);
+  await browser.value(`${find(".serial textarea")}.focus()`);
+  await browser.type(keys);
+  await textOf(".serial .xterm-rows").toContain(answer);
+  await soon(lit).toBeGreaterThan(before + 60);
+}
+
+beforeAll(async () => {
+  await site.open(1);
+  for (const guest of ["web1", "db1"])
+    site.berth(`new ${guest} --pxe --memory 256M --cpus 1 --disk 20G --network lab --push`);
+  for (const [user, group] of [
+    ["admin1", "berth"],
+    ["observer1", "adm"],
+    ["other1", "users"],
+  ])
+    site.on("h3", `useradd -m -G ${group} ${user} && echo '${user}:open sesame' | chpasswd`);
+  site.on("h3", "rm -f /run/nologin; systemctl start cockpit.socket");
+  await site.succeeds("h3", "printf '\\037' | berth console web1 2> /dev/null | grep ' '");
+});
+
+afterEach(({ task }) => (task.result?.state === "fail" ? picture(`failed-${task.id}`) : undefined));
+
+afterAll(async () => {
+  await browser?.close();
+  await site.machines.close();
+});
+
+it("shows an administrator the facts before the checks", async () => {
+  await logIn("admin1");
+  await click(".quay a", "web1");
+  await textOf(".why.asked").toMatch(
+    /Migrate.*Uptime.*256MiB.*web1.qcow2, 20GiB.*on network lab.*Recent events.*Checks/s,
+  );
+  await textOf(".map").toMatch(/CPUs?, .* free/);
+});
+
+it("keeps both consoles open across a migration", async () => {
+  const from = await site.ownerOf("web1", "h.");
+  await click("[name=Console]");
+  await textOf(".serial .xterm-rows").toContain(`Attached to web1 on ${from}`);
+  await click("[name=Display]");
+  await typeAndSee("adenqd\x1f\t", "before");
+  await click("[name=Migrate]");
+  await proceed(/web1 .* live/);
+  await textOf(".serial .xterm-rows").toMatch(new RegExp(`Reattached to web1 on (?!${from})`));
+  await typeAndSee("`esdq", "after");
+  await picture("consoles");
+  await click(".console:has(.display) .title button");
+  await site.succeeds("h3", "! pgrep -f '[c]onsole --vnc'");
+  await browser.value(`${find(".harbour")}.scrollIntoView({ block: "center" })`);
+  await picture("cockpit");
+});
+
+it("creates, reverts to and deletes a snapshot, and gives a name to no shell", async () => {
+  await click("[name=Snapshots]");
+  await browser.value(`(${find(":modal input")}).value = "$(touch marker)"`);
+  await click(":modal button", "Create");
+  await textOf(":modal").toMatch(/"\$\(touch marker\)" cannot be a snapshot's name.*This cannot be done now/s);
+  await click(":modal .title button");
+  for (const [label, dryRun] of [
+    ["Create", /disks and memory/],
+    ["Revert", /loses everything/],
+    ["Delete", /keeps its current data/],
+  ] as const) {
+    await site.ownerOf("web1", "h.");
+    await click("[name=Snapshots]");
+    await click(":modal button", label);
+    await proceed(dryRun);
+  }
+});
+
+it("reboots, stops, starts and drains as the user who logged in", async () => {
+  for (const [name, dryRun] of Object.entries({
+    Reboot: /will be rebooted/,
+    Stop: /will be shut down/,
+    Start: /will start/,
+  })) {
+    await click(`[name=${name}]`);
+    await proceed(dryRun);
+  }
+  const host = await site.ownerOf("web1", "h.");
+  await click(`[name=Drain][value=${host}]`);
+  await proceed(/web1 .* live/);
+  await site.ownerOf("web1", `h[^${host}]`);
+  await click("[name=Undrain]");
+  await proceed(/will end/);
+  expect(site.berth("audit")).toMatch(/admin1.*stop web1/);
+});
+
+it("shows an observer the facts, and allows no action", async () => {
+  await logIn("observer1");
+  await click(".quay a", "web1");
+  await textOf(".why.asked").toContain("256MiB");
+  await picture("observer");
+  expect(await browser.value(`${find(".actions")} === null`)).toBe(true);
+  const stop = `${frame}.contentWindow.cockpit.spawn(${frame}.contentWindow.Array.of("berth", "stop", "web1"), { err: "message" }).catch((error) => error.message)`;
+  expect(await browser.value(`(async () => await ${stop})()`)).toContain("read-only");
+});
+
+it("tells any other user which group is needed", async () => {
+  await logIn("other1");
+  await textOf("main").toContain("neither in the group berth");
+});
