@@ -3,6 +3,7 @@ import { describeSource, withImageOf } from "./disk-images.ts";
 import { exclusiveResources } from "./exclusive-resources.ts";
 import { diskDevice } from "./guest-changes.ts";
 import { deviceKey, devicesIn } from "./guest-hardware.ts";
+import { withImpliedNvram } from "./guest-state.ts";
 import { guestMac } from "./uuid.ts";
 import {
   childNamed,
@@ -47,7 +48,7 @@ export function clonedDefinition(original: XmlElement, identity: CloneIdentity):
       );
     }),
   });
-  return visit(original, "");
+  return visit(withImpliedNvram(original), "");
 }
 
 function clonedDevice(device: XmlElement, index: number, { name, uuid, disks }: CloneIdentity): XmlElement {

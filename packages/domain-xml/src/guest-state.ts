@@ -59,10 +59,18 @@ export function withOverlay(domain: XmlElement, target: string, path: string): X
   return withChild(domain, { ...devices, children });
 }
 
+/** With `firmware='efi'`, libvirt 9 names the file of UEFI variables only while the guest runs. */
+export function withImpliedNvram(domain: XmlElement): XmlElement {
+  const os = childNamed(domain, "os");
+  if (os?.attributes.get("firmware") !== "efi" || childNamed(os, "nvram")) return domain;
+  const isStateless = childNamed(os, "loader")?.attributes.get("stateless") === "yes";
+  return isStateless ? domain : withChild(domain, withChild(os, newElement("nvram")));
+}
+
 /** If the definition names none, libvirt's defaults apply (formatdomain, "BIOS bootloader" and "TPM device"). */
 export function firmwareLocations(domain: XmlElement): readonly FirmwareLocation[] {
   const text = (name: string) => textOf(childNamed(domain, name) ?? newElement(name));
-  const nvram = descend(domain, "os", "nvram");
+  const nvram = descend(withImpliedNvram(domain), "os", "nvram");
   const source = nvram && childNamed(nvram, "source");
   const variables =
     source === undefined

@@ -1,5 +1,13 @@
 import { expect, it } from "vitest";
-import { clonedDefinition, cloneObstacle, parseXml, sizeConflict, writeXml, type XmlElement } from "../src/index.ts";
+import {
+  clonedDefinition,
+  cloneObstacle,
+  firmwareLocations,
+  parseXml,
+  sizeConflict,
+  writeXml,
+  type XmlElement,
+} from "../src/index.ts";
 
 function domain(devices: string, more = ""): XmlElement {
   const parse = parseXml(`<domain><name>old</name><uuid>old</uuid>${more}<devices>${devices}</devices></domain>`);
@@ -37,4 +45,11 @@ it.each([
 it("finds the topology that more CPUs would contradict", () => {
   const guest = domain("", "<vcpu>4</vcpu><cpu><topology sockets='1' cores='4' threads='1'/></cpu>");
   expect([2, 8].map((cpus) => sizeConflict(guest, { cpus }))).toEqual([undefined, "a CPU topology"]);
+});
+
+it("finds the UEFI variables of a guest that leaves their path to libvirt, and gives the clone its own", () => {
+  const original = domain("", "<os firmware='efi'/>");
+  const paths = [original, clonedDefinition(original, identity)].flatMap(firmwareLocations).map(({ path }) => path);
+  expect(paths).toEqual(["/var/lib/libvirt/qemu/nvram/old_VARS.fd", "/new.fd"]);
+  expect(firmwareLocations(domain("", "<os firmware='efi'><loader stateless='yes'/></os>"))).toEqual([]);
 });
