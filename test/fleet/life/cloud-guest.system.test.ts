@@ -151,6 +151,16 @@ it("clones the running guest as a new instance", async () => {
   expect(hasImage("web3.qcow2")).toBe(false);
 });
 
+it("imports the guest again after it has left the policy, and still resizes it", async () => {
+  const host = await site.ownerOf("web2");
+  const id = site.on(host, "virsh domid web2");
+  site.berth("policy push /share/site.cf --force --wait");
+  site.berth("import web2 --host 'h1|h2' --push");
+  site.berth("set web2 --cpus 3");
+  await inGuest("web2", "[ $(nproc) = 3 ]");
+  expect(site.on(host, "virsh domid web2")).toBe(id);
+});
+
 it("restores the backup that was made after the failover", async () => {
   const home = await site.ownerOf("web2");
   site.berth("stop web2");

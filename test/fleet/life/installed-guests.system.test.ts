@@ -125,6 +125,22 @@ it("gives the clone of a UEFI guest a copy of its variables", async () => {
   expect(site.on("h3", "ls /srv/guests")).not.toContain("efi3");
 });
 
+it("carries the UEFI variables of a stopped guest whose definition does not name their file", async () => {
+  const variables = "/var/lib/libvirt/qemu/nvram/efi4_VARS.fd";
+  site.on(
+    "h1",
+    `qemu-img create -f qcow2 /srv/guests/efi4.qcow2 1M && sed s/efi1/efi4/g /share/efi1.xml > /root/efi4.xml &&
+    virsh define /root/efi4.xml && virsh start efi4`,
+  );
+  site.berth("import efi4 --host 'h1|h2' --push");
+  await site.succeeds("h3", "berth get claims efi4 | grep h1");
+  site.berth("stop efi4");
+  // The firmware leaves this part of the file alone.
+  site.on("h1", `printf marker | dd of=${variables} bs=1 seek=$((0x40100)) conv=notrunc && berth cordon`);
+  site.berth("start efi4");
+  site.on(await site.ownerOf("efi4", "h2"), `grep -c marker ${variables} && berth stop efi4`);
+});
+
 it("shows a warning in the journal at its priority", async () => {
   site.on("h1", "systemctl kill -s KILL berth-agent");
   expect(

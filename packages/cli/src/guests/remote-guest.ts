@@ -66,7 +66,7 @@ export class RemoteGuest {
     const where =
       host === undefined ? "no reachable host has it" : `${hosts.join(" and ")} each have a guest of that name`;
     throw new CliError("REFUSED", `${name} has not run in this fleet yet, and ${where}`, {
-      remedy: `\`berth explain ${guestWord(name)}\` says why, and \`berth policy edit\` can change its promise.`,
+      remedy: `\`berth explain ${guestWord(name)}\` says why. Until it has run, use \`berth policy edit\`, or \`berth delete\` without --disks.`,
     });
   }
 

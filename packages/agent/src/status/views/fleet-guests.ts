@@ -200,6 +200,9 @@ function stateOf({ state }: ObservedDomain): string {
   return state === "shutoff" ? "off" : state;
 }
 
+/** A host that has connected sends its current adverts within this time. */
+const firstReportMs = 5_000;
+
 function otherCopies(
   { adverts, claim, promise }: KnownGuest,
   { self, upMs, facts }: AgentSnapshot,
@@ -212,6 +215,10 @@ function otherCopies(
       if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
       const { isReachable, silence, ageMs: heardAgeMs } = reachability.get(origin) ?? formerMember(origin, ageMs);
       const { uuid, state } = advert;
+      // A host that returns from a power cut is reachable a moment before it withdraws its old adverts.
+      const connectedMs = reachability.get(origin)?.peer?.stateAgeMs ?? Number.POSITIVE_INFINITY;
+      const isOutdated = !isReachable || connectedMs < Math.min(ageMs, firstReportMs);
+      if (isOutdated && isFencedOff(advert, claim, reachability)) return undefined;
       // A host whose hypervisor is unresponsive advertises the last state it saw. Cloud guests do not depend on it.
       if (
         isReachable &&
@@ -220,7 +227,6 @@ function otherCopies(
       )
         return unknownCopy(origin, uuid, facts.get(origin)?.hypervisorDownMs ?? 0);
       if (isReachable) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
-      if (isFencedOff(advert, claim, reachability)) return undefined;
       return { host: origin, uuid, state: "unknown", reason: silence, ageMs: heardAgeMs ?? upMs };
     })
     .filter((copy) => copy !== undefined);
