@@ -1,4 +1,7 @@
-/** Cockpit does all of this as the user who logged in, so the permissions of the agent's sockets decide what they may do. */
+/**
+ * Cockpit does all of this as the user who logged in, so the permissions of the agent's sockets decide what they may
+ * do.
+ */
 const { socket } = cockpit.manifests.berth.config;
 const timeoutMs = 8_000;
 

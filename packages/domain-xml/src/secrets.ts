@@ -11,8 +11,9 @@ export function isSecretAttribute(name: string): boolean {
   return secretAttributes.has(name);
 }
 
+/** Includes an operator's own user data, although libvirt hides that from nobody. */
 export function isSecretElement(name: string): boolean {
-  return name === "cookie";
+  return name === "cookie" || name === "setup:cloud-init";
 }
 
 /** Returns a definition without passwords and cookies, as libvirt reports it on a read-only connection. */

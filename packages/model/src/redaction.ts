@@ -2,7 +2,7 @@
 
 export const hiddenSecret = "***";
 
-const name = "(?:pass(?:wd|word|phrase)|secret(?:_?access_?key)?|token|api[_-]?key|userdata)";
+const name = "(?:pass(?:wd|word|phrase)|secret(?:_?access_?key)?|token|api[_-]?key|user_?data)";
 /** Also matches escaped quotes, because XML and JSON occur inside JSON and policy strings. */
 const quote = String.raw`\\{0,7}["']|&quot;|&apos;`;
 const bareValue = String.raw`[^\s&"'\`\\<]+`;
@@ -13,7 +13,7 @@ const rule = (source: string): RegExp => new RegExp(source, "gis");
 /** A join token is a base64url JSON array, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
 const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
 const rules = [
-  rule(String.raw`(<cookie\b[^<>]*(?<!/)>)[^<]+`),
+  rule(String.raw`(<(?:cookie|setup:cloud-init)\b[^<>]*(?<!/)>)[^<]+`),
   rule(`(<initenv name=[^<>]{0,64}${name}[^<>]{0,64}(?<!/)>)[^<]+`),
   rule(String.raw`(${name}(?:${quote})\s+value=(${quote})).*?(?=\2|$)`),
   rule(String.raw`(${name}\s*=\s*(${quote})).*?(?=\2|$)`),
@@ -30,7 +30,7 @@ const rules = [
 const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`)];
 
 /** Prefilter for the rules. Most text does not match, and so costs only one scan. */
-const mayContainSecret = new RegExp(String.raw`${name}|<cookie|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
+const mayContainSecret = new RegExp(String.raw`${name}|<cookie|<setup:|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
 const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionToken)$/i;
 
 /** Commands look guests up by the names and paths in API responses, so these must arrive unaltered. */

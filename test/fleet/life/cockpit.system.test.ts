@@ -1,4 +1,6 @@
-/** Drives Debian's Cockpit in Chromium. `BERTH_PICTURES=DIRECTORY` keeps screenshots. The tests depend on their order. */
+/**
+ * Drives Debian's Cockpit in Chromium. `BERTH_PICTURES=DIRECTORY` keeps screenshots. The tests depend on their order.
+ */
 import { writeFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
 import { Browser } from "../../support/browser/browser.ts";

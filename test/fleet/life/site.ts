@@ -70,7 +70,9 @@ export class Site {
   }
 }
 
-/** A boot program that writes a system to the first disk and reboots. The system answers each serial byte with the next. */
+/**
+ * A boot program that writes a system to the first disk and reboots. The system answers each serial byte with the next.
+ */
 function installer(): Buffer {
   const install = [
     ...[0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7e], // es:bx = the second sector of this program

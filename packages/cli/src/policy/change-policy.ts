@@ -1,4 +1,6 @@
-/** The one way in which a command changes what a guest should be: it edits the newest policy, checks it and pushes it. */
+/**
+ * The one way in which a command changes what a guest should be: it edits the newest policy, checks it and pushes it.
+ */
 import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";

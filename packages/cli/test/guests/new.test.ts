@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
+import { redact } from "@berth/model";
 import { beforeEach, describe, expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
@@ -101,6 +102,21 @@ describe("berth new", () => {
       stdout: "",
       stderr: expect.stringContaining(message),
     });
+  });
+
+  it("puts user data into the policy and the definition, but into no plan or redacted text", async () => {
+    const script = (word: string) => `#!/bin/sh\necho ${word}\n`;
+    const policy = async (word: string) =>
+      imported("db1") + (await create("web1", "--network", "lan", "--user-data", file("script", script(word)))).stdout;
+    await run(["converge", file("site.cf", await policy("one")), ...here]);
+    const definition = (await run(["import", "web1", ...here])).stdout;
+    for (const text of [await policy("one"), definition]) {
+      expect(text).toContain(btoa(script("one")));
+      expect(redact(text)).not.toContain(btoa(script("one")));
+    }
+    const plan = (await run(["plan", file("site.cf", await policy("two")), ...here])).stdout;
+    expect(plan).toContain("setup:cloud-init");
+    expect(plan).not.toContain(btoa("#!/bin/sh"));
   });
 
   it("refuses a name that is already promised or whose disk exists", async () => {

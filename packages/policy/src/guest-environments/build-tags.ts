@@ -27,7 +27,9 @@ export function tagValues(meta: readonly string[], tag: string): readonly string
   });
 }
 
-/** Reads the tags from which a guest is built. An invalid one is an error, because cloud-init acts only at first boot. */
+/**
+ * Reads the tags from which a guest is built. An invalid one is an error, because cloud-init acts only at first boot.
+ */
 export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,

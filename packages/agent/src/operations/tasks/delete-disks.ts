@@ -4,7 +4,9 @@ import { imageFiles } from "@berth/storage";
 import { fleetImageUsers } from "./image-users.ts";
 import { guestHosts, inspect, type PlannedTask, refusal, type TaskDependencies, type TaskOf } from "./task-context.ts";
 
-/** Deletes the files that the guest's record shows it to have written. Templates and installers are never among them. */
+/**
+ * Deletes the files that the guest's record shows it to have written. Templates and installers are never among them.
+ */
 export async function deleteDisks(
   deps: TaskDependencies,
   guest: GuestId,

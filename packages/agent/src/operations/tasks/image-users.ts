@@ -19,7 +19,9 @@ interface Use {
   readonly source: DiskSource;
 }
 
-/** Returns another guest that uses each of these images, if there is one. @throws AgentError unless every host answers */
+/**
+ * Returns another guest that uses each of these images, if there is one. @throws AgentError unless every host answers
+ */
 export async function fleetImageUsers(
   deps: TaskDependencies,
   except: GuestId,
