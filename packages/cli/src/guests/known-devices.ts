@@ -13,7 +13,8 @@ export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
   const [now, { policy }] = await Promise.all([guest.details(), guest.client.snapshot()]);
   const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
   const stated = guestHardware(statedDevices(promise));
-  const versions = now.active ? [stated, now, now.next_start ?? now] : [now, stated];
+  // The first version decides the order, and the last one the values.
+  const versions = [now, stated, ...(now.active ? [now.next_start ?? now] : [])];
   return {
     running: now.active ? now : undefined,
     disks: [...new Map(versions.flatMap(({ disks }) => disks.map((disk) => [disk.target, disk] as const))).values()],
