@@ -40,7 +40,8 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
   const directory = mkdtempSync(join(parent, "views-"));
   const socketPath = join(directory, "agent.sock");
   // Use the agent's V8 flags, which trade speed for memory.
-  const execArgv = /dead-man\) m="([^"]+)"/.exec(readFileSync(launcher, "utf8"))?.[1]?.split(" ");
+  const [, semiSpace = "", flags] = /dead-man\) y=(\d+);.*? m="([^"]+)"/.exec(readFileSync(launcher, "utf8")) ?? [];
+  const execArgv = flags?.replace("$y", semiSpace).split(" ");
   if (execArgv === undefined) throw new Error(`cannot find the agent's Node options in ${launcher}`);
   const agent = fork(new URL("./views-agent.ts", import.meta.url), [directory, fleet], { execArgv });
   try {
