@@ -67,8 +67,22 @@ async function reportError(error: unknown, session: Session, invoked: Command | 
     printError(session, `${command}: permission denied for ${error.path}`, deniedRemedy);
     return exitCodes.error;
   }
-  throw error;
+  const mistake = error instanceof Error && "path" in error && "code" in error && pathMistakes[String(error.code)];
+  if (!mistake) throw error;
+  printError(session, `${command}: ${error.path}: ${mistake}`, "Check that path, or name another one.");
+  return exitCodes.error;
 }
+
+const pathMistakes: Readonly<Record<string, string>> = {
+  ENOENT: "it does not exist, or its directory does not",
+  ENOTDIR: "a part of the path is not a directory",
+  EISDIR: "it is a directory",
+  ENAMETOOLONG: "the name is too long",
+  ELOOP: "its symbolic links form a loop",
+  EROFS: "the file system is read-only",
+  ENOSPC: "the file system is full",
+  EPERM: "the file system does not permit that",
+};
 
 const deniedRemedy = "Run it as root, or check the permissions of that path.";
 

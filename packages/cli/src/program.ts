@@ -1,5 +1,6 @@
 import { Command } from "commander";
 import { type CommandEntry, commandGroups, commandTable } from "./command-table.ts";
+import { CliError } from "./core/cli-error.ts";
 import { resolveGuestArguments } from "./core/guest-arguments.ts";
 import { choiceOption } from "./core/options.ts";
 import type { Session } from "./core/session.ts";
@@ -31,8 +32,15 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     if (wanted(entry)) (await entry.load()).define(command, session);
   }
   program.hook("preAction", (_program, command) => session.useOptionsOf(command));
+  program.hook("preAction", (_program, command) => requirePlainOperator(command.opts()));
   program.hook("preAction", (_program, command) => resolveGuestArguments(command, session));
   return program;
+}
+
+/** The name appears in messages and events on every host, where a line break could pass for another message. */
+function requirePlainOperator({ operator = "" }: { readonly operator?: string }): void {
+  if (/\p{Cc}/u.test(operator.trim()))
+    throw new CliError("USAGE", "--operator must be one line without control characters");
 }
 
 function sentence(summary: string): string {

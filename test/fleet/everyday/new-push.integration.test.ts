@@ -19,7 +19,7 @@ const site = 'bundle agent main { guest_environments: "old" environment_host => 
 
 beforeAll(() => {
   writeFileSync(join(root, "base.raw"), Buffer.alloc(512));
-  writeFileSync(join(root, "key.pub"), `ssh-ed25519 AAAA${"C".repeat(64)}\n`);
+  writeFileSync(join(root, "key.pub"), `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"C".repeat(43)}\n`);
   mkdirSync(join(root, "site"));
   writeFileSync(join(root, "site/promises.cf"), site);
   writeFileSync(join(root, "site/script"), "#!/bin/sh\n", { mode: 0o755 });

@@ -10,11 +10,15 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 const pathBytesMax = 107;
 const socketMode = 0o660;
 
+/** @throws AgentError CONFIG_INVALID */
+export function checkSocketPath(path: string): void {
+  if (Buffer.byteLength(path) > pathBytesMax)
+    throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMax} bytes`);
+}
+
 /** @throws AgentError STATE_FILE_LOCKED if in use, CONFIG_INVALID if too long or no socket, STATE_FILE_UNAVAILABLE */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
-  if (Buffer.byteLength(path) > pathBytesMax) {
-    throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMax} bytes`);
-  }
+  checkSocketPath(path);
   await clearPath(path);
   await new Promise<void>((resolve, reject) => {
     const fail = (cause: NodeJS.ErrnoException) =>

@@ -6,7 +6,7 @@ import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { changeHardware, type Effect, editDevice, type HardwareChange } from "../guests/change-hardware.ts";
 import { addChangeOptions, oneOf } from "../guests/change-options.ts";
-import { parseMib, randomMac } from "../guests/guest-options.ts";
+import { parseMib, randomMac, requireLiteral } from "../guests/guest-options.ts";
 import { type KnownDevices, knownDevices } from "../guests/known-devices.ts";
 import { RemoteGuest, requireOnHosts } from "../guests/remote-guest.ts";
 import type { SignOptions } from "../policy/sign.ts";
@@ -36,6 +36,7 @@ export function define(command: Command, session: Session): void {
 async function attach(name: string, options: Options, session: Session): Promise<void> {
   const kind = oneOf(options, "disk", "bridge", "network", "cdrom");
   const value = options[kind] ?? "";
+  requireLiteral(value);
   const mib = kind === "disk" && !/\.(?:qcow2|raw)$/.test(value) ? parseMib("--disk", value) : undefined;
   const guest = await RemoteGuest.find(name, options, session);
   const known = await knownDevices(guest);

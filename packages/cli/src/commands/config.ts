@@ -1,6 +1,6 @@
 import { redact, redactJson } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { readConfigLayers } from "@berth/runtime/config/config-reader";
+import { ignoredSettings, readConfigLayers } from "@berth/runtime/config/config-reader";
 import { effectiveSettings, type Setting } from "@berth/runtime/config/effective-settings";
 import type { Command } from "commander";
 import { exitCodes } from "../core/exit-code.ts";
@@ -62,7 +62,16 @@ const problemView: ListView<Problem> = {
 async function check(options: Options, session: Session): Promise<void> {
   let errors: readonly string[] = [];
   try {
-    const { layers } = await readConfigLayers(await daemonConfigInit(options, session));
+    const init = await daemonConfigInit(options, session);
+    const { layers, agent } = await readConfigLayers(init);
+    const { startupFaults } = await import("@berth/agent/daemon/startup-faults");
+    // The agent may be able to read a file that this user cannot.
+    const { unchecked = [], faults = [] } = Object.groupBy(startupFaults(agent), ({ cause }) =>
+      (cause as NodeJS.ErrnoException | undefined)?.code === "EACCES" ? "unchecked" : "faults",
+    );
+    for (const text of [...ignoredSettings(init, layers), ...unchecked.map(({ message }) => message)])
+      session.note(`warning: ${text}.`, "yellow");
+    if (faults.length > 0) throw new AgentError("CONFIG_INVALID", faults.map(({ message }) => message).join("\n"));
     const files = layers.flatMap(({ source, name }) => (source === "file" ? [name] : []));
     session.note(`The configuration is valid: ${files.join(", ") || "no file exists, so the defaults apply"}.`);
   } catch (error) {

@@ -1,13 +1,12 @@
 import { randomUUID } from "node:crypto";
-import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { NewGuest } from "@berth/agent/converge/new-guest-policy";
 import { displayDevices, driveDevice, guestMac, nicDevice, withMedium, writeInline } from "@berth/domain-xml";
 import { isUserName, parseClassExpression } from "@berth/policy";
-import { CliError } from "../core/cli-error.ts";
 import { oneOf } from "./change-options.ts";
+import { imageBytes, isoPath } from "./image-checks.ts";
 import { type LoginOptions, readLogin } from "./login-options.ts";
-import { reading, usage } from "./option-errors.ts";
+import { usage } from "./option-errors.ts";
 
 export interface GuestOptions extends LoginOptions {
   readonly iso?: string;
@@ -36,9 +35,11 @@ export async function readNewGuest(name: string, options: GuestOptions): Promise
       "`ip link show type bridge` lists this host's bridges.",
     );
   requireHostClass(hostClass);
+  for (const text of [options.image, options.iso]) if (text !== undefined) requireLiteral(resolve(text));
+  requireLiteral(network);
   const [cpus, memoryMib] = [parseCpus(options.cpus), parseMemoryMib(options.memory)];
   const image = options.image === undefined ? undefined : resolve(options.image);
-  const imageMib = image === undefined ? 0 : Math.ceil(imageBytes(image) / 1024 ** 2);
+  const imageMib = image === undefined ? 0 : Math.ceil((await imageBytes(image)) / 1024 ** 2);
   const diskMib = options.disk === undefined ? Math.max(defaultDiskMib, imageMib) : parseMib("--disk", options.disk);
   if (diskMib < imageMib)
     throw usage(`--disk ${options.disk} is smaller than the disk in ${image}`, `Give at least ${imageMib}M.`);
@@ -61,10 +62,19 @@ export async function readNewGuest(name: string, options: GuestOptions): Promise
 }
 
 export function requireGuestName(name: string): void {
-  if (!/^[A-Za-z0-9][\w.-]{0,62}$/.test(name))
+  if (!/^[A-Za-z0-9][\w.-]{0,62}$/.test(name) || name.includes(".."))
     throw usage(
       `${JSON.stringify(name)} cannot be the guest's host name`,
       "Use up to 63 ASCII letters, digits and dashes.",
+    );
+}
+
+/** Policy takes `$(` for a variable, however it is escaped. */
+export function requireLiteral(text: string): void {
+  if (/\$[({]|\p{Cc}/u.test(text))
+    throw usage(
+      `${JSON.stringify(text)} cannot be written in policy, because of a variable's syntax or a control character`,
+      "Rename it.",
     );
 }
 
@@ -89,42 +99,9 @@ export function parseMemoryMib(text: string): number {
   return mib;
 }
 
-function isoPath(typed: string): string {
-  const path = resolve(typed);
-  const status = reading("--iso", path, () => statSync(path));
-  if (status.isFile() && status.size > 0) return path;
-  throw usage(`--iso ${path} is not an image file`, "Name the installer's ISO image.");
-}
-
 export function parseMib(option: string, text: string): number {
   const [, amount, unit = ""] = /^(\d{1,7}(?:\.\d+)?)([MGT])(?:i?B)?$/i.exec(text) ?? [];
   const mib = Math.ceil(Number(amount) * 1024 ** "MGT".indexOf(unit.toUpperCase()));
   if (mib > 0 && mib <= 64 * 1024 ** 2) return mib;
   throw usage(`${option} ${text} is not a valid size`, "Give a number with M, G or T, such as 512M or 2G, up to 64T.");
-}
-
-/** Returns the image's virtual disk size, which a qcow2 header stores at byte 24. */
-function imageBytes(path: string): number {
-  const header = Buffer.alloc(32);
-  const size = reading("--image", path, () => {
-    const status = statSync(path);
-    if (!status.isFile() || status.size < header.length) throw new CliError("USAGE", "it is not an image file");
-    const file = openSync(path, "r");
-    try {
-      readSync(file, header);
-    } finally {
-      closeSync(file);
-    }
-    return status.size;
-  });
-  // The agent infers the format from the file extension, and defaults to qcow2.
-  if (header.toString("latin1", 0, 4) === "QFI\xfb") {
-    if (!/\.(?:raw|vmdk|vdi)$/.test(path)) return Number(header.readBigUInt64BE(24));
-    throw usage(`--image ${path} is a qcow2 image with the name of another format`, "Rename it to end in .qcow2.");
-  }
-  if (path.endsWith(".raw")) return size;
-  throw usage(
-    `--image ${path} is not a qcow2 image`,
-    "Unpack it if it is compressed, convert it with `qemu-img convert -O qcow2`, or name a raw image *.raw.",
-  );
 }

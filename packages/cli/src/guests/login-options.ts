@@ -1,6 +1,7 @@
 import type { CloudLogin } from "@berth/model";
 import { isPublicKey } from "@berth/policy";
-import { readBytes, readUtf8 } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes } from "@berth/runtime/state/read-file";
 import { runTool } from "@berth/storage";
 import { reading, usage } from "./option-errors.ts";
 
@@ -32,10 +33,7 @@ export async function readLogin({ image, user, sshKey, passwordFile, userData }:
 }
 
 async function passwordHash(path: string): Promise<string> {
-  const password = reading("--password-file", path, () => readUtf8(path, "secret", { allowPipe: true })).replace(
-    /\r?\n$/,
-    "",
-  );
+  const password = reading("--password-file", path, () => decodeSecret(readBytes(path, "secret", { allowPipe: true })));
   if (!/^\P{Cc}+$/u.test(password) || Buffer.byteLength(password) > 255)
     throw usage(
       `--password-file ${path} must contain one line of at most 255 bytes`,
@@ -75,16 +73,45 @@ async function readUserData(path: string, hasLogin: boolean): Promise<string> {
 
 /** Reads SSH public keys from a file. Error messages never quote the file, because it may contain a secret. */
 function publicKeys(path: string): readonly string[] {
-  const text = reading("--ssh-key", path, () => readUtf8(path, "secret", { allowPipe: true }));
+  const text = reading("--ssh-key", path, () => decodeSecret(readBytes(path, "secret", { allowPipe: true })));
   if (/PRIVATE KEY-----|^PuTTY-User-Key-File/m.test(text))
     throw usage(
       `--ssh-key ${path} is a private key, which must not go into policy`,
       `Give the public key, usually ${path}.pub.`,
     );
+  if (text.includes("BEGIN SSH2 PUBLIC KEY"))
+    throw usage(
+      `--ssh-key ${path} is in the format of RFC 4716, which sshd does not read`,
+      `Convert it with \`ssh-keygen -i -f ${path}\`.`,
+    );
   const lines = text.split("\n").map((line) => line.trim().replaceAll(/\s+/g, " "));
   const keys = lines.filter((line) => line !== "" && !line.startsWith("#"));
-  const wrong = keys.find((key) => !isPublicKey(key));
+  const wrong = keys.find((key) => !isPublicKey(key) || !isCompleteKey(key));
   if (keys.length > 0 && wrong === undefined) return [...new Set(keys)];
-  const what = wrong === undefined ? "contains no key" : `line ${lines.indexOf(wrong) + 1} is not an SSH public key`;
+  const what =
+    wrong === undefined
+      ? "contains no key"
+      : `line ${lines.indexOf(wrong) + 1} is not an SSH public key, or only a part of one`;
   throw usage(`--ssh-key ${path}: ${what}`, "Give a file such as ~/.ssh/id_ed25519.pub.");
+}
+
+/** The number of fields after the type, from RFC 4253, RFC 5656, RFC 8709 and OpenSSH's PROTOCOL.u2f. */
+const keyFields: readonly (readonly [RegExp, number])[] = [
+  [/^ssh-ed25519$/, 1],
+  [/^(?:ssh-rsa|ecdsa-sha2-nistp\d+|sk-ssh-ed25519@openssh\.com)$/, 2],
+  [/^sk-ecdsa-sha2-nistp256@openssh\.com$/, 3],
+  [/^ssh-dss$/, 4],
+];
+
+function isCompleteKey(line: string): boolean {
+  const [type = "", encoded = ""] = line.split(" ");
+  const [blob, fields] = [Buffer.from(encoded, "base64"), [] as Buffer[]];
+  let at = 0;
+  while (at + 4 <= blob.length) {
+    const end = at + 4 + blob.readUInt32BE(at);
+    fields.push(blob.subarray(at + 4, end));
+    at = end;
+  }
+  const count = keyFields.find(([pattern]) => pattern.test(type))?.[1] ?? fields.length - 1;
+  return encoded.length % 4 === 0 && at === blob.length && String(fields[0]) === type && fields.length === count + 1;
 }

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { isAbsolute, join, resolve } from "node:path";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { dirname, isAbsolute, join, resolve } from "node:path";
 import { unpackPolicy } from "@berth/agent/policy/rollout/policy-bundle";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import { shellWord } from "@berth/model";
@@ -21,6 +21,7 @@ async function copyNewest(directory: string, options: FleetOptions, session: Ses
     });
   if (existsSync(directory))
     throw new CliError("REFUSED", `${directory} already exists`, { remedy: "Name a new directory." });
+  mkdirSync(dirname(directory), { recursive: true });
   // Use a temporary directory: unpacking removes leftovers next to its target, which may be the operator's files.
   const work = mkdtempSync(`${directory}-`);
   try {

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileSchema } from "@berth/runtime/config/config-file";
+import { fileSchema, parseConfigFile } from "@berth/runtime/config/config-file";
 import { expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
@@ -64,4 +64,38 @@ it("checks all files and reports the line of each error", async () => {
 it("checks environment variables too", async () => {
   const checked = await run(["config", "check", "--config", files("").main], { environment: { BERTH_WEIGHT: "x" } });
   expect(checked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("BERTH_WEIGHT") });
+});
+
+const pdu = (plug: string) => `fencing: { devices: { pdu: { agent: fence_apc, hosts: { h1: { plug: ${plug} } } } } }\n`;
+
+it.each(["1.10", "0x1a", "007", "1e3", "12345678901234567890"])(
+  "gives a fence agent the value %s as it is written",
+  (plug) => {
+    expect(parseConfigFile("a.yaml", `weight: 2\n${pdu(plug)}`)).toMatchObject({
+      agent: { weight: 2, fencing: { devices: [{ hosts: { h1: { plug } } }] } },
+    });
+  },
+);
+
+it.each([
+  ["listen: [/ip4/192.0.2.300/tcp/7946]", "listen"],
+  ["peer_addresses: { h2: [/ip4/192.0.2.1/tcp/99999] }", "peer_addresses of h2"],
+  ["http_listen: localhost:70000", "http_listen"],
+  [`run_dir: /${"r".repeat(100)}`, "at most 107 bytes"],
+  ["network_key: /nonexistent", "cannot be read"],
+  ["guests: { a: {}, a: {} }", ":1:18: Map keys must be unique"],
+])("refuses %s, with which no agent would start", async (text, words) => {
+  expect(await run(["config", "check", "--config", files(text).main])).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining(words),
+  });
+});
+
+it("warns of fence devices and files that have no effect", async () => {
+  const { main, extra } = files(pdu("1"), pdu("2"));
+  writeFileSync(extra.replace(".yaml", ".yml"), "");
+  expect(await run(["config", "check", "--config", main])).toMatchObject({
+    exitCode: 0,
+    stderr: expect.stringMatching(/10-extra.yml is not read.*config.yaml are not used/s),
+  });
 });

@@ -7,23 +7,44 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { run } from "../support/terminal-double.ts";
 
-const key = `ssh-ed25519 AAAA${"C".repeat(64)} "ada" $(at) home`;
+const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"C".repeat(43)} "ada" $(at) home`;
 
 let directory = "";
 let here: string[] = [];
 beforeEach(() => {
   directory = testDirectory();
   here = ["--embedded", "--state-dir", join(directory, "state")];
-  const header = Buffer.alloc(512);
-  header.write("QFI\xfb", "latin1");
-  header.writeBigUInt64BE(3n << 30n, 24);
-  file("base.img", header);
+  file("base.img", emptyImage());
+  file("half.pub", key.replace("CCCC", ""));
+  file("putty.pub", "---- BEGIN SSH2 PUBLIC KEY ----\n");
+  file("page.raw", "<!DOCTYPE html><title>404 Not Found</title>");
+  file("short.raw", Buffer.concat([Buffer.alloc(458), Buffer.from([9]), Buffer.alloc(51), Buffer.from([0x55, 0xaa])]));
   file("broken", "#cloud-config\na: 1\n- b\n");
   file("users", "#cloud-config\nusers: [ada]\n");
   file("key.pub", `${key}\r\n`);
   file("key", "-----BEGIN OPENSSH PRIVATE KEY-----\nsecret\n");
   file("config.yaml", `policy: ${directory}/promises.cf\nvolume_dir: ${directory}\nstate_dir: ${directory}/state\n`);
 });
+
+/** A qcow2 image of 3 GiB, whose four clusters are the header, the two levels of reference counts and the L1 table. */
+function emptyImage(): Buffer {
+  const cluster = 65_536;
+  const image = Buffer.alloc(4 * cluster);
+  image.write("QFI\xfb", "latin1");
+  const fields = {
+    4: 2,
+    20: 16,
+    28: 3 * 2 ** 30,
+    36: 6,
+    44: 3 * cluster,
+    52: cluster,
+    56: 1,
+    [cluster + 4]: 2 * cluster,
+  };
+  for (const [offset, value] of Object.entries(fields)) image.writeUInt32BE(value, Number(offset));
+  image.write("0001".repeat(4), 2 * cluster, "hex");
+  return image;
+}
 
 function file(name: string, content: string | Buffer): string {
   writeFileSync(join(directory, name), content, { mode: 0o600 });
@@ -85,6 +106,12 @@ describe("berth new", () => {
     [["--ssh-key", "DIR/config.yaml"], "line 1 is not an SSH public key"],
     [["--image", "DIR/none"], "no such file"],
     [["--image", "DIR/key.pub"], "is not a qcow2 image"],
+    [["--ssh-key", "DIR/half.pub"], "only a part of one"],
+    [["--ssh-key", "DIR/putty.pub"], "ssh-keygen -i"],
+    [["--image", "DIR/page.raw"], "is a web page"],
+    [["--image", "DIR/short.raw"], "it has 512 of 4608 bytes"],
+    [["--image", "DIR/$(date).raw"], "cannot be written in policy"],
+    [["--operator", "one\ntwo"], "must be one line"],
     [["--pxe"], "exactly one of --image, --iso, --pxe"],
     [["--bridge", "br 0"], "not an interface name"],
     [["--password-file", "DIR/key"], "must contain one line"],
@@ -102,6 +129,11 @@ describe("berth new", () => {
       stdout: "",
       stderr: expect.stringContaining(message),
     });
+  });
+
+  it("reads a key in UTF-16", async () => {
+    const path = file("wide.pub", Buffer.from(`\ufeff${key}\r\n`, "utf16le"));
+    expect((await create("web1", "--ssh-key", path)).stdout).toBe((await create("web1")).stdout);
   });
 
   it("puts user data into the policy and the definition, but into no plan or redacted text", async () => {

@@ -37,7 +37,7 @@ export type ConfigFileResult =
   | { readonly ok: false; readonly findings: readonly string[] };
 
 export function parseConfigFile(file: string, text: string): ConfigFileResult {
-  const yaml = readYaml(file, text);
+  const yaml = readYaml(file, text, "fencing");
   if (!yaml.ok) return yaml;
   const checked = fileSchema.safeParse(yaml.content);
   if (checked.success) {

@@ -59,6 +59,19 @@ export async function readConfigLayers(init: ConfigInit) {
   return { layers, config: resolved(files, init), agent: resolveAgentConfig(layers.map(({ agent }) => agent)) };
 }
 
+/** Names the settings that an operator has written, but that have no effect. */
+export function ignoredSettings(init: ConfigInit, layers: readonly ConfigLayer[]): readonly string[] {
+  const directory = join(dirname(init.file ?? init.env.BERTH_CONFIG ?? defaultConfigFile), "conf.d");
+  const [last, ...replaced] = layers.filter(({ agent }) => agent.fencing !== undefined).reverse();
+  return [
+    ...listFragments(directory, ".yml").map((file) => `${file} is not read, because its name does not end in .yaml`),
+    ...replaced.map(
+      ({ name }) =>
+        `the fence devices in ${name} are not used, because ${last?.name} replaces them; list all in one file`,
+    ),
+  ];
+}
+
 /** A backslash matches too, because an escape sequence could spell a key. */
 const pathKeyPattern = /\b(run_dir|state_dir|socket)\b|\\/;
 
@@ -120,10 +133,10 @@ async function parseFiles(texts: readonly FileText[]): Promise<ReadFile[]> {
   return results.flatMap((result) => (result.ok ? [result] : []));
 }
 
-function listFragments(directory: string): string[] {
+function listFragments(directory: string, extension = ".yaml"): string[] {
   try {
     return readdirSync(directory)
-      .filter((name) => name.endsWith(".yaml") && !name.startsWith("."))
+      .filter((name) => name.endsWith(extension) && !name.startsWith("."))
       .sort()
       .map((name) => join(directory, name));
   } catch (error) {

@@ -9,9 +9,10 @@ export type YamlRead =
 /** Limit on alias expansions, with nested aliases multiplied. It lets each of 10,000 guests use a few anchors. */
 const aliasUsesMax = 100_000;
 
-export function readYaml(file: string, text: string): YamlRead {
+/** @param literalKey a top-level key below which numbers stay text, so that 1.10 does not become 1.1 */
+export function readYaml(file: string, text: string, literalKey?: string): YamlRead {
   const lines = new LineCounter();
-  const document = parseDocument(withPlainLineEnds(text), { lineCounter: lines, uniqueKeys: true, merge: true });
+  const document = parseDocument(withPlainLineEnds(text), { lineCounter: lines, uniqueKeys: false, merge: true });
   const at = (offset: number) => {
     const { line, col } = lines.linePos(offset);
     return `${file}:${line}:${col}`;
@@ -22,14 +23,45 @@ export function readYaml(file: string, text: string): YamlRead {
       ({ offset, name }) => `${at(offset)}: alias *${name} has no preceding anchor &${name}`,
     ),
   );
+  for (const offset of repeatedKeys(document)) errors.push(`${at(offset)}: Map keys must be unique`);
   if (errors.length > 0) return { ok: false, findings: errors };
   keepKeysAsWritten(document);
   try {
-    const content: unknown = document.toJS({ maxAliasCount: aliasUsesMax }) ?? {};
+    const toValues = () => document.toJS({ maxAliasCount: aliasUsesMax }) ?? {};
+    const content = toValues();
+    if (literalKey !== undefined && content[literalKey] !== undefined) {
+      // The whole document is converted again, because an alias may lead out of the key.
+      keepNumbersAsWritten(document);
+      content[literalKey] = toValues()[literalKey];
+    }
     return { ok: true, content, positionOf: (path) => at(offsetOf(document, path)) };
   } catch {
     return { ok: false, findings: [`${at(0)}: anchors are used within each other more than ${aliasUsesMax} times`] };
   }
+}
+
+/** The library's own check compares each key with all earlier ones. */
+function repeatedKeys(document: Document.Parsed): number[] {
+  const offsets: number[] = [];
+  visit(document, {
+    Map(_key, { items }) {
+      const seen = new Set<unknown>();
+      for (const { key } of items) {
+        if (!isScalar(key)) continue;
+        if (seen.has(key.value)) offsets.push(key.range?.[0] ?? 0);
+        seen.add(key.value);
+      }
+    },
+  });
+  return offsets;
+}
+
+function keepNumbersAsWritten(document: Document.Parsed): void {
+  visit(document, {
+    Scalar(_key, scalar) {
+      if (typeof scalar.value === "number") scalar.value = scalar.source;
+    },
+  });
 }
 
 function unknownAliases(document: Document.Parsed): { offset: number; name: string }[] {

@@ -1,0 +1,34 @@
+import { checkAddresses } from "@berth/p2p/discovery/addresses";
+import { loadNetworkKey } from "@berth/p2p/identity/network-key";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type AgentConfig, observerSocket } from "@berth/runtime/config/agent-config";
+import { parseHttpAddress } from "../api/http-address.ts";
+import { checkSocketPath } from "../api/unix-socket.ts";
+import { peersOf } from "../membership/member-readings.ts";
+
+/** Runs the checks that the agent makes as it starts, and that the schema of the configuration does not cover. */
+export function startupFaults({
+  listen,
+  peerAddresses,
+  httpListen,
+  socketPath,
+  observerGroup,
+  networkKeyFile,
+}: AgentConfig): readonly AgentError[] {
+  const checks = [
+    () => checkAddresses(listen, "listen"),
+    () => peersOf([], peerAddresses),
+    () => httpListen === "" || parseHttpAddress(httpListen),
+    () => checkSocketPath(observerGroup === "" ? socketPath : observerSocket(socketPath)),
+    () => networkKeyFile === "" || loadNetworkKey(networkKeyFile),
+  ];
+  return checks.flatMap((check) => {
+    try {
+      check();
+      return [];
+    } catch (error) {
+      if (error instanceof AgentError) return error;
+      throw error;
+    }
+  });
+}
