@@ -134,6 +134,7 @@ export class HostLoop {
     const batch: Batch = { ready, written: persist.length === 0, takenMs: now.bootMs, blocks, number: ++this.#taken };
     if (persist.length > 0) this.#revokeGrants(persist);
     for (const host of blocks) this.#blockedUpTo.set(host, batch.number);
+    for (const { kind, guest } of act) if (kind === "resume") this.#withdrawDestroys(guest);
     this.#batches.push(batch);
     if (this.#batches.length > 1 || !batch.written) {
       this.#letLeasesPass(batch);
@@ -185,6 +186,14 @@ export class HostLoop {
     }
     this.#commandExtender(extenderCommands.filter(commandPasses), oldestMs);
     for (const each of send) if (sendPasses(each)) this.#ports.send(each);
+  }
+
+  /** The reason for a destroy that still waits for the disk has passed if the same copy is now to run again. */
+  #withdrawDestroys(guest: string): void {
+    for (const batch of this.#batches) {
+      const act = batch.ready.act.filter((each) => each.kind !== "destroy" || each.guest !== guest);
+      if (act.length < batch.ready.act.length) batch.ready = { ...batch.ready, act };
+    }
   }
 
   /** A copy that must not run is suspended even while the disk hangs. No record has to precede that. */

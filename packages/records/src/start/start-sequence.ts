@@ -117,6 +117,8 @@ export class StartSequence {
     const earlier = ports.records.earlierFirmware(record.guest);
     for (const [index, recorded] of record.firmware.entries()) {
       const here = facts?.firmware[index];
+      // The guest last ran here, so another local file is an operator's repair, even if no agent saw it being made.
+      if (facts?.isOwn && record.applied && !recorded.shared && here?.status.is === "present") continue;
       // A start gets here without the recorded files only if it has the original or a waiver.
       const firmware = earlier.find(({ path }) => path === recorded.path) ?? recorded;
       if (canInstall(firmware, here) && !hasOriginal(recorded, here) && !hasOriginal(firmware, here))
