@@ -80,11 +80,21 @@ function enter(change: Change, phase: Change["phase"]): void {
   change.rejections = [];
 }
 
+/**
+ * A failed host's long lease outlasts its hold, and only the voters know of it. They ignore a proposal meanwhile, so
+ * repeating it shows when a majority can be sealed.
+ */
+export function askAgainBeforeSeal(change: Change): void {
+  enter(change, "writing");
+}
+
 /** Advances the timeouts by one resend period. Returns false if the change must be abandoned. */
 export function onResendPeriod({ rules }: ChangeContext, change: Change): boolean {
   const { phase, old, next, snapshots } = change;
   change.idlePeriods += 1;
   for (const delivery of change.deliveries.values()) delivery.retry();
+  // An old answer no longer shows that its voter can be sealed.
+  if (phase === "writing" && change.idlePeriods % abandonPeriods === 0) change.responders = [];
   const isServed = rules.isQuorum(ids(old.voters), [...snapshots.keys()]);
   if (phase === "precopying" && !isServed && change.idlePeriods > baselinePeriods) enter(change, "writing");
   // A majority suffices, but wait while the others make progress, so the new set tolerates a failure at once.

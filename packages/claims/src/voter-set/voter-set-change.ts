@@ -7,6 +7,7 @@
  * does not change, and a new voter accepts only a complete copy. So if a coordinator dies midway, a host that sees
  * sealed old voters and no responding new ones takes over.
  */
+
 import { ballotAbove } from "../ballot.ts";
 import type { OperatorCommand } from "../events.ts";
 import type { VoterReply } from "../messages.ts";
@@ -15,7 +16,7 @@ import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import type { ChangeContext } from "./context.ts";
-import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
+import { askAgainBeforeSeal, type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { changeFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
@@ -113,7 +114,9 @@ export class VoterSetChange {
   }
 
   #send(now: Now): void {
-    if (this.#change !== undefined && !this.#postponesSeal(this.#change, now)) sendPhase(this.#deps, this.#change);
+    const change = this.#change;
+    if (change !== undefined && this.#postponesSeal(change, now)) askAgainBeforeSeal(change);
+    else if (change !== undefined) sendPhase(this.#deps, change);
     this.nextWakeMs = this.#change === undefined ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
   }
 
