@@ -33,9 +33,12 @@ export function backendOf(location: DiskLocation): StorageBackend {
   return storageBackends.find((backend) => backend.detects(location)) ?? unknown;
 }
 
+const ofMounts = new WeakMap<Mount, StorageBackend>();
+
 /** Whether a mount is known to depend on other machines, so that any access to it may hang. */
 export function isRemoteMount(mount: Mount): boolean {
-  const backend = backendOf({ file: { mount, path: mount.root, local: mount.point } });
+  const backend = ofMounts.get(mount) ?? backendOf({ file: { mount, path: mount.root, local: mount.point } });
+  ofMounts.set(mount, backend);
   return backend.shared && backend !== unknown;
 }
 

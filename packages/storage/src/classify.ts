@@ -14,6 +14,8 @@ export type VolumeResolver = (volume: string) => DiskSource | undefined;
 export interface DiskHost extends StorageProbe {
   readonly mounts: readonly Mount[];
   readonly readLink: (path: string) => string | undefined;
+  /** The paths that were resolved with these mounts and links. */
+  readonly located?: Pick<DiskHost, "mounts" | "readLink"> & { readonly paths: Map<string, ResolvedPath | undefined> };
   readonly resolveVolume?: VolumeResolver | undefined;
   /** The latest LVM listing, which identifies inactive volumes. The object is replaced whenever the listing changes. */
   readonly volumeGroups?: VolumeGroups | undefined;
@@ -62,8 +64,11 @@ export function mayBeAcquired({ type, place }: Pick<DiskSource, "type" | "place"
 }
 
 /** Follows symbolic links without touching a mount that can hang. */
-export function locatePath(path: string, { mounts, readLink }: DiskHost): ResolvedPath | undefined {
-  return resolvePath(path, mounts, readLink, canHang);
+export function locatePath(path: string, { mounts, readLink, located }: DiskHost): ResolvedPath | undefined {
+  const paths = located?.mounts === mounts && located.readLink === readLink ? located.paths : undefined;
+  const found = paths?.get(path) ?? resolvePath(path, mounts, readLink, canHang);
+  paths?.set(path, found);
+  return found;
 }
 
 /** The path's mount point, if that mount can hang. The root mount is excluded, because the agent runs from it. */
@@ -80,8 +85,10 @@ export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
     if (!links.has(path)) links.set(path, linkTarget(path));
     return links.get(path);
   };
+  const mounts = readMounts();
   const host: DiskHost = {
-    mounts: readMounts(),
+    mounts,
+    located: { mounts, readLink, paths: new Map() },
     readLink,
     fileId: (path) => (riskyMountOf(path, host) === undefined ? fileId(path) : undefined),
     blockDevice: (path) =>
@@ -136,6 +143,10 @@ function fileId(path: string): string | undefined {
   return status && fileIdOf(String(status.ino), status.birthtimeNs);
 }
 
+const machineUuidPath = "/sys/class/dmi/id/product_uuid";
+let machineUuid: string | undefined;
+
 export function fileIdOf(inode: string, birthNs: bigint): string | undefined {
-  return birthNs <= 0n ? undefined : `${readAttribute("/sys/class/dmi/id/product_uuid") ?? ""} ${inode} ${birthNs}`;
+  if (machineUuid === undefined && existsSync(machineUuidPath)) machineUuid = readAttribute(machineUuidPath);
+  return birthNs <= 0n ? undefined : `${machineUuid ?? ""} ${inode} ${birthNs}`;
 }

@@ -226,7 +226,7 @@ const headerBytes = 4096;
 export async function newerOverlays(
   image: string,
   host: DiskHost,
-  ignored: ReadonlySet<string>,
+  ignored: Pick<ReadonlySet<string>, "has">,
 ): Promise<readonly string[] | undefined> {
   const [mount, directory] = [mountPointOf(image, host), dirname(image)];
   const filter = ["-maxdepth", "1", "-type", "f", "-size", "+8", "-readable", "-newer", image];

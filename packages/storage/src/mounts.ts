@@ -49,6 +49,7 @@ function unescapeOctal(field: string): string {
 }
 
 const linksMax = 40;
+const indexes = new WeakMap<readonly Mount[], ReadonlyMap<string, Mount>>();
 
 /** Follows symbolic links up to the first remote mount. Undefined if no mount contains the path. */
 export function resolvePath(
@@ -65,8 +66,8 @@ export function resolvePath(
   let current = "/";
   for (let links = 0; remaining.length > 0 && links < linksMax; ) {
     const [name = "", ...rest] = remaining;
-    const next = join(current, name);
-    if (!isSafe(current) || !isSafe(next)) break;
+    const next = current === "/" ? `/${name}` : `${current}/${name}`;
+    if ((current === "/" && !isSafe(current)) || !isSafe(next)) break;
     const link = readLink(next);
     if (link === undefined) {
       current = next;
@@ -85,11 +86,11 @@ export function resolvePath(
 
 /** The longest mount point that contains the path wins. Of two mounts on one point, the later hides the earlier. */
 export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefined {
-  let found: Mount | undefined;
-  for (const mount of mounts) {
-    const { point } = mount;
-    if (path !== point && !path.startsWith(point === "/" ? "/" : `${point}/`)) continue;
-    if (found === undefined || point.length >= found.point.length) found = mount;
+  const byPoint = indexes.get(mounts) ?? new Map(mounts.map((mount) => [mount.point, mount]));
+  indexes.set(mounts, byPoint);
+  for (let end = path.length; end > 0; end = path.lastIndexOf("/", end - 1)) {
+    const mount = byPoint.get(path.slice(0, end));
+    if (mount !== undefined) return mount;
   }
-  return found;
+  return path.startsWith("/") ? byPoint.get("/") : undefined;
 }

@@ -1,10 +1,6 @@
 /** Probes run in child processes, because any guest path may hang and a thread blocked on it cannot be recovered. */
-import { spawn } from "node:child_process";
-
-export interface ProbeOutput {
-  readonly stdout: Buffer;
-  readonly stderr: string;
-}
+import { attempt } from "./kernel-files.ts";
+import { type ProbeOutput, ProbeShell } from "./probe-shell.ts";
 
 /** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
@@ -13,6 +9,8 @@ type Command = readonly [string, ...string[]];
 
 const queues = new Map<string, Promise<unknown>>();
 const stuck = new Set<string>();
+const idle = new Map<ProbeShell, NodeJS.Timeout>();
+const idleMs = 3_000;
 
 /**
  * Runs a command, one at a time per mount. Resolves to undefined if the command misses the deadline, or immediately
@@ -32,27 +30,29 @@ export function runProbe(
   return result;
 }
 
-function run(mount: string, [program, ...words]: Command, deadlineMs: number) {
+async function run(mount: string, command: Command, deadlineMs: number): Promise<ProbeOutput | undefined> {
+  const shell = takeIdleShell() ?? attempt(() => new ProbeShell());
+  if (shell === undefined) return undefined;
   const { promise, resolve } = Promise.withResolvers<ProbeOutput | undefined>();
-  const [stdout, stderr]: [Buffer[], Buffer[]] = [[], []];
-  const env = { PATH: process.env.PATH, LC_ALL: "C" };
-  try {
-    const child = spawn(program, words, { cwd: "/", env, stdio: ["ignore", "pipe", "pipe"] });
-    // The child is not killed: as long as it is blocked the mount still hangs, and it exits when the mount recovers.
-    const timer = setTimeout(() => {
-      stuck.add(mount);
-      resolve(undefined);
-    }, deadlineMs);
-    child.stdout?.on("data", (chunk) => stdout.push(chunk));
-    child.stderr?.on("data", (chunk) => stderr.push(chunk));
-    child.on("error", () => resolve(undefined));
-    child.on("close", (_code, signal) => {
-      clearTimeout(timer);
-      stuck.delete(mount);
-      resolve(signal === null ? { stdout: Buffer.concat(stdout), stderr: String(Buffer.concat(stderr)) } : undefined);
-    });
-  } catch {
+  // The child is not killed: as long as it is blocked the mount still hangs, and it exits when the mount recovers.
+  const timer = setTimeout(() => {
+    stuck.add(mount);
     resolve(undefined);
-  }
+  }, deadlineMs);
+  void shell.run(command).then((output) => {
+    clearTimeout(timer);
+    stuck.delete(mount);
+    idle.set(shell, setTimeout(() => idle.delete(shell) && shell.close(), idleMs).unref());
+    resolve(output);
+  });
   return promise;
+}
+
+function takeIdleShell(): ProbeShell | undefined {
+  for (const [shell, timer] of idle) {
+    idle.delete(shell);
+    clearTimeout(timer);
+    if (shell.isOpen) return shell;
+  }
+  return undefined;
 }

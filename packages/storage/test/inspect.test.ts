@@ -83,3 +83,15 @@ it("finds the overlays that were written after their backing image, by absolute 
   const found = await newerOverlays(at("base"), diskHost(), new Set());
   expect(found?.toSorted()).toEqual([at("absolute"), at("relative")]);
 });
+
+it("passes a probe's words and output unchanged, and takes no failed start or signal for an answer", async () => {
+  const word = "it's $(false) `x` \\ *\n\"ä";
+  expect(String((await runProbe("/", ["printf", "%s", word]))?.stdout)).toBe(word);
+  expect((await runProbe("/", ["head", "-c", "300000", "/dev/zero"]))?.stdout.equals(Buffer.alloc(300_000))).toBe(true);
+  for (const script of ["exec no-such-program", "kill $$", "kill -9 $PPID", "\0"])
+    expect(await runProbe("/", ["sh", "-c", script]), script).toBeUndefined();
+  expect(await runProbe("/", ["sh", "-c", "cat; echo why >&2; exit 1"])).toEqual({
+    stdout: Buffer.alloc(0),
+    stderr: "why\n",
+  });
+});
