@@ -33,6 +33,7 @@ export * from "./placement/balance.ts";
 export { brokenRules } from "./placement/broken-rules.ts";
 export { awaitsSlotTag, hostTags, isCordoned, isDraining } from "./placement/host-tags.ts";
 export * from "./placement/plan.ts";
+export { hashText } from "./placement/rendezvous.ts";
 export * from "./placement/snapshot.ts";
 export * from "./profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./quorum.ts";

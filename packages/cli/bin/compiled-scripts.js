@@ -1,5 +1,5 @@
 // Node's compile cache stores code before a file runs, when V8 has not compiled its functions yet. This cache stores
-// code after the run, so that the next `berth check` or `berth converge` compiles almost nothing.
+// code after the run, so that the next run of the same command compiles almost nothing.
 const { mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");

@@ -1,6 +1,6 @@
 /**
- * Builds `berth check` and `berth converge` a second time, as CommonJS. Editors and timers run them constantly, and V8
- * provides a cache of compiled functions only for scripts (see bin/compiled-scripts.js).
+ * Builds `berth check`, `converge` and `status` a second time, as CommonJS. Editors and timers run them constantly, and
+ * V8 provides a cache of compiled functions only for scripts (see bin/compiled-scripts.js).
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

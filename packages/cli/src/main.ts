@@ -19,7 +19,7 @@ export async function main(
   });
   // These commands have their own bundles without the other commands, so an argument such as a file named `plan` must
   // not load another command.
-  const words = new Set(["check", "converge", "dead-man"].includes(argv[0] ?? "") ? argv.slice(0, 1) : argv);
+  const words = new Set(["check", "converge", "status", "dead-man"].includes(argv[0] ?? "") ? argv.slice(0, 1) : argv);
   let program: Command | undefined;
   try {
     program = await buildProgram(session, ({ name, alias = name }) => words.has(name) || words.has(alias));

@@ -13,6 +13,7 @@ import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPaths } from "./libvirt/guest-process.ts";
 import type { MigrationDriver } from "./migration-driver.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
+import { treatsTestGuestsAsReal } from "./test-driver.ts";
 import { isControlDomain, isLocalXen } from "./xen/control-domain.ts";
 
 /** Opens a connection to the hypervisor at a URI. @throws AgentError HYPERVISOR_UNREACHABLE */
@@ -52,6 +53,8 @@ const libvirt = {
     (await import("./libvirt/libvirt-console.ts")).openLibvirtConsole(uri, request),
 } satisfies HypervisorDriver;
 
+const openLibvirtFit = async (uri: string) => (await import("./libvirt/libvirt-host-fit.ts")).libvirtHostFit(uri);
+
 const cloud = (type: CloudType): HypervisorDriver => ({
   open: async (uri, config) => (await import("./ec2/open-cloud.ts")).openCloud(type, uri, config),
 });
@@ -78,12 +81,9 @@ export const drivers = {
       (await import("./libvirt/libvirt-fence-driver.ts")).openLibvirtFenceDriver(uri, places),
     migrate: async ({ uri }, guest) =>
       (await import("./libvirt/migration/libvirt-mover.ts")).openLibvirtMover(uri, guest),
-    fit: {
-      applies: (uri) => uri.startsWith("qemu"),
-      open: async (uri) => (await import("./libvirt/libvirt-host-fit.ts")).libvirtHostFit(uri),
-    },
+    fit: { applies: (uri) => uri.startsWith("qemu"), open: openLibvirtFit },
   },
-  test: libvirt,
+  test: { ...libvirt, fit: { applies: treatsTestGuestsAsReal, open: openLibvirtFit } },
   xen: {
     ...libvirt,
     open: async (uri) => {

@@ -187,6 +187,8 @@ export type AgentNotice =
       readonly kind: "state-want";
       readonly guests: readonly { readonly guest: GuestId; readonly held?: StateVersion }[];
     }
+  /** The digests of the sender's state records. Without them, the notice asks for those of the receiver. */
+  | { readonly kind: "state-digests"; readonly version: 1; readonly digests?: readonly number[] }
   /** A fence device has powered off this incarnation of the host, so no other agent needs to do so. */
   | { readonly kind: "powered-off"; readonly host: HostId; readonly inc: number }
   | { readonly kind: "members"; readonly document: MemberDocument }
@@ -216,6 +218,16 @@ export type AgentNotice =
     }
   /** The sender's rollout status. A receiver with a newer pushed policy responds with that policy. */
   | { readonly kind: "policy-standing"; readonly standing: RolloutStatus }
+  /** A part of the JSON of a policy that is too large for one notice. `mark` is its signature. */
+  | {
+      readonly kind: "policy-part";
+      readonly version: 1;
+      readonly mark: string;
+      readonly offset: number;
+      readonly total: number;
+      readonly text: string;
+    }
+  | { readonly kind: "policy-part-want"; readonly version: 1; readonly mark: string; readonly offset: number }
   | { readonly kind: "policy"; readonly document: PolicyDocument };
 
 /**

@@ -214,6 +214,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
     if (!isKnownTo(link, message)) return { kind: "dropped", reason: "unsupported" };
+    if (message.kind === "prepare") this.#tally.count("prepares");
     return this.#sendOver(
       (bytes, priority) => link.send(bytes, priority),
       this.#proofs.signed(readableBy(link, message)),

@@ -132,6 +132,8 @@ export type PeerCounter =
   | "dial-failed"
   | "received"
   | "sent"
+  /** Requests of the first phase of a ballot that this host sent, counted once for each other voter. */
+  | "prepares"
   | "published";
 
 /** A log line. `code` is stable, `text` is not. Warnings are limited to one line per code, peer and second. */

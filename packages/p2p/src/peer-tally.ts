@@ -28,6 +28,7 @@ const names: readonly PeerCounter[] = [
   "dial-failed",
   "received",
   "sent",
+  "prepares",
   "published",
 ];
 /** Applies per cause. The table of causes is bounded too, so that a flood cannot exhaust memory. */

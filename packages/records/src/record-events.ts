@@ -10,7 +10,7 @@ import type { ReplicatedDisk } from "./replicas/replica-ports.ts";
 
 export interface RecordMachines {
   readonly recorder: Pick<Recorder, "request" | "onArrived">;
-  readonly exchange: Pick<RecordExchange, "request">;
+  readonly exchange: Pick<RecordExchange, "onPolicyChanged">;
   readonly renames: Pick<Renames, "follow">;
   readonly replicas: Pick<ReplicaKeeper<ReplicatedDisk>, "onPolicyChanged" | "onRecordChanged">;
   readonly readiness: Pick<Readiness, "request" | "onGuestsChanged" | "onPeerDown" | "onProtocolNote">;
@@ -58,11 +58,12 @@ export class RecordEvents {
     this.#machines.readiness.onGuestsChanged();
   }
 
-  onPolicyChanged(): void {
+  /** @param changed the guests whose requirements may have changed. @default all */
+  onPolicyChanged(changed?: Iterable<GuestId>): void {
     const { exchange, replicas, readiness } = this.#machines;
-    exchange.request();
+    exchange.onPolicyChanged();
     replicas.onPolicyChanged();
-    readiness.request();
+    readiness.request(changed);
   }
 
   /** A hypervisor was polled for the first time, was lost or is back. */

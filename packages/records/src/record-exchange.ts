@@ -7,6 +7,7 @@ import { compareStateVersions, type GuestId, type HostId, type StateVersion, ver
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { reasonOf } from "@berth/model/reason-of";
 import type { BasePorts } from "./ports.ts";
+import { bucketOf } from "./record-digests.ts";
 import type { RecordStore } from "./record-store.ts";
 import { type RenamePorts, Renames } from "./renames.ts";
 import { isComplete, type StateRecord, type StoredRecord } from "./state-record.ts";
@@ -22,15 +23,23 @@ interface DefinitionNotice extends Pick<StateRecord, "guest" | "uuid" | "epoch" 
   readonly kind: "definition";
 }
 
+/** Without `digests`, it asks for those of the receiver. */
+export interface DigestsNotice {
+  readonly kind: "state-digests";
+  readonly version: 1;
+  readonly digests?: readonly number[];
+}
+
 /** Sent between hosts, so its field names are fixed. */
 export type RecordNotice =
   | { readonly kind: "state-record"; readonly record: StateRecord }
   | { readonly kind: "state-want"; readonly guests: readonly WantedRecord[] }
+  | DigestsNotice
   | DefinitionNotice
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] };
 
 export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest" | "log">, RenamePorts {
-  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed" | "guests">;
+  readonly records: Pick<RecordStore, "get" | "offer" | "isBeingWritten" | "retryFailed" | "guests" | "digests">;
   /** Whether a member, which may be this host, runs guests. */
   isHypervisor(host: HostId): boolean;
   reachablePeers(): readonly HostId[];
@@ -50,6 +59,8 @@ export interface ExchangePorts extends Pick<BasePorts, "self" | "after" | "guest
 /** Interval for requesting missed records. A notice can be lost with its connection and is not resent otherwise. */
 export const exchangeTickMs = 30_000;
 const requestMax = 500;
+/** A list of this many guests is about as long as the digests that could replace it. */
+const listedMax = 8;
 /** Characters sent to a host between pauses: a quarter of its send queue, which drops the oldest when full. */
 const batchChars = 256 * 1024;
 const batchPauseMs = 100;
@@ -57,6 +68,9 @@ const batchPauseMs = 100;
 export class RecordExchange {
   readonly renames: Renames;
   readonly #ports: ExchangePorts;
+  /** The guests to request from each peer once its digests have arrived, unless they show the same versions. */
+  readonly #compared = new Map<HostId, readonly GuestId[]>();
+  #promised: ReadonlySet<GuestId> = new Set();
   readonly #queued = new Map<HostId, Set<GuestId>>();
 
   constructor(ports: ExchangePorts) {
@@ -68,18 +82,31 @@ export class RecordExchange {
     for (const host of this.#ports.reachablePeers()) this.#send(host, record);
   }
 
-  request(guests: readonly GuestId[] = this.#wanted()): void {
+  request(guests: readonly GuestId[]): void {
     this.renames.follow();
-    for (const host of this.#ports.reachablePeers()) this.#requestFrom(host, guests);
+    const names = this.#withFormerNames(guests);
+    for (const host of this.#ports.reachablePeers()) this.#requestFrom(host, names);
+  }
+
+  /** The records of guests that were not promised have been ignored so far. */
+  onPolicyChanged(): void {
+    const [before, wanted] = [this.#promised, this.#wanted()];
+    this.#promised = new Set(wanted);
+    this.renames.follow();
+    const added = wanted.length <= listedMax ? wanted : wanted.filter((guest) => !before.has(guest));
+    const names = [...added, ...this.renames.formerNames(wanted)];
+    for (const host of this.#ports.reachablePeers()) this.#catchUp(host, names);
   }
 
   onPeerUp(host: HostId): void {
-    this.#requestFrom(host, this.#wanted());
+    this.#compared.delete(host);
+    this.#catchUp(host, this.#withFormerNames(this.#wanted()));
   }
 
   onNotice(from: HostId, notice: RecordNotice): void {
     if (notice.kind === "state-record") run(this.#receive(from, notice.record));
     else if (notice.kind === "definition") this.#receiveDefinition(from, notice);
+    else if (notice.kind === "state-digests") this.#onDigests(from, notice);
     else this.#respond(from, notice.kind === "state-want" ? notice.guests : notice.guests.map((guest) => ({ guest })));
   }
 
@@ -91,12 +118,41 @@ export class RecordExchange {
     const peers = ports.reachablePeers();
     const any = peers[Math.floor(ports.random() * peers.length)];
     const others = this.#wanted().filter((guest) => ports.guest(guest)?.owned !== true);
-    const sources = others.map((guest) => peers.find((host) => host === ports.guest(guest)?.claim?.owner) ?? any);
-    for (const host of peers)
-      this.#requestFrom(
-        host,
-        others.filter((_, index) => sources[index] === host),
-      );
+    const reachable = new Set(peers);
+    const bySource = Map.groupBy(this.#withFormerNames(others), (name) => {
+      const owner = ports.guest(this.renames.successorOf(ports.records.get(name)) ?? name)?.claim?.owner ?? "";
+      return reachable.has(owner) ? owner : any;
+    });
+    for (const host of this.#compared.keys()) if (!reachable.has(host)) this.#compared.delete(host);
+    for (const host of peers) this.#catchUp(host, bySource.get(host) ?? []);
+  }
+
+  #withFormerNames(guests: readonly GuestId[]): readonly GuestId[] {
+    return [...guests, ...this.renames.formerNames(guests)];
+  }
+
+  /** Requests those of the guests whose records may be newer on that host. */
+  #catchUp(host: HostId, guests: readonly GuestId[]): void {
+    const earlier = this.#compared.get(host);
+    if (guests.length > listedMax && this.#ports.send(host, { kind: "state-digests", version: 1 }))
+      this.#compared.set(host, earlier === undefined ? guests : [...new Set([...earlier, ...guests])]);
+    else this.#requestFrom(host, guests);
+  }
+
+  #onDigests(from: HostId, { digests }: DigestsNotice): void {
+    const { records } = this.#ports;
+    const own = records.digests;
+    if (digests === undefined) {
+      this.#ports.send(from, { kind: "state-digests", version: 1, digests: own });
+      return;
+    }
+    const mayDiffer = (guest: GuestId) => {
+      const [bucket, record] = [bucketOf(guest), records.get(guest)];
+      return digests[bucket] !== own[bucket] || (record !== undefined && !isComplete(record) && this.#isHypervisor);
+    };
+    const guests = this.#compared.get(from) ?? [];
+    this.#compared.delete(from);
+    this.#requestFrom(from, guests.filter(mayDiffer));
   }
 
   /** Returns the guests whose records this host should have. A witness has no policy, so it uses its peers' adverts. */
@@ -108,8 +164,7 @@ export class RecordExchange {
     return this.#ports.isHypervisor(this.#ports.self);
   }
 
-  #requestFrom(host: HostId, wanted: readonly GuestId[]): void {
-    const guests = [...wanted, ...this.renames.formerNames(wanted)];
+  #requestFrom(host: HostId, guests: readonly GuestId[]): void {
     const ports = this.#ports;
     for (let first = 0; first < guests.length; first += requestMax) {
       const batch = guests.slice(first, first + requestMax);
@@ -187,10 +242,12 @@ export class RecordExchange {
     const logProblem = (text: string) => ports.log({ level: "warning", code: "DEFINITION", text, guest });
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
+    const held = ports.records.get(guest);
+    // A returning host gets each record from many peers.
+    if (held !== undefined && compareStateVersions(record, held) === 0 && isComplete(held)) return;
     if (!defines(record))
       return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);
     // A home that could not write its last record before a restart is still the home.
-    const held = ports.records.get(guest);
     const isSameRun = held?.applied === true && held.host === record.host && held.epoch === record.epoch;
     const applied = isSameRun && record.host === versionHost(ports.self) && record.extension?.off !== undefined;
     try {

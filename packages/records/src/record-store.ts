@@ -1,5 +1,6 @@
 import { compareStateVersions, type GuestId } from "@berth/claims";
 import { hasSameContent } from "./firmware-digest.ts";
+import { bucketCount, toggleInDigests } from "./record-digests.ts";
 import type { RecordedFirmware, StoredRecord } from "./state-record.ts";
 import { attempt, immediately, type Task, TaskQueues } from "./task.ts";
 
@@ -27,7 +28,10 @@ export class RecordStore {
   readonly #unwritten = new Set<GuestId>();
   readonly #failed = new Set<GuestId>();
   readonly #writing = new Set<StoredRecord>();
-  readonly #changes = new TaskQueues<"disk">();
+  /** The guests by the paths of their disks. */
+  readonly #users = new Map<string, readonly GuestId[]>();
+  readonly #digests: number[] = Array(bucketCount).fill(0);
+  readonly #changes = new TaskQueues<"disk" | "backlog">();
 
   constructor(ports: StorePorts, stored: readonly StoreEntry[]) {
     this.#ports = ports;
@@ -47,14 +51,18 @@ export class RecordStore {
     return this.#earlier.get(guest) ?? [];
   }
 
+  /** Two hosts whose digests of a bucket are equal have the same versions of its records. */
+  get digests(): readonly number[] {
+    return [...this.#digests];
+  }
+
   get guests(): readonly GuestId[] {
     return [...this.#records.keys()];
   }
 
-  places(except: GuestId): readonly string[] {
-    return [...this.#records.values()].flatMap(({ guest, disks }) =>
-      guest === except ? [] : disks.map(({ source }) => source.place),
-    );
+  /** Whether the record of another guest names a disk at this path. */
+  isDiskOfAnother(path: string, guest: GuestId): boolean {
+    return this.#users.get(path)?.some((user) => user !== guest) === true;
   }
 
   /**
@@ -82,7 +90,10 @@ export class RecordStore {
     this.#unwritten.add(guest);
     this.#writing.add(merged);
     try {
-      yield* this.#changes.inTurn("disk", this.#writeNewest(guest));
+      // A start waits for its own record, which therefore overtakes those of all other hosts.
+      yield* record.applied
+        ? this.#changes.inTurn("disk", this.#writeNewest(guest))
+        : this.#afterBacklog(this.#writeNewest(guest));
     } finally {
       this.#writing.delete(merged);
     }
@@ -101,7 +112,7 @@ export class RecordStore {
 
   /** Skips replaced records. A record stays visible until its removal is durable. Errors of the removal propagate. */
   *discard(records: readonly StoredRecord[]): Task {
-    if (records.length > 0) yield* this.#changes.inTurn("disk", this.#remove(records));
+    if (records.length > 0) yield* this.#afterBacklog(this.#remove(records));
   }
 
   /** In memory only: the following start writes a new record, and after a crash the definition is restored again. */
@@ -111,15 +122,30 @@ export class RecordStore {
 
   /** Ends when all changes so far have been written or have failed. */
   settled(): Task {
-    return this.#changes.inTurn(
-      "disk",
-      immediately(() => {}),
-    );
+    return this.#afterBacklog(immediately(() => {}));
+  }
+
+  #afterBacklog(change: Task): Task {
+    return this.#changes.inTurn("backlog", this.#changes.inTurn("disk", change));
   }
 
   #keep(record: StoredRecord, earlier: readonly RecordedFirmware[]): void {
+    this.#index(record.guest, record);
     this.#records.set(record.guest, record);
     this.#earlier.set(record.guest, earlier);
+  }
+
+  #index(guest: GuestId, record: StoredRecord | undefined): void {
+    const before = this.#records.get(guest);
+    toggleInDigests(this.#digests, before);
+    toggleInDigests(this.#digests, record);
+    for (const { source } of before?.disks ?? []) {
+      const others = this.#users.get(source.place)?.filter((user) => user !== guest) ?? [];
+      if (others.length === 0) this.#users.delete(source.place);
+      else this.#users.set(source.place, others);
+    }
+    for (const { source } of record?.disks ?? [])
+      this.#users.set(source.place, [guest].concat(this.#users.get(source.place) ?? []));
   }
 
   *#rewrite(): Task {
@@ -142,6 +168,7 @@ export class RecordStore {
     const guests = records.filter((record) => this.#records.get(record.guest) === record).map(({ guest }) => guest);
     yield* this.#ports.remove(guests);
     for (const guest of guests.filter((each) => !this.#unwritten.has(each))) {
+      this.#index(guest, undefined);
       this.#records.delete(guest);
       this.#earlier.delete(guest);
       this.#failed.delete(guest);

@@ -5,7 +5,7 @@ function setUp() {
   const machines = {
     renames: { follow: vi.fn() },
     recorder: { request: vi.fn(), onArrived: vi.fn() },
-    exchange: { request: vi.fn() },
+    exchange: { onPolicyChanged: vi.fn() },
     replicas: { onPolicyChanged: vi.fn(), onRecordChanged: vi.fn() },
     readiness: { request: vi.fn(), onGuestsChanged: vi.fn(), onPeerDown: vi.fn(), onProtocolNote: vi.fn() },
   };
@@ -22,6 +22,6 @@ test("only a live migration tells the recorder that a guest continues its record
 test("a new policy renews the requests for records, the search for replicas and the readiness checks", () => {
   const { events, exchange, replicas, readiness } = setUp();
   events.onPolicyChanged();
-  for (const each of [exchange.request, replicas.onPolicyChanged, readiness.request])
+  for (const each of [exchange.onPolicyChanged, replicas.onPolicyChanged, readiness.request])
     expect(each).toHaveBeenCalledOnce();
 });

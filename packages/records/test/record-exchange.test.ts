@@ -80,7 +80,7 @@ describe("a request", () => {
   it.each([true, false])("asks an older release only for definitions that policy lacks (%s)", (lacks) => {
     const { exchange, sent, world } = exchangeOn("h2");
     world.needsDefinition = lacks;
-    exchange.request();
+    exchange.onPolicyChanged();
     expect(sent.slice(2)).toEqual(lacks ? [["old", { kind: "definition-want", guests: ["db1"] }]] : []);
   });
 
@@ -93,7 +93,7 @@ describe("a request", () => {
   it("is split so that each part fits into a notice", () => {
     const { exchange, sent, world } = exchangeOn("h2");
     world.promised = Array.from({ length: 1_000 }, (_, index) => `g${index}`);
-    exchange.onPeerUp("h1");
+    exchange.onPeerUp("old");
     expect(sent.map(([, notice]) => "guests" in notice && notice.guests.length)).toEqual([500, 500]);
   });
 
@@ -216,4 +216,38 @@ it("writes a record once the disk has space again, and only once", () => {
   exchange.tick();
   exchange.tick();
   expect(world.writes).toBe(1);
+});
+
+describe("with many guests", () => {
+  const stored = Array.from({ length: 320 }, (_, index) => record({ guest: `g${index}` }));
+  const requested = (own: readonly StoredRecord[], theirs: readonly StoredRecord[], event: "onPeerUp" | "tick") => {
+    const [h1, h2] = [exchangeOn("h1", [...stored, ...theirs]), exchangeOn("h2", [...stored, ...own])];
+    h2.world.promised = [...h1.records.guests];
+    h2.exchange[event]("h1");
+    for (const [, notice] of h2.sent.splice(0)) h1.exchange.onNotice("h2", notice);
+    for (const [, notice] of h1.sent) h2.exchange.onNotice("h1", notice);
+    return h2.sent.flatMap(([, notice]) =>
+      notice.kind === "state-want" ? notice.guests.map(({ guest }) => guest) : [],
+    );
+  };
+
+  it.each(["onPeerUp", "tick"] as const)(
+    "%s requests little more than what is missing, outdated or incomplete",
+    (event) => {
+      expect(requested([whole], [whole], event)).toEqual([]);
+      for (const own of [[], [record({ serial: 0 })], [record({ firmware: [tpm()] })]]) {
+        expect(requested(own, [whole], event)).toContain("db1");
+        expect(requested(own, [whole], event).length).toBeLessThan(20);
+      }
+    },
+  );
+
+  it("a change of policy requests only the new guests", () => {
+    const { exchange, world, sent, records } = exchangeOn("h2", stored);
+    Object.assign(world, { peers: ["h1"], promised: records.guests });
+    exchange.onPolicyChanged();
+    world.promised = [...records.guests, "new"];
+    exchange.onPolicyChanged();
+    expect(sent.slice(1)).toEqual([["h1", { kind: "state-want", guests: [{ guest: "new" }] }]]);
+  });
 });

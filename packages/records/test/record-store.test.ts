@@ -63,9 +63,28 @@ it("keeps a record that it cannot write", () => {
   expect([results, store.get("db1")]).toEqual([[error], record()]);
 });
 
-it("lists the disks of the other guests", () => {
-  const { store } = slowStore([record({ disks: [disk("/a")] }), record({ guest: "db2", disks: [disk("/b")] })]);
-  expect(store.places("db1")).toEqual(["/b"]);
+it("knows which disks other guests have now", () => {
+  const { store, offer } = slowStore([record({ disks: [disk("/a")] }), record({ guest: "db2", disks: [disk("/b")] })]);
+  const ofOthers = () => ["/a", "/b"].filter((path) => store.isDiskOfAnother(path, "db1"));
+  expect(ofOthers()).toEqual(["/b"]);
+  offer(record({ guest: "db2", serial: 2, disks: [disk("/a")] }));
+  expect(ofOthers()).toEqual(["/a"]);
+});
+
+it("writes its own record before those of other hosts that are waiting", () => {
+  const { begin, finish, changes } = slowStore();
+  for (const guest of ["a", "b", "c", "own"]) begin(record({ guest, applied: guest === "own" }));
+  for (const _ of [1, 2, 3]) finish();
+  expect(changes).toMatchObject(["a", "own", "b", "c"].map((guest) => ({ guest })));
+});
+
+it("has digests that depend on the versions that it holds, and not on how they came", () => {
+  const { store, offer, finish } = slowStore([record(), record({ guest: "db2" })]);
+  offer(record({ serial: 2 }));
+  run(store.discard([store.get("db2") as StoredRecord]));
+  finish();
+  expect(store.digests).toEqual(slowStore([record({ serial: 2 })]).store.digests);
+  expect(store.digests).not.toEqual(slowStore([record()]).store.digests);
 });
 
 it("marks only the current record as applied", () => {

@@ -12,7 +12,8 @@ import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
 /** Polls the files, because editors write in several steps or replace them, and network file systems send no events. */
 export class PolicyLoader {
   readonly #config: BerthConfig;
-  readonly #memo: PolicyMemo;
+  #memo: PolicyMemo;
+  #previewed: { readonly policyPath: string; readonly memo: PolicyMemo } | undefined;
   #lastLoad: PolicyLoad | undefined;
   #lastStamp = "";
 
@@ -31,9 +32,19 @@ export class PolicyLoader {
     return isSettled;
   }
 
+  /** Evaluates a policy that is not in force. If the host then follows it, the next load reuses the result. */
+  async preview(policyPath: string): Promise<PolicyLoad> {
+    const memo = this.#memo.fork();
+    const load = await loadPolicy({ files: [], config: { ...this.#config, policyPath }, othersWait: true }, memo);
+    this.#previewed = { policyPath, memo };
+    return load;
+  }
+
   /** Returns undefined if nothing changed. A policy with errors contributes only its diagnostics. */
   async load(current: PolicyInForce): Promise<PolicyInForce | undefined> {
     const config = withFollowedPolicy(this.#config);
+    if (this.#previewed?.policyPath === config.policyPath) this.#memo = this.#previewed.memo;
+    this.#previewed = undefined;
     const load = await loadPolicy({ files: [], config, othersWait: true }, this.#memo);
     if (load === this.#lastLoad) return undefined;
     this.#lastLoad = load;

@@ -15,7 +15,9 @@ import type { Service } from "../core/service.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.ts";
 import { isMovable } from "../migration/context.ts";
+import { changedGuests } from "../policy/changed-guests.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
+import type { PolicyLoad } from "../policy/policy-load-types.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
 import { type StartResourcesContext, startResources } from "../policy/start-resources.ts";
@@ -91,6 +93,10 @@ export class PolicyService implements Service {
     return this.#loading;
   }
 
+  preview(policyPath: string): Promise<PolicyLoad> {
+    return this.#loader.preview(policyPath);
+  }
+
   async tryReload(): Promise<void> {
     await this.reload().catch((error: unknown) => this.#failed(error));
   }
@@ -144,7 +150,8 @@ export class PolicyService implements Service {
       await this.#refreshPools();
       await this.#warmCaches(loaded);
       this.submit();
-      if (loaded.generation !== before.generation) events.emit("policy-changed");
+      if (loaded.generation !== before.generation)
+        events.emit("policy-changed", changedGuests(before.promises, loaded.promises));
     } else if ((await this.#refreshPools()) || this.#needsRetry) this.submit();
     return policy.inForce;
   }

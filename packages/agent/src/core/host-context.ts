@@ -42,7 +42,7 @@ export interface HostEvents {
   "internal-command": [OperatorCommand];
   /** All guests that this host could not start because their storage does not respond. */
   "store-obstacles": [readonly StartObstacle[]];
-  "policy-changed": [];
+  "policy-changed": [changed?: readonly GuestId[] | undefined];
   "promised-guests-changed": [];
 }
 

@@ -291,7 +291,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
 function subscribeRecords(services: ReturnType<typeof withStatus>): void {
   const { events, network, recorder, recordExchange, replicas, readiness } = services;
   const { renames } = recordExchange.machine;
-  const machines = new RecordEvents({ recorder, exchange: recordExchange, renames, replicas, readiness });
+  const machines = new RecordEvents({ recorder, exchange: recordExchange.machine, renames, replicas, readiness });
   events.on("persisted", (records) => machines.onPersisted(records));
   events.on("protocol-note", (note) => machines.onProtocolNote(note));
   events.on("domain-event", ({ domain }) => machines.onLifecycleEvent(domain));
@@ -301,7 +301,7 @@ function subscribeRecords(services: ReturnType<typeof withStatus>): void {
   });
   events.on("record-changed", (guest) => machines.onRecordChanged(guest));
   events.on("promised-guests-changed", () => machines.onPromisedGuestsChanged());
-  events.on("policy-changed", () => machines.onPolicyChanged());
+  events.on("policy-changed", (changed) => machines.onPolicyChanged(changed));
   events.on("hypervisors-changed", () => machines.onHypervisorsChanged());
   network.onPeerDown(({ host }) => machines.onPeerDown(host));
   const localStates = services.localStates.machine;

@@ -4,6 +4,8 @@ import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/check
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
 const layout = 1;
+/** The dead-man reads its feed ten times for each change. */
+const lastRead = new Map<string, { readonly line: string; readonly value: unknown }>();
 
 export function replaceTmpfsFile(path: string, value: unknown): void {
   const draft = `${path}.new`;
@@ -19,6 +21,14 @@ export function readTmpfsFile(path: string): unknown {
   } catch {
     return undefined;
   }
+  const last = lastRead.get(path);
+  if (last?.line === line) return last.value;
+  const value = parseLine(line);
+  lastRead.set(path, { line, value });
+  return value;
+}
+
+function parseLine(line: string): unknown {
   const text = readChecksummedLine(line);
   if (text === undefined) return undefined;
   const content = JSON.parse(text) as { layout?: unknown; value?: unknown };

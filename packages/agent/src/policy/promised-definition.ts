@@ -26,11 +26,25 @@ export interface PromisedDefinition {
 }
 
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
+const copies = new WeakSet<PromisedDefinition>();
 
 export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): PromisedDefinition {
   const found = known.get(promise) ?? read(promise, parse);
   known.set(promise, found);
   return found;
+}
+
+/** Spares the parsing of a definition that an earlier policy had as well. Returns false if it has changed. */
+export function reuseDefinition(promise: GuestPromise, earlier: GuestPromise | undefined): boolean {
+  const { spec, memoryKib } = promise.resources;
+  if (earlier?.type !== promise.type || earlier.resources.memoryKib !== memoryKib) return false;
+  if (earlier.resources.spec?.xml !== spec?.xml) return false;
+  const definition = promisedDefinition(earlier);
+  // Parsed strings can be slices of the earlier policy's whole text, which a copy does not keep alive.
+  const copy = copies.has(definition) ? definition : structuredClone(definition);
+  copies.add(copy);
+  known.set(promise, copy);
+  return true;
 }
 
 export function promisedMemoryKib(promise: GuestPromise): number | undefined {

@@ -14,6 +14,13 @@ import {
 } from "./state/claim.ts";
 import type { GuestState } from "./state.ts";
 
+/**
+ * While more starts than this are under way on a host, those that end within `batchMs` share one ballot for their
+ * records. A guest with data stays paused meanwhile, and the last starts are not delayed.
+ */
+const massStartMin = 8;
+const batchMs = 1_000;
+
 export function claimedVersion(g: GuestState): StateVersion | undefined {
   return stateVersionOf(ownedClaim(g)?.runId);
 }
@@ -25,7 +32,7 @@ export function needsRecord(g: GuestState): boolean {
   return (claimedVersion(g)?.epoch ?? 0) < claim.epoch;
 }
 
-/** Persists the new state version with the claim, and refreshes the claim at the voters immediately. */
+/** Persists the new state version with the claim, and refreshes the claim at the voters. */
 export function onRecorded(
   context: ControllerContext,
   event: Extract<HostEvent, { kind: "recorded" }>,
@@ -43,7 +50,9 @@ export function onRecorded(
     is: "owned",
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
-  publishVersion(g, now);
+  const isFirst = (before?.epoch ?? 0) < claim.epoch && !g.runs.hasExecuted && event.hasSoleReplica !== true;
+  const isBatched = isFirst && context.here.starting > massStartMin;
+  publishVersion(g, isBatched ? Math.ceil(now.bootMs / batchMs) * batchMs : now.bootMs);
   context.touch(g);
 }
 

@@ -32,6 +32,7 @@ export async function loadAndPack(path: string | undefined, options: FleetOption
   const read = memo.paths.filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === true);
   const content = packPolicy(entry, isDirectory ? [...filesBelow(named), ...read] : read);
   session.note(`${basename(entry)}: ${formatCount(load.promises.length, "promise")} here.`);
-  const requireSame = (stateDir: string) => requireSameUnpacked(content, { entry, load }, { ...config, stateDir });
+  const requireSame = (stateDir: string) =>
+    requireSameUnpacked(content, { entry, load, memo }, { ...config, stateDir });
   return { content, entry, requireSame };
 }

@@ -13,6 +13,7 @@ import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addFleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { requireDeliverable } from "./large-policy.ts";
 import { type Candidate, confirmPush, type PreviewOptions, showPush } from "./push-preview.ts";
 import { statesOf } from "./rollout-status.ts";
 
@@ -93,7 +94,9 @@ export async function sign(
   const { options, act } = invocation;
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
-  const isRemote = (await findSigner(options, session)) !== undefined;
+  const signer = await findSigner(options, session);
+  await requireDeliverable(wanted, signer, options, session);
+  const isRemote = signer !== undefined;
   // A script that pushes its own files replaces whatever is the newest, as it always has.
   const isUnconditional = session.terminal.prompter === undefined && !isRemote;
   const {

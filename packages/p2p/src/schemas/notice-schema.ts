@@ -2,7 +2,7 @@ import { z } from "zod";
 import { type AgentNotice, type HostFactsNotice, maxNoticeLength, type ReportedEvent } from "../agent-notice.ts";
 import { count, counter, guestId, holdSubject, hostId, id, text } from "./common-schema.ts";
 import { memberDocumentSchema, reportedAddressesSchema } from "./fleet-schema.ts";
-import { policyDocumentSchema, rolloutStatusSchema } from "./policy-schema.ts";
+import { documentCharsMax, policyDocumentSchema, policyPartShape, rolloutStatusSchema } from "./policy-schema.ts";
 import { localStateSchema, stateRecordSchema, stateVersionShape } from "./state-record-schema.ts";
 
 const facts: z.ZodType<HostFactsNotice> = z.strictObject({
@@ -151,6 +151,11 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
       .array(z.strictObject({ guest: guestId, held: z.strictObject(stateVersionShape).exactOptional() }))
       .max(count),
   }),
+  z.strictObject({
+    kind: z.literal("state-digests"),
+    version: z.literal(1),
+    digests: z.array(counter).max(1_024).exactOptional(),
+  }),
   z.strictObject({ kind: z.literal("members"), document: memberDocumentSchema }),
   z.strictObject({ kind: z.literal("members-number"), number: counter }),
   z.strictObject({ kind: z.literal("self"), disk: id, addresses: reportedAddressesSchema }),
@@ -176,5 +181,12 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     failure: z.strictObject({ code: id, message: text, remedy: text.exactOptional() }).exactOptional(),
   }),
   z.strictObject({ kind: z.literal("policy-standing"), standing: rolloutStatusSchema }),
+  z.strictObject({
+    kind: z.literal("policy-part"),
+    ...policyPartShape,
+    total: z.int().min(1).max(documentCharsMax),
+    text: z.string().max(maxNoticeLength),
+  }),
+  z.strictObject({ kind: z.literal("policy-part-want"), ...policyPartShape }),
   z.strictObject({ kind: z.literal("policy"), document: policyDocumentSchema }),
 ]);

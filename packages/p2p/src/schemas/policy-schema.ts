@@ -3,8 +3,12 @@ import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
-/** Chosen so that the whole document fits into one notice. Policy compresses to a fifth or less. */
-export const bundleCharsMax = 500_000;
+/** With a bundle of this size, the document fits into one notice. Earlier releases accept no larger one. */
+export const smallBundleCharsMax = 500_000;
+export const bundleCharsMax = 4_000_000;
+export const documentCharsMax = bundleCharsMax + 12_000;
+
+export const policyPartShape = { version: z.literal(1), mark: z.string().length(88), offset: counter };
 
 export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({
   format: z.literal(1),

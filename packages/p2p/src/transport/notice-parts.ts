@@ -77,6 +77,9 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition",
   "definition-want",
   "state-record",
+  "state-digests",
+  "policy-part",
+  "policy-part-want",
   "state-want",
   "local-states",
   "notified",
@@ -110,6 +113,8 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
   if (kind === "guest-networks" || kind === "local-states" || kind === "notified") return kind;
   if (kind === "console-call" || kind === "console-answer") return "consoles";
+  if (kind === "state-digests") return kind;
+  if (kind === "policy-part" || kind === "policy-part-want") return "policy-parts";
   if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";

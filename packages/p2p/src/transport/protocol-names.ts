@@ -50,6 +50,8 @@ export const protocolFeatures: readonly string[] = [
   // Obeys `berth fleet shutdown`.
   "fleet-shutdown",
   "notified",
+  "state-digests",
+  "policy-parts",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

@@ -26,6 +26,10 @@ const newForMs = 60_000;
 const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
 /** Delay for batching requests: state records arrive by the hundred, and each check costs a child process. */
 const batchMs = 100;
+/** The least time between two such batches, which follow each other closely while a large fleet starts its guests. */
+const spacingMs = (guests: number) => Math.min(2_000, 2 * guests);
+/** More new guests than this are reported to the peers only with their results, or at the next tick. */
+const reportedAtOnceMax = 32;
 const refreshMs = 2_000;
 
 /** Periodically checks the guests that this host may receive, and passes all hosts' results to the protocol. */
@@ -43,7 +47,8 @@ export class Readiness {
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
   #active: ReadonlySet<GuestId> = new Set();
-  #checkedMs = { urgent: 0, blocked: 0, all: 0 };
+  #checkedMs = { urgent: 0, blocked: 0, all: 0, requested: Number.NEGATIVE_INFINITY };
+  #isReportDue = false;
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
@@ -89,7 +94,7 @@ export class Readiness {
     }
     this.#feedHeld(removed);
     for (const guest of added) this.#obstacles.set(guest, { guest, why: "not checked yet", kind: "unchecked" });
-    this.#publish();
+    this.#publish(added.length > reportedAtOnceMax);
     this.request(added, 0);
   }
 
@@ -98,7 +103,8 @@ export class Readiness {
     if (this.#requested.size === 0 || this.#isStopped) return;
     if (delayMs > 0 && this.#cancelTimer !== undefined) return;
     this.#cancelTimer?.();
-    this.#cancelTimer = this.#ports.after(delayMs, () => this.checkRequested());
+    const spacedMs = this.#checkedMs.requested + spacingMs(this.#guests.size) - this.#ports.nowMs();
+    this.#cancelTimer = this.#ports.after(delayMs && Math.max(delayMs, spacedMs), () => this.checkRequested());
   }
 
   /** Storage probes notice lost storage sooner than the checks do, and cover storage that the checks cannot see. */
@@ -119,6 +125,7 @@ export class Readiness {
   }
 
   tick(): void {
+    if (this.#isReportDue) this.#publish();
     if (this.#guests.size === 0) return;
     const nowMs = this.#ports.nowMs();
     const isDue = (which: "urgent" | "blocked" | "all", periodMs: number) => {
@@ -170,6 +177,7 @@ export class Readiness {
   checkRequested(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
+    this.#checkedMs.requested = this.#ports.nowMs();
     // A guest whose check is in progress stays requested, because that check may have begun before the change.
     const guests = without(this.#requested, this.#checking);
     for (const guest of guests) {
@@ -212,10 +220,11 @@ export class Readiness {
     return isDecisive || !this.#guests.has(guest) ? checked : (this.#storeObstacles.get(guest) ?? checked);
   }
 
-  #publish(): void {
+  #publish(defersReport = false): void {
+    this.#isReportDue = defersReport;
     const guests = new Set([...this.#obstacles.keys(), ...this.#storeObstacles.keys()]);
     const obstacles = [...guests].flatMap((guest) => this.#ownObstacle(guest) ?? []);
-    this.#ports.publish(fitIntoNotice(obstacles, this.#ports.maxNoticeLength));
+    if (!defersReport) this.#ports.publish(fitIntoNotice(obstacles, this.#ports.maxNoticeLength));
     this.#feed(this.#ports.self, obstacles);
   }
 

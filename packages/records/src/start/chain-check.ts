@@ -9,13 +9,14 @@ import { all, type Task } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { belowOverlay } from "./data-check.ts";
 
+export type KnownPaths = Pick<ReadonlySet<string>, "has">;
+
 export interface ChainPorts extends Pick<BasePorts, "self">, Pick<DiskPorts, "inspectDisks" | "backingChain"> {
   readonly records: {
-    /** The disks of all other guests. */
-    places(except: GuestId): readonly string[];
+    isDiskOfAnother(path: string, guest: GuestId): boolean;
   };
   /** Finds newer images that are backed by `path` and are not `known`. Undefined if the storage does not respond. */
-  newerOverlays(path: string, known: ReadonlySet<string>): Task<readonly string[] | undefined>;
+  newerOverlays(path: string, known: KnownPaths): Task<readonly string[] | undefined>;
 }
 
 export interface Overlay {
@@ -42,11 +43,11 @@ export function* checkChain(
   const below =
     record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
   if (below !== undefined || starting.length === 0) return { obstacle: below };
-  const known = new Set([
-    ...ports.records.places(guest),
+  const own = new Set([
     ...starting.map(({ source }) => source.place),
     ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
   ]);
+  const known = { has: (path: string) => own.has(path) || ports.records.isDiskOfAnother(path, guest) };
   const inspected = yield* ports.inspectDisks(starting.map(({ source }) => source));
   const overlays: Overlay[] = [];
   for (const [index, { target }] of starting.entries()) {
@@ -73,7 +74,7 @@ export function* isAboveRecord(
   const replaced = onlyIn(recorded, defined);
   if (replaced.length === 0) return false;
   const [below, tops] = yield* all([pathsOf(ports, replaced), pathsOf(ports, onlyIn(defined, recorded))]);
-  const known = new Set(ports.records.places(record.guest));
+  const known = { has: (path: string) => ports.records.isDiskOfAnother(path, record.guest) };
   const recordedPaths = new Set(below);
   // The iteration also visits the overlays that are added meanwhile.
   for (const path of below) {
@@ -106,7 +107,7 @@ function* newerOverlays(
   ports: ChainPorts,
   record: StateRecord | undefined,
   path: string,
-  known: ReadonlySet<string>,
+  known: KnownPaths,
 ): Task<readonly string[] | undefined> {
   const found = (yield* ports.newerOverlays(path, known))?.filter(
     (each) => !record?.extension?.backupFiles?.includes(each),

@@ -95,8 +95,8 @@ export function startingHost(first?: StoredRecord) {
         return world.records.keys();
       },
       get: (guest) => world.records.get(guest),
-      places: (except) =>
-        [...world.records.values()].flatMap(({ guest, xml }) => (guest === except ? [] : placesOf(xml))),
+      isDiskOfAnother: (path, except) =>
+        [...world.records.values()].some(({ guest, xml }) => guest !== except && placesOf(xml).includes(path)),
     },
     recordExchange: { request: (guests) => seen.requests.push(guests.join()) },
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),

@@ -226,3 +226,7 @@ export class GuestData {
 export function chainOf(image: Image | undefined): Image[] {
   return image === undefined ? [] : [image, ...chainOf(image.backing)];
 }
+
+export function guestOfPath(path: string): string {
+  return path.slice(path.lastIndexOf("/") + 1, path.lastIndexOf("."));
+}

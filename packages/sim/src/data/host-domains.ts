@@ -56,13 +56,15 @@ export function domainPorts(machine: ProcessHost, ports: HostPorts, calls: PortC
       ? [{ why: `its disk ${drbdDevice(guest)} is missing`, source: drbdDevice(guest), disk: "vdb" }]
       : []),
   ];
+  // In a small fleet, each guest is checked as if it had a mount of its own.
+  const mountsMax = ports.data.size > 16 ? 4 : 16;
   const requirements: RequirementPorts = {
     hypervisorOf: () => "kvm",
     groupsOf: (guests) =>
       callLibvirt(readMs, () =>
-        guests.map((guest) => ({
-          guests: [guest],
-          shortfalls: () => callLibvirt(readMs, () => new Map([[guest, shortfallsOf(guest)]])),
+        [...Map.groupBy(guests, (_, index) => index % mountsMax).values()].map((group) => ({
+          guests: group,
+          shortfalls: () => callLibvirt(readMs, () => new Map(group.map((guest) => [guest, shortfallsOf(guest)]))),
         })),
       ),
   };

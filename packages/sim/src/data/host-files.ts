@@ -8,7 +8,7 @@ import { sleep, type Task } from "@berth/records/task";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import { drbdDevice } from "../replicas/drbd-host.ts";
 import type { GuestData, Image } from "./guest-data.ts";
-import { chainOf } from "./guest-data.ts";
+import { chainOf, guestOfPath } from "./guest-data.ts";
 import type { PortCalls } from "./port-calls.ts";
 import { PortError } from "./port-error.ts";
 
@@ -39,7 +39,7 @@ export function hasFingerprintOf({ disks: [disk] }: StateRecord, image: Image): 
 export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCalls) {
   const { node, storage } = machine;
   const guests = [...ports.data.values()];
-  const imageAt = (path: string) => guests.map((data) => data.at(node, path)).find((image) => image !== undefined);
+  const imageAt = (path: string) => ports.data.get(guestOfPath(path))?.at(node, path);
   const userOf = (nvram: string) => guests.find((data) => nvramOf(data) === nvram);
 
   function inspectDisk(path: string): FoundDisk {
@@ -75,7 +75,7 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
     return yield* calls.perform(probeMs, look);
   }
 
-  function overlaysOf(path: string, known: ReadonlySet<string>): readonly string[] | undefined {
+  function overlaysOf(path: string, known: Pick<ReadonlySet<string>, "has">): readonly string[] | undefined {
     const image = imageAt(path);
     if (image?.isShared === true && storage.lostMs !== undefined) return undefined;
     const overlay = image?.overlay;
@@ -103,7 +103,8 @@ export function filePorts(machine: ProcessHost, ports: HostPorts, calls: PortCal
       const { path, inode } = received.image;
       return { ...received, copies: [{ ...found(path, inode, false), path }] };
     },
-    newerOverlays: (path: string, known: ReadonlySet<string>) => probe([path], () => overlaysOf(path, known)),
+    newerOverlays: (path: string, known: Pick<ReadonlySet<string>, "has">) =>
+      probe([path], () => overlaysOf(path, known)),
     watch(paths: readonly string[], changed: () => void): () => void {
       const files = paths.map((path) => userOf(path)?.on(node));
       if (files.some((each) => each?.firmware === undefined)) throw new PortError("there is no such file to watch");

@@ -23,7 +23,7 @@ const promisedAtMs = 10_000;
 const voters = [0, 1, 2, 3, 4];
 
 /** Builds a fleet with guests of 1 to 16 GiB that fill 70 % of the hosts' memory. */
-function largeFleet(hosts: number, count: number): FleetSpec {
+export function largeFleet(hosts: number, count: number): FleetSpec {
   const random = Prng.stream(1, "sizes");
   const spec = measuredFleet("lan", 1, { count, prefix: "vm", memoryMib: 0 });
   const eligible = Array.from({ length: hosts }, (_, node) => node);

@@ -1,4 +1,5 @@
 import type { Message, Profile } from "@berth/claims";
+import type { Notice } from "../data/notice.ts";
 import type { Builds, LoopFlaws } from "../host/builds.ts";
 import type { SimulationLog } from "../time/simulation-log.ts";
 
@@ -14,6 +15,9 @@ export interface WorldOptions {
   readonly steadyHypervisors?: boolean;
   /** Messages for which this returns true are counted but not delivered. Used to measure large fleets. */
   readonly dropped?: (message: Message) => boolean;
+  /** Observes what is sent to each node. */
+  readonly onMessage?: (to: number, message: Message) => void;
+  readonly onNotice?: (to: number, notice: Notice) => void;
   /** Start time of each machine, by node number. @default all within half a second */
   readonly startsMs?: readonly number[];
   /** Limits each host's policy to the guests whose class matches it. Used to measure large fleets. */

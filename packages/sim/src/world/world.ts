@@ -67,7 +67,7 @@ export class World implements Fleet {
   readonly clones: Machine[] = [];
   readonly wipedVoterKeepsName: boolean;
   readonly #log: SimulationLog | undefined;
-  readonly #dropped: ((message: Message) => boolean) | undefined;
+  readonly #taps: Pick<WorldOptions, "dropped" | "onMessage" | "onNotice">;
   readonly #steadyHypervisors: boolean;
   readonly #ownGuestsOnly: boolean;
   readonly #guardedIsUnknown: boolean;
@@ -85,7 +85,7 @@ export class World implements Fleet {
   constructor(spec: FleetSpec, options: WorldOptions = {}) {
     this.spec = spec;
     this.#log = options.log;
-    this.#dropped = options.dropped;
+    this.#taps = options;
     this.#ownGuestsOnly = options.ownGuestsOnly === true;
     this.#guardedIsUnknown = options.guardedIsUnknown === true;
     this.#steadyHypervisors = options.steadyHypervisors === true || spec.timing === "steady";
@@ -274,7 +274,8 @@ export class World implements Fleet {
 
   #sendOne(from: Machine, to: Machine, message: Message | StoresNotice): void {
     this.sentByKind.set(message.kind, (this.sentByKind.get(message.kind) ?? 0) + 1);
-    if (message.kind !== "stores" && this.#dropped?.(message) === true) return;
+    if (message.kind !== "stores" && this.#taps.dropped?.(message) === true) return;
+    if (message.kind !== "stores") this.#taps.onMessage?.(to.node, message);
     this.network.send(from.node, to.node, message, false, message.kind === "extending" ? this.#announcing : undefined);
   }
 
@@ -292,7 +293,8 @@ export class World implements Fleet {
       sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
       notify: (from, to, notice) => {
         const target = this.#byName.get(to);
-        if (target !== undefined) this.#links?.send(this.machineAt(from), target, notice);
+        if (target !== undefined && this.#links?.send(this.machineAt(from), target, notice))
+          this.#taps.onNotice?.(target.node, notice);
       },
       reportStores: (from, notice) => this.#send(this.machineAt(from), "*", notice),
       connectedPeers: (node) => this.#links?.peersOf(this.machineAt(node)).map(({ identity }) => identity) ?? [],

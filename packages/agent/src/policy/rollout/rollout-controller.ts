@@ -19,7 +19,7 @@ import { FileWatch } from "../../membership/file-watch.ts";
 import { lockFleetFiles } from "../../membership/fleet-files.ts";
 import { diskHostFor } from "../disk-host.ts";
 import { identityFindings } from "../identity-findings.ts";
-import { loadPolicy } from "../policy-load.ts";
+import type { PolicyLoad } from "../policy-load-types.ts";
 import { storageFindings } from "../storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
 import {
@@ -31,6 +31,7 @@ import {
   unpackDocument,
 } from "./policy-history.ts";
 import { compareVersions, isPolicyOf, versionOf } from "./policy-push.ts";
+import { PolicyTransfer } from "./policy-transfer.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;
@@ -43,15 +44,13 @@ export interface RolloutDependencies extends Pick<HostContext, "config" | "agent
   /** A witness (`hypervisor: false`) relays pushed policies but follows none. */
   readonly home: { readonly hypervisor: boolean };
   readonly membership: Pick<Membership, "members">;
-  readonly policyService: { tryReload(): Promise<void> };
+  readonly policyService: { tryReload(): Promise<void>; preview(policyPath: string): Promise<PolicyLoad> };
 }
 
 export class RolloutController implements Service {
   readonly tickMs = 500;
-  readonly handlers: NoticeHandlers = {
-    "policy-standing": (from, { standing: status }) => this.#compare(from, status),
-    policy: (from, { document }) => this.#onDocument(from, document),
-  };
+  readonly handlers: NoticeHandlers;
+  readonly #transfer: PolicyTransfer;
   readonly #deps: RolloutDependencies;
   readonly #watch: FileWatch;
   readonly #peers = new Map<HostId, RolloutStatus>();
@@ -67,6 +66,15 @@ export class RolloutController implements Service {
 
   constructor(dependencies: RolloutDependencies) {
     this.#deps = dependencies;
+    this.#transfer = new PolicyTransfer({
+      network: dependencies.network,
+      find: (mark) => [this.#newest, this.#forAll].find((document) => document?.signature === mark),
+      onDocument: (from, document) => this.#onDocument(from, document),
+    });
+    this.handlers = {
+      ...this.#transfer.handlers,
+      "policy-standing": (from, { standing }) => this.#compare(from, standing),
+    };
     this.#watch = new FileWatch(documentsPath(dependencies.config.stateDir));
     const followed = readFollowed(dependencies.config.stateDir);
     // If the followed policy's files are missing, forget it so that it is unpacked again.
@@ -132,7 +140,7 @@ export class RolloutController implements Service {
     const isTrial = order > 0 ? this.#newest?.first !== undefined : status.isFirst;
     if (isTrial) this.#offerForAll(from, status);
     if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
-      network.sendNotice(from, { kind: "policy", document: this.#newest });
+      this.#transfer.send(from, this.#newest);
     } else if (order < 0 && performance.now() - this.#requestedMs > requestIntervalMs) {
       this.#requestedMs = performance.now();
       // Announcing the older status makes the peer send its whole document.
@@ -142,13 +150,13 @@ export class RolloutController implements Service {
 
   /** Rate-limited: a status does not show whether a peer stores a policy without following it, as a witness does. */
   #offerForAll(peer: HostId, { inForce, mark }: RolloutStatus): void {
-    const { network, membership } = this.#deps;
+    const { membership } = this.#deps;
     const document = this.#forAll;
     if (document?.fleetKey !== membership.members.fleetKey) return;
     if (inForce >= document.number || mark === document.signature) return;
     if (performance.now() - (this.#forAllSentMs.get(peer) ?? Number.NEGATIVE_INFINITY) < retryMs) return;
     this.#forAllSentMs.set(peer, performance.now());
-    network.sendNotice(peer, { kind: "policy", document });
+    this.#transfer.send(peer, document);
   }
 
   #onDocument(from: HostId, document: PolicyDocument): void {
@@ -256,8 +264,8 @@ export class RolloutController implements Service {
   }
 
   async #problemOf(policyPath: string): Promise<string | undefined> {
-    const { config, agent } = this.#deps;
-    const load = await loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true });
+    const { config, agent, policyService } = this.#deps;
+    const load = await policyService.preview(policyPath);
     const disks = await diskHostFor(load.promises, config);
     const shared = [...identityFindings(load.promises, disks), ...storageFindings(load.promises, agent, true, disks)];
     const error = [...load.diagnostics, ...shared].find(

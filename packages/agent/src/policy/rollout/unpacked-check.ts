@@ -33,12 +33,12 @@ export async function withUnpacked<T>(
 /** @throws AgentError OPERATION_FAILED if the bundle evaluates differently from the files that it was packed from */
 export function requireSameUnpacked(
   content: PolicyContent,
-  original: { readonly entry: string; readonly load: PolicyLoad },
+  original: { readonly entry: string; readonly load: PolicyLoad; readonly memo?: PolicyMemo },
   config: BerthConfig,
 ): Promise<void> {
   const directory = dirname(original.entry);
   const compare = async (path: string, root: string) => {
-    const memo = new PolicyMemo();
+    const memo = original.memo?.fork() ?? new PolicyMemo();
     const load = await loadPolicy({ files: [path], config: { ...config, policyPath: path } }, memo);
     const missing = memo.paths
       .filter((file) => file.startsWith(root) && !existsSync(file))

@@ -56,7 +56,13 @@ export class RecordExchange implements Service {
         from,
         notice.kind === "state-record" ? { ...notice, record: decodeRecord(notice.record) } : notice,
       );
-    this.handlers = { "state-record": handle, "state-want": handle, definition: handle, "definition-want": handle };
+    this.handlers = {
+      "state-record": handle,
+      "state-want": handle,
+      "state-digests": handle,
+      definition: handle,
+      "definition-want": handle,
+    };
     for (const { file, why } of records.damaged)
       eventLog.write({ level: "warning", code: "DEFINITION", text: `${file} is not used: ${why}` });
   }
@@ -65,7 +71,7 @@ export class RecordExchange implements Service {
     this.machine.publish(record);
   }
 
-  request(guests?: readonly GuestId[]): void {
+  request(guests: readonly GuestId[]): void {
     this.machine.request(guests);
   }
 

@@ -65,8 +65,8 @@ export class StateRecordStore {
     return this.machine.earlierFirmware(guest);
   }
 
-  places(except: GuestId): readonly string[] {
-    return this.machine.places(except);
+  isDiskOfAnother(path: string, guest: GuestId): boolean {
+    return this.machine.isDiskOfAnother(path, guest);
   }
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE */

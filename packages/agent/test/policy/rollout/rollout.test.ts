@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import {
   chmodSync,
   cpSync,
@@ -13,12 +14,15 @@ import {
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
+import { maxNoticeLength } from "@berth/p2p/agent-notice";
 import type { MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import type { RolloutStatus } from "@berth/p2p/pushed-policy";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { suiteDirectory } from "../../../../../test/support/test-directory.ts";
+import { noticeSchema } from "../../../../p2p/src/schemas/notice-schema.ts";
+import { PolicyLoader } from "../../../src/converge/policy-loader.ts";
 import { openFleetHome } from "../../../src/membership/fleet-home.ts";
 import { rotateFleetKey } from "../../../src/membership/fleet-ledger.ts";
 import { makeFleet } from "../../../src/membership/make-fleet.ts";
@@ -36,6 +40,7 @@ const ada = { by: "ada", nowMs: 0 };
 const directory = suiteDirectory();
 let controllers = new Map<string, RolloutController>();
 let unreachable = new Set<string>();
+let onSent: (to: string, notice: AgentNotice) => void;
 let notes: string[] = [];
 let reports: string[] = [];
 
@@ -55,6 +60,7 @@ beforeAll(async () => {
 afterEach(() => Promise.all([...controllers.values()].map((controller) => controller.stop())));
 beforeEach(() => {
   for (const host of hosts) rmSync(join(stateDir(host), "pushed-policy"), { recursive: true, force: true });
+  onSent = () => {};
   [controllers, unreachable, notes, reports] = [new Map(), new Set(), [], []];
   for (const host of hosts) start(host);
 });
@@ -62,11 +68,14 @@ beforeEach(() => {
 function start(self: Name): void {
   const up = (host: string) => !unreachable.has(host) && !unreachable.has(self) && host !== self;
   const send = (to: string, notice: AgentNotice): SendOutcome => {
+    expect(JSON.stringify(noticeSchema.parse(notice)).length).toBeLessThan(maxNoticeLength);
+    onSent(to, notice);
     if (up(to)) queueMicrotask(() => deliver(controllers.get(to), self, structuredClone(notice)));
     return { kind: "queued" };
   };
+  const config = { ...defaultConfig, embedded: true, stateDir: stateDir(self), policyPath: ownPolicy() };
   const deps = {
-    config: { ...defaultConfig, embedded: true, stateDir: stateDir(self), policyPath: ownPolicy() },
+    config,
     agent: resolveAgentConfig([]),
     home: { hypervisor: true },
     network: {
@@ -83,7 +92,7 @@ function start(self: Name): void {
         return openFleetHome(stateDir(self)).members;
       },
     },
-    policyService: { tryReload: async () => {} },
+    policyService: { tryReload: async () => {}, preview: (path: string) => new PolicyLoader(config).preview(path) },
     eventLog: { write: ({ code, text }: { code: string; text: string }) => void notes.push(`${self} ${code} ${text}`) },
   };
   controllers.set(self, new RolloutController(deps));
@@ -129,6 +138,23 @@ function packed(guest: string) {
 const statusOf = (host: Name): RolloutStatus | undefined => controllers.get(host)?.view.hosts.get(host);
 
 describe("a pushed policy", () => {
+  it("travels in parts if it is large, and continues from another host when the signer fails", async () => {
+    const site = mkdtempSync(join(directory, "large-"));
+    writeFileSync(join(site, "promises.cf"), policy("web1"));
+    writeFileSync(join(site, "data"), randomBytes(500_000).toString("base64"));
+    unreachable.add("h3");
+    await pushPolicy(stateDir("h1"), ada, () => packPolicy(join(site, "promises.cf"), filesBelow(site)));
+    await follows(1, 1, undefined);
+    const wanted: string[] = [];
+    onSent = (to, notice) => {
+      if (notice.kind !== "policy-part-want") return;
+      if (wanted.push(`${to} ${notice.offset}`) === 2) unreachable = new Set(["h1"]);
+    };
+    unreachable = new Set(["h2"]);
+    await follows(1, 1, 1);
+    expect(wanted.slice(0, 5)).toEqual(["h1 0", "h1 200000", "h2 200000", "h2 400000", "h2 600000"]);
+  });
+
   it("replaces the local policy on every host, including files in subdirectories", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);

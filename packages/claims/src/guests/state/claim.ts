@@ -92,9 +92,9 @@ export function awaitRecord(g: Fields, why: string | undefined): void {
   g.recordAwaited = why;
 }
 
-export function publishVersion(g: Fields, now: Now): void {
+export function publishVersion(g: Fields, atMs: number): void {
   g.isVersionPending = true;
-  g.nextRefreshMs = now.bootMs;
+  g.nextRefreshMs = atMs;
 }
 
 export function confirmVersion(g: Fields): void {

@@ -103,7 +103,7 @@ class LibvirtMover implements MigrationDriver {
     const sockets = await this.sockets();
     const parameters = parametersOf(options, sockets);
     const flags = { ...flagsOf(options), changeProtection: true };
-    await migration.setMaxDowntimeMs(domain, options.maxPauseMs);
+    await migration.setMaxDowntimeMs(domain, copyPauseMs(options.maxPauseMs));
     return {
       ...(await migration.begin(domain, parameters, flags)),
       send: async (destinationCookie, direct) => {
@@ -220,4 +220,9 @@ function parametersOf(
     ...(copied.length > 0 ? [["disks_uri", `unix://${sockets.disks}`] as const] : []),
     ...copied.map((target) => ["migrate_disks", target] as const),
   ];
+}
+
+/** Leaves 80 ms of the downtime to the handover of the claim, but not so much that the copy could never end. */
+function copyPauseMs(maxPauseMs: number): number {
+  return Math.max(maxPauseMs - 80, Math.ceil((2 * maxPauseMs) / 3));
 }
