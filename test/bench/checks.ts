@@ -21,9 +21,9 @@ export interface CheckBench {
 export async function benchChecks(
   directory: string,
   defaultRuns: number,
+  count: number,
   progress: (text: string) => void,
 ): Promise<CheckBench> {
-  const count = 1000;
   const figures: Figure[] = [];
   const compare = async (fleet: string, guests: number, policy: string, runs = defaultRuns, environment = {}) => {
     progress(`check of ${fleet}`);
@@ -59,15 +59,27 @@ export async function benchChecks(
   ];
   cpSync(masterfiles, join(directory, "framework"), { recursive: true });
   const entry = join(directory, "framework", "promises.cf");
-  const { ours } = await compare(framework, 0, entry);
+  const { ours, theirs } = await compare(framework, 0, entry);
   // A compile cache cannot be created in /dev/null, so each run is as cold as the first after an installation.
-  await compare(`${framework}, no compiled code`, 0, entry, 5, { NODE_COMPILE_CACHE: "/dev/null" });
+  await compare(`${framework}, no compiled code`, 0, entry, Math.min(5, defaultRuns), {
+    NODE_COMPILE_CACHE: "/dev/null",
+  });
   const unchanged = await secondsUnchanged(entry, directory, defaultRuns);
   const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: defaultRuns };
   figures.push({ program: "berth, nothing changed, in one process", wallSeconds: unchanged, ...common });
   targets.push(
-    { what: `berth check on ${framework}`, limit: 0.5, seen: ours.wallSeconds, unit: "s" },
-    { what: `${framework} again, nothing changed`, limit: 0.05, seen: unchanged, unit: "s" },
+    {
+      what: `berth check on ${framework}`,
+      limit: 3.5,
+      seen: ours.wallSeconds / theirs.wallSeconds,
+      unit: "x cf-promises",
+    },
+    {
+      what: `${framework} again, nothing changed`,
+      limit: 0.35,
+      seen: unchanged / theirs.wallSeconds,
+      unit: "x cf-promises",
+    },
     { what: `peak memory, ${framework}`, limit: 150, seen: ours.peakMib, unit: "MiB" },
     { what: `peak memory, check of ${count} promises`, limit: 150, seen: writtenOut.ours.peakMib, unit: "MiB" },
   );

@@ -1,22 +1,19 @@
 /**
- * Runs one case of the fleet benchmark in its own process: `node fleet-case.ts NAME FOLDER [--quick]`. The results so
+ * Runs one case of the fleet benchmark in its own process: `node fleet-case.ts NAME FOLDER SIZE`. The results so
  * far are always in FOLDER/result.json. The hosts that the case starts wait on its pipes, so they exit with it even if
  * it is killed.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import type { Size } from "./case-types.ts";
 import { fleetCases, longCases } from "./fleet-cases.ts";
+import { scaleCases } from "./scale-cases.ts";
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { quick: { type: "boolean", default: false } },
-});
-const [name = "", directory = ""] = positionals;
-const benchCase = [...fleetCases, ...longCases].find((candidate) => candidate.name === name);
+const [name = "", directory = "", size = "full"] = process.argv.slice(2);
+const benchCase = [...fleetCases, ...longCases, ...scaleCases].find((candidate) => candidate.name === name);
 if (benchCase === undefined) throw new Error(`no case ${name}`);
 try {
-  for await (const result of benchCase.measure({ directory, quick: values.quick })) {
+  for await (const result of benchCase.measure({ directory, size: size as Size })) {
     writeFileSync(join(directory, "result.new"), JSON.stringify(result));
     renameSync(join(directory, "result.new"), join(directory, "result.json"));
   }

@@ -125,22 +125,38 @@ async function votersPastQuarantine(fleet: Fleet): Promise<boolean> {
   return snapshots.every(({ claims: { voter } }) => voter !== undefined && voter.quarantineMs <= 0);
 }
 
-/** Runs a gossip-mode guest on both sides of a partition, and times each heal until one copy remains. */
-export async function* measureDuplicate(profile: "fast" | "lan", runs: number): AsyncGenerator<readonly number[]> {
-  const meta = ["mode=gossip", "on_isolated=run"];
-  await using fleet = await Fleet.start({ profile, guests: [{ name: "web1", meta }] });
-  await fleet.settled(["web1"], { withinMs: 60_000 });
-  const times: number[] = [];
-  for (let round = 0; round < runs; round += 1) {
-    const owner = (await fleet.ownerOf("web1")).name;
-    const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner);
-    await fleet.partition([owner], others);
-    const runsTwice = (record: RunRecord) => executingOn(record, "web1").length === 2;
-    await fleet.until("each side executes web1", runsTwice, { withinMs: 60_000 });
-    const healMs = await fleet.heal();
-    // Wait until the guest has settled, because on a busy machine a copy may miss ticks briefly and then continue.
-    const record = await fleet.settled(["web1"], { withinMs: 60_000 });
-    times.push(timeToExactlyOne(record, "web1", healMs) ?? Number.NaN);
+/**
+ * Runs a gossip-mode guest on both sides of a partition, in a fleet of this checkout and in one of another, and times
+ * each heal until one copy remains. The two partitions overlap, and end far enough apart not to disturb each other.
+ */
+export async function* compareDuplicate(
+  checkout: string,
+  partitionsMs: readonly number[],
+): AsyncGenerator<Readonly<Record<"current" | "other", readonly number[]>>> {
+  const init = { profile: "lan", guests: [{ name: "web1", meta: ["mode=gossip", "on_isolated=run"] }] } as const;
+  await using current = await Fleet.start(init);
+  await using other = await Fleet.start({ ...init, checkout });
+  for (const fleet of [current, other]) await fleet.settled(["web1"], { withinMs: 60_000 });
+  const times = { current: [] as number[], other: [] as number[] };
+  for (const ms of partitionsMs) {
+    const [ours, theirs] = await Promise.all([
+      timeHeal(current, ms),
+      other.pass(3_000).then(() => timeHeal(other, ms)),
+    ]);
+    times.current.push(ours);
+    times.other.push(theirs);
     yield times;
   }
+}
+
+async function timeHeal(fleet: Fleet, partitionMs: number): Promise<number> {
+  const owner = (await fleet.ownerOf("web1")).name;
+  const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner);
+  await fleet.partition([owner], others);
+  const runsTwice = (record: RunRecord) => executingOn(record, "web1").length === 2;
+  await Promise.all([fleet.until("each side executes web1", runsTwice, { withinMs: 60_000 }), fleet.pass(partitionMs)]);
+  const healMs = await fleet.heal();
+  // Wait until the guest has settled, because on a busy machine a copy may miss ticks briefly and then continue.
+  const record = await fleet.settled(["web1"], { withinMs: 60_000 });
+  return timeToExactlyOne(record, "web1", healMs) ?? Number.NaN;
 }

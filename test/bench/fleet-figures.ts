@@ -2,7 +2,7 @@ import { isMet, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 
 /** Figures of the same group are compared in one table. */
-export type FigureGroup = "failover" | "release" | "start" | "isolated" | "claim" | "duplicate";
+export type FigureGroup = "failover" | "release" | "start" | "isolated" | "claim" | "duplicate" | "scale";
 
 export interface FleetFigure {
   readonly group: FigureGroup;
@@ -17,6 +17,7 @@ const titles: Readonly<Record<FigureGroup, string>> = {
   isolated: "owner partitioned from its peers, not from the storage",
   claim: "durable at a majority",
   duplicate: "heal to one copy",
+  scale: "scale",
 };
 
 export function renderFleetFigures(figures: readonly FleetFigure[]): string {

@@ -10,11 +10,13 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { CaseResult, FleetCase, Size } from "./case-types.ts";
 import type { Target } from "./figures.ts";
-import { type CaseResult, type FleetCase, fleetCases, longCases, targetSize } from "./fleet-cases.ts";
+import { fleetCases, longCases } from "./fleet-cases.ts";
 import { type FleetFigure, median, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
 import { markdown } from "./markdown.ts";
+import { scaleCases } from "./scale-cases.ts";
 
 const program = fileURLToPath(new URL("./fleet-case.ts", import.meta.url));
 
@@ -23,11 +25,12 @@ export interface FleetBench {
   readonly figures: readonly FleetFigure[];
   readonly costs: readonly IdleCost[];
   readonly targets: readonly Target[];
+  readonly notes: readonly string[];
   readonly skipped: readonly string[];
 }
 
 export interface FleetBenchInit {
-  readonly quick: boolean;
+  readonly size: Size;
   /** Names of the cases to run. An empty list selects the default cases. */
   readonly cases: readonly string[];
   /** Total time limit. A case still running at the limit is killed, and later cases are skipped. */
@@ -37,7 +40,7 @@ export interface FleetBenchInit {
 
 export function casesNamed(names: readonly string[]): readonly FleetCase[] {
   if (names.length === 0) return fleetCases;
-  const all = [...fleetCases, ...longCases];
+  const all = [...fleetCases, ...longCases, ...scaleCases];
   const unknown = names.find((name) => !all.some((benchCase) => benchCase.name === name));
   if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
   throw new Error(`no case ${unknown}; there are ${all.map(({ name }) => name).join(", ")}`);
@@ -51,7 +54,13 @@ export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
     const figures = results.flatMap(({ figures: of }) => of ?? []);
     const costs = results.flatMap(({ costs: of }) => of ?? []);
     const targets = results.flatMap(({ targets: of }) => of ?? []);
-    return { figures, costs, targets: [...targets, ...failoverTargets(figures), ...idleTargets(costs)], skipped };
+    return {
+      figures,
+      costs,
+      targets: [...targets, ...failoverTargets(figures)],
+      notes: results.flatMap(({ notes }) => notes ?? []),
+      skipped,
+    };
   };
   for (const benchCase of casesNamed(init.cases)) {
     const leftMs = endMs - performance.now();
@@ -61,7 +70,7 @@ export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
     }
     process.stderr.write(`fleet: ${benchCase.name}\n`);
     const began = performance.now();
-    const { result, problem } = await runCase(benchCase, init.quick, Math.min(leftMs, benchCase.limitSeconds * 1000));
+    const { result, problem } = await runCase(benchCase, init.size, Math.min(leftMs, benchCase.limitSeconds * 1000));
     const seconds = Math.round((performance.now() - began) / 1000);
     if (problem !== undefined)
       skipped.push(`${benchCase.name} ${result ? "is not complete" : "was not measured"}: ${problem}`);
@@ -77,9 +86,10 @@ interface CaseOutcome {
   readonly problem?: string;
 }
 
-async function runCase(benchCase: FleetCase, quick: boolean, limitMs: number): Promise<CaseOutcome> {
+async function runCase(benchCase: FleetCase, size: Size, limitMs: number): Promise<CaseOutcome> {
   const directory = mkdtempSync(join(tmpdir(), `berth-bench-${benchCase.name}-`));
-  const args = [program, benchCase.name, directory, ...(quick ? ["--quick"] : [])];
+  // The largest simulated fleet needs about half of this heap.
+  const args = ["--max-old-space-size=16000", "--max-semi-space-size=64", program, benchCase.name, directory, size];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
   let stderr = "";
   child.stderr.on("data", (chunk) => {
@@ -132,17 +142,6 @@ function failoverTargets(figures: readonly FleetFigure[]): readonly Target[] {
     });
 }
 
-function idleTargets(costs: readonly IdleCost[]): readonly Target[] {
-  const cost = costs.find(({ peers, guests }) => peers === targetSize.peers && guests === targetSize.guests);
-  if (cost === undefined) return [];
-  const size = `${targetSize.peers} peers and ${targetSize.guests} guests`;
-  return [
-    { what: `agent's memory, ${size}`, limit: 150, seen: cost.memoryMib, unit: "MiB" },
-    { what: `agent and dead-man together, ${size}`, limit: 160, seen: cost.togetherMib, unit: "MiB" },
-    { what: `agent's CPU, ${size}`, limit: 1.5, seen: cost.core * 100, unit: "% of a core" },
-  ];
-}
-
 export function renderCosts(costs: readonly IdleCost[]): string {
   if (costs.length === 0) return "";
   const agents = ["agent's memory, median", "max", "of a core, median", "max"];
@@ -169,5 +168,5 @@ guests that tick while they execute, and are timed from the cut to the first tic
 others: Pacemaker moves an empty resource and its fence device responds immediately, Keepalived moves an address and has two
 owners in a partition, etcd only hands over a lock, and Serf only detects the failure. etcd and Berth's voters write to the same disk.
 Idle hosts are processes on one machine that talk over loopback: agent, dead-man and libvirtd, whose guests are those of libvirt's test
-driver. Medians are over all hosts of the fleet.
+driver, with a disk, state records and readiness checks. Medians are over all hosts of the fleet.
 `;

@@ -4,6 +4,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDebianPackage } from "../support/debian-package.ts";
 import { launcherIn } from "../support/launcher.ts";
+import { bySize, type Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved, type Program } from "./process.ts";
 
@@ -13,8 +14,9 @@ const starts = 10;
 /** @param directory receives the package and a simulated fleet for `berth status` to report on */
 export async function measureInstalled(
   directory: string,
-  runs: number,
+  size: Size,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
+  const runs = bySize(size, 1, 3, 7);
   execFileSync("dpkg-deb", ["-x", buildDebianPackage(directory), directory]);
   const release = join(directory, "usr/lib/berth/package");
   const launcher = launcherIn(release);
@@ -57,8 +59,8 @@ export async function measureInstalled(
         unit: "x node",
       };
     });
-    const size = Number(execFileSync("du", ["-sb", release], { encoding: "utf8" }).split("\t")[0]);
-    const onDisk = { what: "installed size", limit: 1.1, seen: size / statSync(node).size, unit: "x node" };
+    const bytes = Number(execFileSync("du", ["-sb", release], { encoding: "utf8" }).split("\t")[0]);
+    const onDisk = { what: "installed size", limit: 1.1, seen: bytes / statSync(node).size, unit: "x node" };
     return { figures, targets: [...targets, onDisk] };
   } finally {
     execFileSync(launcher, ["sim", "down", "--dir", simulation], { stdio: "ignore" });

@@ -1,6 +1,6 @@
 /**
- * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|readiness|fleet] [--case NAME ...]
- * [--minutes 25]`
+ * `npm run bench [-- --json FILE] [--quick | --tiny] [--only host|checks|kvm|installed|views|readiness|fleet|scale]
+ * [--case NAME ...] [--minutes N]`
  *
  * Compares Berth with cf-agent and virsh on one host, and a fleet with Pacemaker, Keepalived, Serf and etcd, in one run
  * on one machine. Quote the ratios, because absolute times depend on the machine.
@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
+import { bySize, type Size } from "./case-types.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
@@ -26,6 +27,7 @@ import { measure, measureInterleaved, type Program, requireTools } from "./proce
 import { berthConverge, cfAgent, type RunContext, virshList, virshStates } from "./programs.ts";
 import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
+import { scaleCases } from "./scale-cases.ts";
 import { benchSoak } from "./soak.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
@@ -34,6 +36,7 @@ const { values } = parseArgs({
   options: {
     json: { type: "string" },
     quick: { type: "boolean", default: false },
+    tiny: { type: "boolean", default: false },
     only: { type: "string", default: "host installed views readiness fleet" },
     case: { type: "string", multiple: true, default: [] },
     // Applies to the case first-write.
@@ -42,11 +45,13 @@ const { values } = parseArgs({
     guests: { type: "string", default: "50" },
     // Applies to `--only host` and to the cases definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
-    minutes: { type: "string", default: "25" },
+    minutes: { type: "string" },
   },
 });
-if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views readiness fleet)$/.test(values.only)) {
-  throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
+if (
+  !/^(host|checks|kvm|installed|views|readiness|fleet|scale|host installed views readiness fleet)$/.test(values.only)
+) {
+  throw new Error(`--only is host, checks, kvm, installed, views, readiness, fleet or scale, not ${values.only}`);
 }
 // These cases print their own tables and run alone.
 if (
@@ -59,7 +64,10 @@ const [guests, rounds] = [countOf("guests"), countOf("rounds")];
 const directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
-const runs = values.quick ? 3 : 7;
+const size: Size = values.tiny ? "tiny" : values.quick ? "quick" : "full";
+const runs = bySize(size, 1, 3, 7);
+const large = bySize(size, 20, 1000, 1000);
+const hasCases = /fleet|scale/.test(values.only);
 
 /** Printed with the results, which are valid only for this machine. */
 const machine = `${cpus().length} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}`;
@@ -72,9 +80,10 @@ differs. CALLS were counted in a run of their own through a proxy.
 `;
 
 try {
-  if (values.only.includes("fleet")) casesNamed(values.case);
-  // Rebuild the bundle that `npm ci` built, because the sources may have changed since.
-  await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
+  if (hasCases) casesNamed(values.case);
+  // Rebuild the bundle that `npm ci` built, because the sources may have changed since. A tiny run leaves it to
+  // the tests beside it.
+  if (size !== "tiny") await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
   if (values.only.includes("host")) await benchHost();
   if (values.only.includes("installed")) await benchPart("the installed package", measureInstalled);
   if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
@@ -92,11 +101,15 @@ try {
     process.exitCode = 1;
   if (values.only === "mass-failover" && !(await benchMassFailover(guests ?? 0, rounds ?? (values.quick ? 1 : 3))))
     process.exitCode = 1;
-  if (!targets.every(isMet)) process.exitCode = 1;
+  if (misses(targets)) process.exitCode = 1;
   writeJson();
-  if (values.only.includes("fleet")) await runFleetBench();
+  if (hasCases) await runFleetBench();
 } finally {
   rmSync(directory, { recursive: true, force: true });
+}
+
+function misses(measured: readonly Target[]): boolean {
+  return size !== "tiny" && !measured.every(isMet);
 }
 
 function countOf(option: "guests" | "rounds"): number | undefined {
@@ -114,18 +127,24 @@ function writeJson(fleet?: FleetBench): void {
 
 async function runFleetBench(): Promise<void> {
   const before = loadavg()[0]?.toFixed(1);
-  const { quick, case: cases } = values;
-  const fleet = await benchFleet({ quick, cases, minutes: Number(values.minutes), onProgress: writeJson });
+  const isScale = values.only === "scale";
+  const cases = isScale && values.case.length === 0 ? scaleCases.map(({ name }) => name) : values.case;
+  const fleet = await benchFleet({
+    size,
+    cases,
+    minutes: Number(values.minutes ?? (isScale ? 120 : 25)),
+    onProgress: writeJson,
+  });
   const tables = [renderFleetFigures(fleet.figures), renderCosts(fleet.costs), renderFleetTargets(fleet.targets)];
-  process.stdout.write(`${tables.filter((table) => table !== "").join("\n")}\n${fleetNotes}`);
+  process.stdout.write(`${tables.filter((table) => table !== "").join("\n")}\n${isScale ? "" : fleetNotes}`);
   process.stdout.write(`${machine}; load before the first case ${before}.\n`);
-  for (const message of fleet.skipped) process.stdout.write(`${message}\n`);
-  if (!fleet.targets.every(isMet) || fleet.skipped.length > 0) process.exitCode = 1;
+  for (const message of [...fleet.notes, ...fleet.skipped]) process.stdout.write(`${message}\n`);
+  if (misses(fleet.targets) || fleet.skipped.length > 0) process.exitCode = 1;
 }
 
 async function benchPart(what: string, measurePart: typeof measureInstalled): Promise<void> {
   progress(what);
-  const part = await measurePart(directory, runs);
+  const part = await measurePart(directory, size);
   targets.push(...part.targets);
   process.stdout.write(`${renderFigures(part.figures, part.targets)}\n`);
   figures.push(...part.figures);
@@ -133,7 +152,7 @@ async function benchPart(what: string, measurePart: typeof measureInstalled): Pr
 
 async function benchHost(): Promise<void> {
   requireTools();
-  for (const count of values.quick ? [10, 1000] : [10, 100, 1000]) {
+  for (const count of size === "full" ? [10, 100, large] : [10, large]) {
     for (const condition of ["down", "running"] as const) await compareOnFleet(count, condition);
   }
   await benchPolicyChecks();
@@ -145,7 +164,7 @@ async function benchHost(): Promise<void> {
 /** The subset of `--only host` that compares convergence runs with and without XML comparison. */
 async function benchDefinitions(): Promise<void> {
   requireTools();
-  for (const condition of ["down", "running"] as const) await compareOnFleet(1000, condition, true);
+  for (const condition of ["down", "running"] as const) await compareOnFleet(large, condition, true);
   process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
 }
 
@@ -157,7 +176,7 @@ async function benchKvmOnly(): Promise<void> {
 }
 
 async function benchPolicyChecks(): Promise<void> {
-  const checks = await benchChecks(directory, runs * 2, progress);
+  const checks = await benchChecks(directory, bySize(size, 1, 6, 14), large, progress);
   figures.push(...checks.figures);
   targets.push(...checks.targets);
 }
@@ -187,7 +206,7 @@ async function compareOnFleet(count: number, condition: GuestState, onlyPasses =
     const calls = await countCalls(fleet, build({ directory, uri: fleet.countedUri }));
     figures.push({ program, fleet: name, guests: count, ...sample, calls, runs: contender.runs });
   }
-  if (count !== 1000) return;
+  if (count !== large) return;
   const [plain, compared] = samples;
   if (plain !== undefined && compared !== undefined) {
     const what = `pass with XML compared, ${name}, relative to one without`;
@@ -217,7 +236,7 @@ async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<
 }
 
 async function passOverTenThousand(): Promise<void> {
-  const count = 10_000;
+  const count = 10 * large;
   await using fleet = await startFleet(count, "running", false);
   const policy = writePolicy(directory, count, { state: "create", withSpec: true });
   for (const program of ["berth converge, all created", "berth converge, XML compared"]) {
@@ -233,7 +252,7 @@ async function passOverTenThousand(): Promise<void> {
 
 function addHostTargets(): void {
   for (const condition of ["down", "running"]) {
-    const fleet = `1000 ${condition}`;
+    const fleet = `${large} ${condition}`;
     targets.push({
       what: `pass with nothing to do, ${fleet}, whole process`,
       limit: 0.25,
@@ -243,10 +262,11 @@ function addHostTargets(): void {
   }
   // Compare CPU time, because the wait for libvirtd is the same for every call and every program.
   const program = "berth converge, XML compared";
-  const early = (cpuOf("1000 running", program) - cpuOf("10 running", program)) / 990;
-  const late = (cpuOf("10000 running", program) - cpuOf("1000 running", program)) / 9000;
+  const perGuest = (from: number, to: number) =>
+    (cpuOf(`${to} running`, program) - cpuOf(`${from} running`, program)) / (to - from);
+  const [early, late] = [perGuest(10, large), perGuest(large, 10 * large)];
   targets.push({
-    what: "CPU per additional guest, 1000 to 10000 relative to 10 to 1000",
+    what: `CPU per additional guest, ${large} to ${10 * large} relative to 10 to ${large}`,
     limit: 1.5,
     seen: late / early,
     unit: "x",

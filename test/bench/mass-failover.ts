@@ -1,33 +1,17 @@
-/**
- * `npm run bench -- --case mass-failover [--guests 50] [--rounds 3]` cuts the power of a host with many QEMU guests and
- * measures the time until the last guest executes elsewhere. It compares Berth with Pacemaker's VirtualDomain agent,
- * using the same guests and the same kind of hosts. Each round uses new hosts.
- */
-import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { loadavg } from "node:os";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Fleet } from "../support/fleet/fleet.ts";
-import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { overlapMs, type RunRecord } from "../support/fleet/run-record.ts";
 import { median } from "./fleet-figures.ts";
-import { clusterDaemons, corosyncConf, debianTokenMs, fenceResource, pacemakerPackages } from "./fleet-pacemaker.ts";
-import { install } from "./fleet-peers.ts";
 import { markdown } from "./markdown.ts";
+import { configurePacemaker, installPacemaker } from "./pacemaker-guests.ts";
 
 const target = { guests: 50, ratio: 0.6 };
 const withinMs = 900_000;
-const setUp = fileURLToPath(new URL("./fleet-cluster-set-up.sh", import.meta.url));
-const agentPackages = {
-  "resource-agents": "/usr/lib/ocf/resource.d/heartbeat/VirtualDomain",
-  "libxml2-utils": "/usr/bin/xmllint",
-};
-
 /** Returns whether the target is met. The target applies only if `count` equals `target.guests`. */
 export async function benchMassFailover(count: number, rounds: number): Promise<boolean> {
-  install({ packages: { ...pacemakerPackages, ...agentPackages } });
+  installPacemaker();
   const load = loadavg()[0]?.toFixed(1);
   const guests = Array.from({ length: count }, (_, index) => `vm${index + 1}`);
   const [ours, theirs]: [number[][], number[][]] = [[], []];
@@ -77,23 +61,11 @@ async function withBerth(guests: readonly string[], phase: number): Promise<numb
 
 async function withPacemaker(guests: readonly string[]): Promise<number[]> {
   await using fleet = await Fleet.start({ guests: guests.map((name) => ({ name })), berth: false, hook: false });
-  await Promise.all(fleet.hosts.map((host) => startCluster(fleet, host)));
+  await configurePacemaker(fleet);
   const { run } = fleet.host("h2").libvirtd;
-  const waitForOutput = (text: string, ...command: [string, ...string[]]) =>
-    fleet.until(
-      `${command[0]} prints "${text}"`,
-      async () => (await run(...command).catch(() => undefined))?.stdout.includes(text) === true,
-      { withinMs: 120_000, everyMs: 500 },
-    );
-  await waitForOutput("Online: [ h1 h2 h3 ]", "crm_mon", "-1");
-  const create = (scope: string, xml: string) => run("cibadmin", "--create", "--scope", scope, "--xml-text", xml);
   // The guests start on h1, and stickiness keeps them there after the constraint is removed.
-  await run("crm_attribute", "--type", "rsc_defaults", "--name", "resource-stickiness", "--update", "1000");
-  await run("crm_attribute", "--name", "stop-all-resources", "--update", "true");
-  await create("resources", fenceResource(fleet.hosts.map(({ name }) => name)));
-  for (const guest of guests) await create("resources", domainResource(fleet, guest));
   const pin = '<rsc_location id="pin" rsc-pattern="^vm" node="h1" score="INFINITY"/>';
-  await create("constraints", pin);
+  await run("cibadmin", "--create", "--scope", "constraints", "--xml-text", pin);
   await run("crm_attribute", "--name", "stop-all-resources", "--delete");
   await fleet.settled(guests, { withinMs, on: ["h1"] });
   await run("crm_resource", "--wait");
@@ -103,28 +75,6 @@ async function withPacemaker(guests: readonly string[]): Promise<number[]> {
   const cutMs = await fleet.host("h1").powerCut();
   for (const name of ["h2", "h3"]) writeFileSync(fleet.host(name).libvirtd.outsidePath("/run/bench/fence-done"), "");
   return await startsAfter(fleet, cutMs);
-}
-
-async function startCluster(fleet: Fleet, { libvirtd }: FleetHost): Promise<void> {
-  await libvirtd.run("bash", setUp);
-  writeFileSync(libvirtd.outsidePath("/etc/corosync/corosync.conf"), corosyncConf(debianTokenMs, fleet.hosts));
-  for (const daemon of clusterDaemons) {
-    const [file, ...args] = libvirtd.inside(...daemon);
-    spawn(file, args, { stdio: "ignore" });
-  }
-}
-
-function domainResource(fleet: Fleet, guest: string): string {
-  const file = join(fleet.folder, `${guest}.xml`);
-  // The resource agent parses the XML line by line.
-  writeFileSync(file, `${fleet.xmlOf(guest).replaceAll("><", ">\n<")}\n`);
-  return `<primitive id="${guest}" class="ocf" provider="heartbeat" type="VirtualDomain">
-    <instance_attributes id="${guest}-a"><nvpair id="${guest}-config" name="config" value="${file}"/></instance_attributes>
-    <operations>
-      <op id="${guest}-start" name="start" interval="0" timeout="90s"/>
-      <op id="${guest}-stop" name="stop" interval="0" timeout="90s"/>
-      <op id="${guest}-monitor" name="monitor" interval="10s" timeout="30s"/>
-    </operations></primitive>`;
 }
 
 /** @returns for each guest, the milliseconds from the cut of h1 to its first tick on another host */

@@ -40,7 +40,7 @@ const settings: readonly Setting[] = [
   },
 ];
 
-const pauseMax = 1.3;
+export const pauseMax = 1.2;
 
 interface Sample {
   readonly pauseMs: number;
@@ -80,7 +80,10 @@ export async function benchMove(rounds: number, onlyLikeForLike: boolean): Promi
 }
 
 /** Alternately migrates two identical guests between the same hosts, one with Berth and one with virsh. */
-async function measureAlternately({ mib, rate, likeForLike: alike }: Setting, rounds: number) {
+export async function measureAlternately(
+  { mib, rate, likeForLike: alike }: Pick<Setting, "mib" | "rate" | "likeForLike">,
+  rounds: number,
+) {
   const edit = (xml: string) => withBallast(xml, mib);
   using certificates = alike === "tls" ? migrationCertificates([1, 2].map(addressOf)) : undefined;
   const transport = alike === "direct" ? "direct" : "relay";

@@ -2,7 +2,7 @@
  * Measures the CPU time that readiness checks of 1,000 guests add to an idle agent, including child processes. The real
  * service runs against a real libvirtd and real files, without waiting between ticks.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { diskHost, inspectDisks } from "@berth/storage";
@@ -11,20 +11,24 @@ import { readinessHost } from "../../packages/agent/test/readiness/readiness-hos
 import { disk, record } from "../../packages/agent/test/storage/records/records.ts";
 import { guestPromise } from "../support/guest-promise.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
+import { until } from "../support/until.ts";
+import type { Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
+import { type ProcessTimes, processesIn, timesOf } from "./usage.ts";
 
-const guests = 1_000;
 /** Simulated duration, which covers three rounds over all guests. */
 const seconds = 1_200;
 
 export async function measureReadiness(
   directory: string,
+  size: Size,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   await using libvirtd = await startLibvirtd();
   const figures: Figure[] = [];
+  const guests = size === "tiny" ? 3 : 1_000;
   // The most expensive case is the largest set of blocked guests that is still checked at the highest rate.
-  for (const blocked of [0, 75, guests]) {
-    const cpuSeconds = await measureIdle(libvirtd.qemuUri(), join(directory, `readiness-${blocked}`), blocked);
+  for (const blocked of size === "tiny" ? [1] : [0, 75, guests]) {
+    const cpuSeconds = await measureIdle(libvirtd.qemuUri(), join(directory, `readiness-${blocked}`), guests, blocked);
     const names = { program: `readiness checks of ${seconds} s`, fleet: `${guests} guests, ${blocked} blocked` };
     figures.push({ ...names, guests, cpuSeconds, wallSeconds: Number.NaN, peakMib: 0, runs: 1 });
   }
@@ -34,7 +38,7 @@ export async function measureReadiness(
   return { figures, targets };
 }
 
-async function measureIdle(uri: string, directory: string, blocked: number): Promise<number> {
+async function measureIdle(uri: string, directory: string, guests: number, blocked: number): Promise<number> {
   let running = Promise.resolve();
   const host = readinessHost(uri, (check) => ({
     run: (...request) => {
@@ -62,15 +66,23 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
   await settle();
   // Skip the first minute, in which new obstacles are checked more often than in the idle state.
   time.ms = 120_000;
+  await probesEnded();
   const before = cpuSeconds();
   for (const endMs = time.ms + 1_000 * seconds; time.ms < endMs; time.ms += 1_000) {
     readiness.tick();
     await settle();
   }
+  await probesEnded();
   const used = cpuSeconds() - before;
   const found = host.service.reports().get("h2")?.obstacles ?? [];
   if (found.length !== blocked) throw new Error(`${found.length} guests are blocked, not ${blocked}: ${found[0]?.why}`);
   return used;
+}
+
+/** The kernel adds the time of the probes to this process only when their shell has exited. */
+function probesEnded() {
+  const isProbe = ({ parent, name }: ProcessTimes) => parent === process.pid && name === "sh";
+  return until("the probes have ended", () => !processesIn("/proc").some(isProbe), 30_000, 100);
 }
 
 function definition(path: string): string {
@@ -80,9 +92,7 @@ function definition(path: string): string {
   return `<domain type='qemu'>${os}<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>${image}${nic}</devices></domain>`;
 }
 
-/** Sums utime, stime, cutime and cstime, which are in hundredths of a second. See proc_pid_stat(5). */
 function cpuSeconds(): number {
-  const stat = readFileSync("/proc/self/stat", "utf8");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
+  const { ownSeconds, childSeconds } = timesOf(process.pid);
+  return ownSeconds + childSeconds;
 }

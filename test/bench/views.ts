@@ -4,19 +4,20 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
 import { launcher } from "../support/launcher.ts";
+import { bySize, type Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved } from "./process.ts";
 
 const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];
-const requests = 21;
 
 export async function measureViews(
   directory: string,
-  runs: number,
+  size: Size,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   const figures: Figure[] = [];
-  for (const condition of conditions) figures.push(...(await measureCondition(directory, condition, runs)));
+  for (const condition of size === "tiny" ? conditions.slice(0, 1) : conditions)
+    figures.push(...(await measureCondition(directory, condition, bySize(size, 1, 3, 7))));
   const slowest = (programs: readonly string[]) =>
     Math.max(...figures.filter(({ program }) => programs.includes(program)).map((figure) => figure.wallSeconds * 1000));
   const targets = [
@@ -32,7 +33,7 @@ export async function viewTargetsOf(socketPath: string, fleet: string): Promise<
   ]);
   return [
     { what: `berth status, ${fleet}`, limit: 1000, seen: (status?.wallSeconds ?? Number.NaN) * 1000, unit: "ms" },
-    { what: `the page, ${fleet}`, limit: 100, seen: (await responseSeconds(socketPath, "/")) * 1000, unit: "ms" },
+    { what: `the page, ${fleet}`, limit: 100, seen: (await responseSeconds(socketPath, "/", 21)) * 1000, unit: "ms" },
   ];
 }
 
@@ -47,10 +48,11 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
   try {
     await once(agent, "message", { signal: AbortSignal.timeout(60_000) });
     const figures: Figure[] = [];
+    const requests = 3 * runs;
     const common = { fleet, guests: 2_000 };
     for (const path of [...pages, "/v1/status", "/metrics"]) {
       const before = await cpuSecondsOf(agent);
-      const wallSeconds = await responseSeconds(socketPath, path);
+      const wallSeconds = await responseSeconds(socketPath, path, requests);
       const cpuSeconds = ((await cpuSecondsOf(agent)) - before) / requests;
       figures.push({ ...common, program: path, wallSeconds, cpuSeconds, peakMib: 0, runs: requests });
     }
@@ -63,7 +65,7 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
 }
 
 /** Returns the median time from a request to the last byte of its response. */
-async function responseSeconds(socketPath: string, path: string): Promise<number> {
+async function responseSeconds(socketPath: string, path: string, requests: number): Promise<number> {
   const times: number[] = [];
   while (times.length < requests) {
     const began = performance.now();

@@ -1,48 +1,40 @@
 /**
- * One host of the idle benchmark: a libvirtd with the test driver and `berth agent`, as separate processes. The guests
+ * One host of a large fleet: a libvirtd with the test driver and `berth agent`, as separate processes. The guests
  * are fake, because a thousand QEMU processes would dominate the measurement. Fake guests have no process, so a
  * dead-man whose host loses its lease during startup would try to kill them forever. Only one host therefore runs a
  * real dead-man, to measure its cost, and the others run a fake heartbeat.
  */
-import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { agentClient } from "@berth/agent/api/client";
 import { HostDaemons, type Role, roles } from "@berth/sandbox/host-daemons";
 import { type Connection, connect } from "node-libvirt";
+import { definitionsPath } from "../../packages/agent/src/store/definitions-path.ts";
 import { DeadManDouble } from "../../packages/agent/test/daemon/dead-man-double.ts";
+import { launcher } from "../support/launcher.ts";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
-
-const checkout = fileURLToPath(new URL("../..", import.meta.url));
-
-/** Only this host's daemons map this copy of the CLI and Node, so the kernel can report their combined memory. */
-function installPrivateCopy(directory: string): string {
-  const cli = join(directory, "packages/cli");
-  for (const part of ["package.json", "packages/cli/bin", "packages/cli/dist"]) {
-    cpSync(join(checkout, part), join(directory, part), { recursive: true });
-  }
-  rmSync(join(cli, "dist/sources.json"));
-  copyFileSync(process.execPath, join(cli, "bin/node"));
-  return join(cli, "bin/berth.js");
-}
+import { memoryMib, timesOf } from "./usage.ts";
 
 export interface ProcessUsage {
-  /** User plus system time since the process started. */
+  /** User plus system time since the process started, including its children. */
   readonly cpuSeconds: number;
   readonly memoryMib: number;
 }
 
-export interface IdleHostInit {
+export interface ProcessHostInit {
   readonly stateDir: string;
   /** Must be on tmpfs, as on a real host, because the dead-man writes to it several times a second. */
   readonly runFolder: string;
   readonly policy: string;
   readonly deadMan: boolean;
+  /** Whether the guests have state records and readiness checks, as real ones do. */
+  readonly hasRecords: boolean;
 }
 
-export class IdleHost {
+export class ProcessHost {
   readonly socketPath: string;
   readonly daemons: HostDaemons;
-  readonly #stateDir: string;
+  readonly stateDir: string;
   readonly #policy: string;
   readonly #libvirtd: PrivateLibvirtd;
   /** The test driver's state lasts while one connection is open. */
@@ -50,19 +42,18 @@ export class IdleHost {
   readonly #heartbeat: DeadManDouble;
 
   private constructor(
-    { stateDir, deadMan }: IdleHostInit,
+    { stateDir, hasRecords }: ProcessHostInit,
     runDir: string,
     libvirtd: PrivateLibvirtd,
     connection: Connection,
   ) {
-    this.#stateDir = stateDir;
-    const launcher = deadMan
-      ? installPrivateCopy(join(stateDir, "installed"))
-      : join(checkout, "packages/cli/bin/berth.js");
+    this.stateDir = stateDir;
+
     this.daemons = new HostDaemons({
       // The parent-death signal kills the daemon however the benchmark exits.
       command: ["setpriv", "--pdeathsig", "KILL", launcher],
       directory: stateDir,
+      env: { BERTH_TEST_RECORDS: hasRecords ? "yes" : "no" },
       configFile: join(stateDir, "config.yaml"),
     });
     this.#policy = join(stateDir, "promises.cf");
@@ -72,7 +63,7 @@ export class IdleHost {
     this.#connection = connection;
   }
 
-  static async boot(init: IdleHostInit): Promise<IdleHost> {
+  static async boot(init: ProcessHostInit): Promise<ProcessHost> {
     const { stateDir, runFolder, policy, deadMan } = init;
     const libvirtd = await startTestDriverLibvirtd({ hostname: basename(stateDir) });
     const connection = await connect(libvirtd.testUri());
@@ -83,7 +74,7 @@ export class IdleHost {
     }
     const runDir = join(runFolder, basename(stateDir));
     mkdirSync(runDir);
-    const host = new IdleHost(init, runDir, libvirtd, connection);
+    const host = new ProcessHost(init, runDir, libvirtd, connection);
     host.putPolicy(policy);
     // The dead-man watches the hypervisor of `kvm`.
     const uris = { test: libvirtd.testUri(), kvm: libvirtd.testUri() };
@@ -124,27 +115,46 @@ export class IdleHost {
     return (await this.#connection.domains.list({ running: true })).length;
   }
 
+  async isRunning(guest: string): Promise<boolean> {
+    return (await this.#connection.domains.list({ running: true })).some(({ name }) => name === guest);
+  }
+
+  get recordCount(): number {
+    return readdirSync(definitionsPath(this.stateDir)).filter((name) => name.endsWith(".definition")).length;
+  }
+
+  /** The ballots that this host has begun or repeated. Each sends one PREPARE to every voter. */
+  async ballots(): Promise<number> {
+    const { self, counters, claims } = await agentClient({
+      socketPath: this.socketPath,
+      deadlineMs: 60_000,
+    }).snapshot();
+    return counters.prepares / claims.config.voters.filter(({ host }) => host !== self).length;
+  }
+
   get leasesLost(): number {
     return this.#count("LEASE_LOST");
   }
 
   /** Counts events with this code by reading the agent's event log, which adds no load to the agent. */
   #count(code: string): number {
-    const eventLog = join(this.#stateDir, "events.jsonl");
+    const eventLog = join(this.stateDir, "events.jsonl");
     return existsSync(eventLog) ? readFileSync(eventLog, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
   usage(daemon: Role): ProcessUsage | undefined {
     this.daemons.requireAlive();
     const pid = this.daemons.running(daemon)?.pid;
-    return pid === undefined ? undefined : { cpuSeconds: cpuSeconds(pid), memoryMib: memoryMib(pid) };
+    if (pid === undefined) return undefined;
+    const { ownSeconds, childSeconds } = timesOf(pid);
+    return { cpuSeconds: ownSeconds + childSeconds, memoryMib: memoryMib([pid]) };
   }
 
-  /** Combined memory (PSS) of the host's daemons in MiB. Shared pages count once. */
+  /** Combined memory of the host's daemons in MiB. Shared pages count once. */
   get combinedMemoryMib(): number {
     this.daemons.requireAlive();
     const pids = roles.flatMap((role) => this.daemons.running(role)?.pid ?? []);
-    return pids.reduce((sum, pid) => sum + mibIn(`/proc/${pid}/smaps_rollup`, "Pss"), 0);
+    return memoryMib(pids);
   }
 
   async stop(): Promise<void> {
@@ -153,21 +163,4 @@ export class IdleHost {
     await this.#connection.close();
     await this.#libvirtd.stop();
   }
-}
-
-function cpuSeconds(pid: number): number {
-  const text = readFileSync(`/proc/${pid}/stat`, "utf8");
-  const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  // utime and stime are fields 14 and 15, in hundredths of a second. See proc(5).
-  return (Number(fields[11]) + Number(fields[12])) / 100;
-}
-
-/** Returns the resident set size, which includes shared file mappings. */
-function memoryMib(pid: number): number {
-  return mibIn(`/proc/${pid}/status`, "VmRSS");
-}
-
-function mibIn(file: string, name: string): number {
-  const kib = new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(readFileSync(file, "utf8"))?.[1];
-  return Number(kib) / 1024;
 }

@@ -1,0 +1,170 @@
+/** Real agents that talk over loopback, with guests on libvirt's test driver. */
+
+import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
+import { profiles } from "@berth/claims";
+import { launcher } from "../support/launcher.ts";
+import { ownLoopback } from "../support/loopback.ts";
+import { guestPolicy } from "./guest-policy.ts";
+import { ProcessHost } from "./process-host.ts";
+
+const bootConcurrency = 3;
+
+/** The more hosts share the machine, the longer each waits for a CPU, so leases must be longer. */
+function profileFor(hosts: number) {
+  if (hosts > 40) return profiles.wan;
+  return hosts > 20 ? profiles.standard : profiles.lan;
+}
+
+export class ProcessFleet {
+  readonly hosts: ProcessHost[] = [];
+  readonly #directory: string;
+  readonly #runDirectory = mkdtempSync("/dev/shm/berth-bench-idle-");
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  static async start(directory: string, peers: number, hasRecords = true): Promise<ProcessFleet> {
+    const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")));
+    try {
+      await fleet.#boot(peers + 1, hasRecords);
+    } catch (error) {
+      await fleet[Symbol.asyncDispose]();
+      throw error;
+    }
+    return fleet;
+  }
+
+  async #boot(count: number, hasRecords: boolean): Promise<void> {
+    const plans = Array.from({ length: count }, (_, index) => {
+      const host = `h${index + 1}`;
+      return { host, stateDir: join(this.#directory, host), listen: [`/ip4/${ownLoopback()}/tcp/7946`] };
+    });
+    for (const { stateDir } of plans) mkdirSync(stateDir);
+    await makeFleet(plans, { fleet: "idle", profile: profileFor(count) });
+    for (const [index, { stateDir }] of plans.entries()) {
+      const init = {
+        stateDir,
+        runFolder: this.#runDirectory,
+        policy: guestPolicy(this.#directory, 0),
+        deadMan: index === 0,
+        hasRecords,
+      };
+      this.hosts.push(await ProcessHost.boot(init));
+      const areUp = async () => this.hosts.slice(-bootConcurrency).every((host) => host.hasPolicy);
+      if ((index + 1) % bootConcurrency === 0)
+        await this.until(`${index + 1} agents have loaded the policy`, 120_000, areUp);
+    }
+    await this.#allLinked();
+  }
+
+  /** Deploys a policy with this many guests to all hosts at once, and returns the seconds until all guests run. */
+  async promise(guests: number): Promise<number> {
+    const text = guestPolicy(this.#directory, guests);
+    const began = performance.now();
+    for (const host of this.hosts) host.putPolicy(text);
+    await this.untilAllRun(guests, 600_000);
+    return (performance.now() - began) / 1000;
+  }
+
+  /** Pushes a policy with this many guests, as an operator would. Returns the seconds until the last of them runs. */
+  async push(guests: number): Promise<number> {
+    const file = join(this.#directory, "promises.cf");
+    writeFileSync(file, guestPolicy(this.#directory, guests), { mode: 0o600 });
+    const began = performance.now();
+    await promisify(execFile)(launcher, ["policy", "push", file, "--config", join(this.#directory, "h1/config.yaml")]);
+    const runs = async () =>
+      (await Promise.all(this.hosts.map((host) => host.isRunning(`guest-${guests - 1}`)))).includes(true);
+    await this.until("the new guest runs", 600_000, runs, undefined, 100);
+    return (performance.now() - began) / 1000;
+  }
+
+  async untilRecorded(guests: number): Promise<void> {
+    const counts = () => this.hosts.map(({ recordCount }) => recordCount);
+    await this.until(
+      "every host has every record",
+      300_000,
+      async () => counts().every((count) => count >= guests),
+      () => counts().join(" "),
+    );
+  }
+
+  get leasesLost(): number {
+    return this.hosts.reduce((sum, host) => sum + host.leasesLost, 0);
+  }
+
+  loads(): Promise<number[]> {
+    return Promise.all(this.hosts.map((host) => host.runningGuests()));
+  }
+
+  async #allLinked(): Promise<void> {
+    const { length } = this.hosts;
+    const linked = async () => this.hosts.every((host) => host.isLeased && host.peersUp === length - 1);
+    await this.until(`${length} agents reach each other`, 600_000, linked, () => "", 1_000);
+  }
+
+  async untilAllRun(guests: number, withinMs: number): Promise<void> {
+    let counts: number[] = [];
+    const allRun = async () => {
+      counts = await this.loads();
+      return counts.reduce((sum, count) => sum + count, 0) === guests;
+    };
+    await this.until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "));
+  }
+
+  /** Waits up to a minute until the busiest agent's CPU usage is similar in two consecutive windows. */
+  async untilSteady(): Promise<void> {
+    let last = Number.POSITIVE_INFINITY;
+    for (let round = 0; round < 12; round += 1) {
+      const spent = Math.max(...(await this.measure("agent", 5)).cores);
+      if (spent > last * 0.67 && spent < last * 1.5) return;
+      last = spent;
+    }
+  }
+
+  /** Measures the daemon on every host: its share of a core over `seconds`, and its memory at the end. */
+  async measure(daemon: "agent" | "dead-man", seconds: number) {
+    const before = this.hosts.flatMap((host) => host.usage(daemon)?.cpuSeconds ?? []);
+    const fromMs = performance.now();
+    while (performance.now() - fromMs < seconds * 1000) await delay(250);
+    const elapsedSeconds = (performance.now() - fromMs) / 1000;
+    const usages = this.hosts.flatMap((host) => host.usage(daemon) ?? []);
+    return {
+      cores: usages.map(({ cpuSeconds }, index) => (cpuSeconds - (before[index] ?? 0)) / elapsedSeconds),
+      memories: usages.map(({ memoryMib }) => memoryMib),
+    };
+  }
+
+  get firstSocket(): string {
+    return this.hosts[0]?.socketPath ?? "";
+  }
+
+  get combinedMemoryMib(): number {
+    return this.hosts[0]?.combinedMemoryMib ?? Number.NaN;
+  }
+
+  async until(
+    what: string,
+    withinMs: number,
+    holds: () => Promise<boolean>,
+    describe: () => string = () => "",
+    everyMs = 500,
+  ): Promise<void> {
+    const endMs = performance.now() + withinMs;
+    while (!(await holds())) {
+      for (const { daemons } of this.hosts) daemons.requireAlive();
+      if (performance.now() > endMs) throw new Error(`not within ${withinMs / 1000} s: ${what}: ${describe()}`);
+      await delay(everyMs);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.hosts.map((host) => host.stop()));
+    rmSync(this.#runDirectory, { recursive: true, force: true });
+  }
+}

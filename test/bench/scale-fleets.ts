@@ -1,0 +1,121 @@
+/** The cases of `--only scale` that run many real agents. */
+import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
+import { bySize, type CaseInit, type CaseResult } from "./case-types.ts";
+import { median } from "./fleet-figures.ts";
+import { sum } from "./plateau.ts";
+import { ProcessFleet } from "./process-fleet.ts";
+import { receivedBytes } from "./usage.ts";
+
+export async function* massStartCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
+  const { hosts, guests } = elevenHosts(size);
+  const start = async (hasRecords: boolean) => {
+    await using fleet = await ProcessFleet.start(directory, hosts - 1, hasRecords);
+    if (size !== "tiny") await fleet.untilSteady();
+    const lostBefore = fleet.leasesLost;
+    const ms = 1000 * (await fleet.promise(guests));
+    if (hasRecords) await fleet.untilRecorded(guests);
+    const ballots = sum(await Promise.all(fleet.hosts.map((host) => host.ballots())));
+    return { ms, ballots, leasesLost: fleet.leasesLost - lostBefore };
+  };
+  const [recorded, plain] = [await start(true), await start(false)];
+  const what = `start of ${guests} guests on ${hosts} agents`;
+  yield {
+    figures: [
+      { group: "scale", program: what, ms: [recorded.ms] },
+      { group: "scale", program: `${what}, without records`, ms: [plain.ms] },
+    ],
+    targets: [
+      { what: `${what}: PREPAREs per guest`, limit: 0.4, seen: recorded.ballots / guests, unit: "" },
+      { what, limit: 1.5, seen: recorded.ms / plain.ms, unit: "x without records" },
+      { what: `${what}: leases lost`, limit: 0, seen: recorded.leasesLost, unit: "" },
+    ],
+  };
+}
+
+function elevenHosts(size: CaseInit["size"]) {
+  return size === "tiny" ? { hosts: 3, guests: 10 } : { hosts: 11, guests: 1000 };
+}
+
+export async function* pushCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
+  const { hosts, guests } = elevenHosts(size);
+  const small = await (async () => {
+    await using fleet = await ProcessFleet.start(directory, 2);
+    return await measurePushes(fleet, 0, size);
+  })();
+  await using fleet = await ProcessFleet.start(directory, hosts - 1);
+  const tenth = await measurePushes(fleet, guests / 10, size);
+  const large = await measurePushes(fleet, guests, size);
+  yield {
+    figures: [small, tenth, large].map(({ what, ms }) => ({ group: "scale", program: `${what}, until it runs`, ms })),
+    notes: [tenth, large].map(
+      ({ what, bytes }) => `${what}: ${(bytes / 1000).toFixed(1)} kB per host besides the policy.`,
+    ),
+    targets: [
+      {
+        what: `${large.what}: bytes per host`,
+        limit: 1.5,
+        seen: large.bytes / tenth.bytes,
+        unit: `x at ${guests / 10} guests`,
+      },
+      {
+        what: `${large.what}: time`,
+        limit: 2,
+        seen: median(large.ms) / median(small.ms),
+        unit: "x at 3 hosts and none",
+      },
+    ],
+  };
+}
+
+/** The bytes are all that a host receives, less one copy of the policy and what it receives in as long an idle time. */
+async function measurePushes(fleet: ProcessFleet, guests: number, size: CaseInit["size"]) {
+  if (guests > 0) await fleet.push(guests);
+  await fleet.untilAllRun(guests, 600_000);
+  await fleet.untilRecorded(guests);
+  if (size !== "tiny") await fleet.untilSteady();
+  // The first host signs the policy, and so does not receive it.
+  const pids = fleet.hosts.slice(1).flatMap(({ daemons }) => daemons.running("agent")?.pid ?? []);
+  const during = async (work: () => Promise<unknown>) => {
+    const [before, beganMs] = [receivedBytes(pids), performance.now()];
+    await work();
+    await fleet.measure("agent", size === "tiny" ? 0 : 4);
+    return { bytes: (receivedBytes(pids) - before) / pids.length, ms: performance.now() - beganMs };
+  };
+  const ms: number[] = [];
+  const rounds = [];
+  for (let added = 1; added <= bySize(size, 1, 3, 5); added += 1)
+    rounds.push({
+      idle: await during(async () => {}),
+      push: await during(async () => ms.push(1000 * (await fleet.push(guests + added)))),
+    });
+  const idleRate = median(rounds.map(({ idle }) => idle.bytes / idle.ms));
+  const policyBytes = JSON.stringify(newestDocument(fleet.hosts[0]?.stateDir ?? "")).length;
+  const bytes = median(rounds.map(({ push }) => push.bytes - idleRate * push.ms)) - policyBytes;
+  return { what: `push of one guest to ${fleet.hosts.length} hosts with ${guests}`, ms, bytes };
+}
+
+export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
+  const [hosts, guests] = [bySize(size, 3, 11, 31), bySize(size, 10, 500, 2000)];
+  await using fleet = await ProcessFleet.start(directory, hosts - 1);
+  const startMs = 1000 * (await fleet.promise(guests));
+  await fleet.untilRecorded(guests);
+  if (size !== "tiny") await fleet.untilSteady();
+  const lostAtStart = fleet.leasesLost;
+  // The second host is a voter, which is the harder case.
+  const [victim] = fleet.hosts.splice(1, 1);
+  const [lostBefore, orphans, beganMs] = [fleet.leasesLost, await victim?.runningGuests(), performance.now()];
+  await victim?.stop();
+  await fleet.untilAllRun(guests, 300_000);
+  const ms = performance.now() - beganMs;
+  const what = `${hosts} agents and ${guests} guests`;
+  yield {
+    figures: [
+      { group: "scale", program: `${what}: start`, ms: [startMs] },
+      { group: "scale", program: `${what}: failover of a dead host's ${orphans}`, ms: [ms] },
+    ],
+    notes: [`${what}: ${lostAtStart} leases were lost while the fleet and its guests started.`],
+    targets: [
+      { what: `${what}, a host dies: other leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
+    ],
+  };
+}
