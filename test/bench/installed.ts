@@ -35,12 +35,22 @@ export async function measureInstalled(
     run_dir: string;
   };
   const environment = { BERTH_CONFIG: join(release, "deploy/config.yaml"), BERTH_RUN_DIR: runDir };
+  const request = join(directory, "request.mjs");
+  const target = JSON.stringify({ socketPath: join(runDir, "agent.sock"), path: "/v1/status" });
+  writeFileSync(
+    request,
+    `process.getBuiltinModule("node:http").get(${target}, (response) => response.pipe(process.stdout));`,
+  );
   try {
-    const programs = [repeated(node, [emptyScript]), ...commands.map(([, , args]) => repeated(launcher, args))];
+    const programs = [
+      repeated(node, [emptyScript]),
+      ...commands.map(([, , args]) => repeated(launcher, args)),
+      repeated(node, [request]),
+    ];
     const samples = await measureInterleaved(
       programs.map((program) => ({ program: { ...program, environment }, runs })),
     );
-    const names = ["node, an empty file", ...commands.map(([name]) => name)];
+    const names = ["node, an empty file", ...commands.map(([name]) => name), "node, only the request for the status"];
     const figures = samples.map((sample, index) => ({
       program: names[index] ?? "",
       fleet: "short commands",

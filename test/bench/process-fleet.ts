@@ -72,12 +72,19 @@ export class ProcessFleet {
     return (performance.now() - began) / 1000;
   }
 
+  /** Runs a command on the host that has the fleet key. */
+  async berth(...words: readonly string[]): Promise<void> {
+    await promisify(execFile)(launcher, [...words, "--config", join(this.#directory, "h1/config.yaml")], {
+      maxBuffer: 1 << 26,
+    });
+  }
+
   /** Pushes a policy with this many guests, as an operator would. Returns the seconds until the last of them runs. */
   async push(guests: number): Promise<number> {
     const file = join(this.#directory, "promises.cf");
     writeFileSync(file, guestPolicy(this.#directory, guests), { mode: 0o600 });
     const began = performance.now();
-    await promisify(execFile)(launcher, ["policy", "push", file, "--config", join(this.#directory, "h1/config.yaml")]);
+    await this.berth("policy", "push", file);
     const runs = async () =>
       (await Promise.all(this.hosts.map((host) => host.isRunning(`guest-${guests - 1}`)))).includes(true);
     await this.until("the new guest runs", 600_000, runs, undefined, 100);

@@ -12,11 +12,13 @@ import { measureInstalled } from "./installed.ts";
 import { measureAlternately, pauseMax } from "./move.ts";
 import { hostLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
+import { largePolicyCase } from "./scale-policy.ts";
 
 export const scaleCases: readonly FleetCase[] = [
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },
   { name: "push", limitSeconds: 900, measure: pushCase },
   { name: "host-loss", limitSeconds: 1200, measure: hostLossCase },
+  { name: "large-policy", limitSeconds: 900, measure: largePolicyCase },
   { name: "duplicate", limitSeconds: 900, measure: duplicateCase },
   { name: "status", limitSeconds: 300, measure: statusCase },
   { name: "downtime", limitSeconds: 400, measure: downtimeCase },
@@ -46,8 +48,11 @@ async function* duplicateCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
 }
 
 async function* statusCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
-  const { targets } = await measureInstalled(directory, size);
-  yield { targets: targets.filter(({ what }) => what.includes("berth status")) };
+  const { figures, targets } = await measureInstalled(directory, size);
+  yield {
+    notes: figures.map(({ program, cpuSeconds }) => `CPU time of ${program}: ${(1000 * cpuSeconds).toFixed(0)} ms.`),
+    targets: targets.filter(({ what }) => what.includes("berth status")),
+  };
 }
 
 async function* downtimeCase({ size }: CaseInit): AsyncGenerator<CaseResult> {

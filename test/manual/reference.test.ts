@@ -8,6 +8,7 @@ import { routes } from "@berth/agent/api/route-table";
 import { unpackedMax } from "@berth/agent/policy/rollout/policy-bundle";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 import { maxJoinRequestBytes } from "@berth/p2p/schemas/join-schema";
+import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { jsonDepthMax } from "@berth/policy";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { plainDirectory } from "@berth/runtime/config/config-sources";
@@ -82,6 +83,7 @@ it("docs/api.md has every limit", async () => {
     ["Language server message", formatSize(maxMessageBytes)],
     ...Object.values(fileLimits).map(({ subject, bytes }) => [capital(subject), formatSize(bytes)]),
     ["Pushed policy, unpacked", formatSize(unpackedMax)],
+    ["Pushed policy, compressed", `${bundleCharsMax / 1e6} MB`],
     ["XML", `${formatSize(xmlLengthMax)}, ${xmlDepthMax} levels`],
     ["JSON and YAML data", `${jsonDepthMax} levels`],
   ];

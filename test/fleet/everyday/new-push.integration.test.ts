@@ -1,5 +1,6 @@
 /** Tests `berth new --push` against real agents with the embedded hypervisor. The tests depend on their order. */
 import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { copyFileSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
@@ -82,4 +83,14 @@ it("serves the status page at the address that the simulation prints", async () 
   await expect
     .poll(async () => (await fetch(`${address}?guest=one`)).text(), { timeout: 60_000 })
     .toMatch(/Memory<dd>128MiB.*Checks/);
+});
+
+it("pushes a policy above 500 kB, but none above 4 MB", () => {
+  const push = (host: string, bytes: number) => {
+    writeFileSync(join(root, "site/data"), randomBytes(bytes).toString("base64"));
+    return on(host, "policy push site --force --wait");
+  };
+  expect(push("h1", 3_100_000)).toMatchObject({ status: 1, stderr: expect.stringContaining("at most 4000 kB") });
+  succeeded(push("h1", 600_000));
+  expect(globSync("fleet/h2/**/data", { cwd: root })).toHaveLength(1);
 });

@@ -173,6 +173,7 @@ const table = {
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  time: { packages: { time: "/usr/bin/time" } },
   virtinst: { packages: { virtinst: "/usr/bin/virt-install" } },
   moto: {
     obstacle: () => namespaceProblem() ?? motoProblem(),

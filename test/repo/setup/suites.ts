@@ -30,6 +30,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/platform/deploy/ansible.system.test.ts"],
     needs: ["libvirt", "systemd-host", "ansible"],
   },
+  bench: {
+    description: "each part of the benchmark at a tiny size, without judging its times",
+    files: ["test/bench/bench.system.test.ts"],
+    needs: ["libvirt", "cfengine", "dpkg", "time"],
+  },
   compose: {
     description: "the fleet of docker-compose.yml, in a private Docker engine",
     files: ["test/platform/compose/compose.system.test.ts"],

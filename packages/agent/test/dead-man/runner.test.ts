@@ -54,3 +54,35 @@ test("the dead-man remembers a guest's process until the guest leaves the feed",
   await pollsWith("db");
   expect((await pollsWith("web"))[0]).toEqual({ guest: "web", uuid: "" });
 });
+
+test("the dead-man seldom repeats its heartbeat, but obeys and reports a shortened lease within one poll", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const after = (ms: number) => ({ bootMs: performance.now() + ms, monoMs: performance.now() + ms });
+  const guests: FeedGuest[] = [{ guest: "web", uuid: "", resumeInFlight: false, onIsolated: { kind: "pause" } }];
+  const [suspend, expired] = [vi.fn(async () => "done"), [] as boolean[]];
+  let deadline = after(60_000);
+  const poll = async () => [{ guest: "web", state: "running" }];
+  new DeadManRunner(
+    {
+      machine: createDeadMan(),
+      clock: { now: () => after(0) },
+      driver: {
+        degraded: [],
+        poll,
+        suspend,
+        releaseDisks: async () => "done",
+        recordStorage() {},
+      } as unknown as FenceDriver,
+      watchdog: new WatchdogDevice({ path: undefined }),
+      readFeed: () => ({ bootId: "b1", killMs: 500, stopMs: 1_000, pollMs: 100, deadline, guests }),
+      writeHeartbeat: (heartbeat) => void expired.push(heartbeat.expired),
+      log: () => {},
+    },
+    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [], watchdogTimeoutMs: () => undefined },
+  ).start();
+  await vi.advanceTimersByTimeAsync(810);
+  deadline = after(0);
+  await vi.advanceTimersByTimeAsync(100);
+  expect([suspend.mock.calls.length, expired]).toEqual([1, [false, false, false, true]]);
+});

@@ -1,0 +1,18 @@
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+
+const main = fileURLToPath(new URL("./main.ts", import.meta.url));
+
+test.each([
+  ["host", /guests that do not run after one pass over 200 +0 +0.00/],
+  ["installed", /CPU time of berth status +1.8 x node +\d/],
+  ["views", /the slowest view of their page/],
+  ["readiness", /readiness checks, 3 guests, 1 blocked/],
+  ["fleet --case claim", /berth, a claim\*\* \| \d/],
+  ["scale --case mass-start --case simulated", /PREPAREs per guest \| 0.4 +\| \d.*violations \| 0 +\| 0.00/s],
+])("the part %s of the benchmark runs at a tiny size", { timeout: 300_000 }, async (part, expected) => {
+  const { stdout } = await promisify(execFile)(process.execPath, [main, "--tiny", "--only", ...part.split(" ")]);
+  expect(stdout).toMatch(expected);
+});
