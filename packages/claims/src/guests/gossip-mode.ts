@@ -48,7 +48,12 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     return;
   }
   const own = ownCopy(context, g, promise);
-  const rivals = others.filter((copy) => compareCopies(g.guest, promise.keep, copy, own) < 0);
+  const isMereClaim = !isActive(g) && !isUnknown(g);
+  const rivals = others.filter(
+    (copy) =>
+      compareCopies(g.guest, promise.keep, copy, own) < 0 ||
+      (isMereClaim && context.rules.claimYieldsTo(Number.isFinite(copy.startedAtMs))),
+  );
   if (rivals.length === 0) endCondition(g, "outrankedSinceMs");
   const winner = survivor(g.guest, promise.keep, confirmedRivals(context, g, rivals, now));
   if (winner !== undefined) {

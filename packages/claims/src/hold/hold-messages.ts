@@ -81,6 +81,8 @@ export interface HoldReply extends WithStops {
   readonly voter: VoterId;
   readonly attempt: number;
   readonly granted: boolean;
+  /** The voter is in quarantine, and may be refusing the lease of a host that has rebooted. */
+  readonly withholdsLeases?: true;
   readonly orders: readonly HoldOrder[];
 }
 

@@ -38,7 +38,7 @@ export class LongLease {
   readonly #deps: LongLeaseDependencies;
   readonly #attempts = new Map<number, { readonly until: Deadline | undefined; readonly acks: VoterId[] }>();
   /** The voters that have granted the current request. */
-  readonly #agreed = new Set<VoterId>();
+  readonly #agreed = new Map<VoterId, { readonly withholdsLeases: boolean }>();
   #wanted: readonly (number | boolean)[] = [];
   #lastAttempt = 0;
   #isGranted = false;
@@ -60,6 +60,10 @@ export class LongLease {
   /** Whether the voter has the current orders, and has granted the lease that they require. */
   hasAgreed(voter: VoterId): boolean {
     return this.#agreed.has(voter);
+  }
+
+  withholdsLeases(voter: VoterId): boolean {
+    return this.#agreed.get(voter)?.withholdsLeases === true;
   }
 
   /** Returns the long lease before a power-off, so that the next incarnation need not wait for the hold to end. */
@@ -127,7 +131,7 @@ export class LongLease {
     const attempt = this.#attempts.get(reply.attempt);
     if (attempt === undefined || !reply.granted) return;
     attempt.acks.push(reply.voter);
-    this.#agreed.add(reply.voter);
+    this.#agreed.set(reply.voter, { withholdsLeases: reply.withholdsLeases === true });
     if (!this.#isGranted && rules.isHoldGranted(membership.voterIds, attempt.acks)) {
       this.#isGranted = true;
       if (attempt.until !== undefined) holder.hold(attempt.until);

@@ -117,13 +117,14 @@ export class RestartGrace {
   }
 
   #quorumRemains(responds: (voter: VoterEntry) => boolean): boolean {
-    const { self, holds, membership, voter, rules } = this.#deps;
+    const { self, holds, membership, voter, rules, longLease } = this.#deps;
     if (!rules.coversLostQuorum(voter?.active === true)) return true;
     const { voters } = membership.config;
     const staying = voters.filter(
       ({ host }) => host !== self && (holds.restartOf(host) ?? holds.inForce(powerOffSubject(host))) === undefined,
     );
-    return staying.filter(responds).length >= majority(voters.length);
+    const serving = staying.filter((other) => rules.shutdown.reliesOnVoter(longLease.withholdsLeases(other.voter)));
+    return serving.filter(responds).length >= majority(voters.length);
   }
 
   #areAllCovered({ powersOff }: Stop, now: Now): boolean {

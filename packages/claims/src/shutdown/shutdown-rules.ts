@@ -4,7 +4,9 @@ export const shutdownRules = Object.freeze({
   waitsForOthers: (mayQuorumLeave: boolean): boolean => mayQuorumLeave,
   /** A voter that powers off arranges long leases for the hosts that stay, if they would lose the quorum. */
   coversOthers: (hasDependents: boolean): boolean => hasDependents,
-  /** Those leases delay failover, so they end once the quorum is back. */
+  /** A voter that has just booted does not yet keep the quorum for hosts that have booted too, such as its own. */
+  reliesOnVoter: (withholdsLeases: boolean): boolean => !withholdsLeases,
+  /** The long leases delay failover, so they end once the quorum is back. */
   endsCover: (isQuorumBack: boolean): boolean => isQuorumBack,
   /** A new boot tells the voters that the previous one has returned its long lease. */
   repeatsLeaseReturn: (isEarlierBoot: boolean): boolean => isEarlierBoot,

@@ -29,6 +29,12 @@ export function onHold(
   return true;
 }
 
+/** A voter in quarantine admits no new incarnation, so a host that has no lease here yet may get none until it ends. */
+export function withholdsLeases({ state, rules }: VoterDependencies, now: Now): boolean {
+  if (rules.voterPassed(state.quarantineUntil, now)) return false;
+  return [...state.hosts.keys()].some((host) => !state.leases.has(host));
+}
+
 /** Whether a renewing host may lack the current orders, because it was away or they were issued elsewhere. */
 export function lacksOrders(
   { state: { holds, syncedOrders } }: VoterDependencies,

@@ -16,7 +16,7 @@ import type { VoterDependencies } from "./dependencies.ts";
 import { LateHosts } from "./lease-view.ts";
 import { onAccept } from "./on-accept.ts";
 import { onFence } from "./on-fence.ts";
-import { lacksOrders, onHold } from "./on-hold.ts";
+import { lacksOrders, onHold, withholdsLeases } from "./on-hold.ts";
 import { onActivate, onInstall } from "./on-install.ts";
 import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
@@ -118,7 +118,8 @@ export class Voter {
         const granted = onHold(this.#deps, config, from, request, now);
         const orders = [...state.holds.list(now), ...state.holds.endsOf(request.orders)];
         const stops = state.holds.stops.answer(request.stops, now);
-        return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops };
+        const caveat = withholdsLeases(this.#deps, now) && { withholdsLeases: true as const };
+        return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops, ...caveat };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;

@@ -15,6 +15,10 @@ export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Mes
 
 /** Returns the message without the fields that the peer's release would reject. */
 export function readableBy(peer: { can(feature: string): boolean }, message: Message): Message {
+  if ("withholdsLeases" in message && !peer.can("withheld-leases")) {
+    const { withholdsLeases: _unknown, ...rest } = message;
+    return readableBy(peer, rest);
+  }
   if (!("stops" in message) || peer.can("guest-power")) return message;
   const { stops: _unknown, ...rest } = message;
   return rest;

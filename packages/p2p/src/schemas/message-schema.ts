@@ -131,7 +131,15 @@ const acceptResults: z.ZodType<AcceptReply["results"]> = z
   .max(guests);
 
 const replies = [
-  z.strictObject({ kind: z.literal("hold-reply"), ...reply, attempt: counter, granted: z.boolean(), orders, stops }),
+  z.strictObject({
+    kind: z.literal("hold-reply"),
+    ...reply,
+    attempt: counter,
+    granted: z.boolean(),
+    withholdsLeases: z.literal(true).exactOptional(),
+    orders,
+    stops,
+  }),
   z.strictObject({
     kind: z.literal("renew-reply"),
     ...reply,

@@ -52,6 +52,8 @@ export const protocolFeatures: readonly string[] = [
   "notified",
   "state-digests",
   "policy-parts",
+  // Accepts the field `withholdsLeases` in the message `hold-reply`.
+  "withheld-leases",
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

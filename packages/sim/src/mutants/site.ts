@@ -19,6 +19,19 @@ export const siteMutants: readonly Mutant[] = [
     "site-powers-off-in-turn",
   ),
   siteMutant(
+    "quarantined-voter-keeps-the-quorum",
+    "a voter leaves the quorum to one that has just booted",
+    { reliesOnVoter: () => true },
+    "power-off-after-a-reboot",
+    "restart-after-a-reboot",
+  ),
+  scenarioMutant(
+    "old-claim-outranks-a-running-copy",
+    "a host that boots with a gossip claim starts a second copy",
+    { claimYieldsTo: () => false },
+    "gossip-owner-boots-late",
+  ),
+  siteMutant(
     "long-leases-outlast-the-gap",
     "the long leases continue although the quorum is back",
     { endsCover: () => false },
