@@ -1,13 +1,7 @@
 import type { Target } from "./figures.ts";
 import type { FleetFigure } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
-
-/** `tiny` only shows that a benchmark still works, and none of its results is judged. */
-export type Size = "tiny" | "quick" | "full";
-
-export function bySize<Value>(size: Size, tiny: Value, quick: Value, full: Value): Value {
-  return { tiny, quick, full }[size];
-}
+import type { Size } from "./size.ts";
 
 /** The cumulative results of a case. Passed between processes as JSON. */
 export interface CaseResult {

@@ -5,9 +5,9 @@
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Size } from "./case-types.ts";
 import { fleetCases, longCases } from "./fleet-cases.ts";
 import { scaleCases } from "./scale-cases.ts";
+import type { Size } from "./size.ts";
 
 const [name = "", directory = "", size = "full"] = process.argv.slice(2);
 const benchCase = [...fleetCases, ...longCases, ...scaleCases].find((candidate) => candidate.name === name);

@@ -1,12 +1,13 @@
 /** Each case yields its cumulative results after every measurement, so that they survive a failure or a timeout. */
 import type { GuestDisk } from "../support/fleet/fleet-policy.ts";
 import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
-import { bySize, type CaseInit, type CaseResult, type FleetCase } from "./case-types.ts";
+import type { CaseInit, CaseResult, FleetCase } from "./case-types.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { compareFailover, measureFailover, measureIsolation } from "./fleet-failover.ts";
 import { median } from "./fleet-figures.ts";
 import { type IdleCase, measureGrowth, measureIdle, measureStatusRequests } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
+import { bySize } from "./size.ts";
 
 const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
   { peers: 10, guests: 1000, limitSeconds: 300 },

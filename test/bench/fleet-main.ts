@@ -10,13 +10,14 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { CaseResult, FleetCase, Size } from "./case-types.ts";
+import type { CaseResult, FleetCase } from "./case-types.ts";
 import type { Target } from "./figures.ts";
 import { fleetCases, longCases } from "./fleet-cases.ts";
 import { type FleetFigure, median, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
 import { markdown } from "./markdown.ts";
 import { scaleCases } from "./scale-cases.ts";
+import type { Size } from "./size.ts";
 
 const program = fileURLToPath(new URL("./fleet-case.ts", import.meta.url));
 

@@ -4,9 +4,9 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDebianPackage } from "../support/debian-package.ts";
 import { launcherIn } from "../support/launcher.ts";
-import { bySize, type Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved, type Program } from "./process.ts";
+import { bySize, type Size } from "./size.ts";
 
 /** Each command is run this many times per sample, because one run is too short for the kernel's 10 ms accounting. */
 const starts = 10;

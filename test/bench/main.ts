@@ -12,7 +12,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
-import { bySize, type Size } from "./case-types.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
@@ -28,6 +27,7 @@ import { berthConverge, cfAgent, type RunContext, virshList, virshStates } from 
 import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
 import { scaleCases } from "./scale-cases.ts";
+import { bySize, type Size } from "./size.ts";
 import { benchSoak } from "./soak.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";

@@ -12,8 +12,8 @@ import { disk, record } from "../../packages/agent/test/storage/records/records.
 import { guestPromise } from "../support/guest-promise.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
 import { until } from "../support/until.ts";
-import type { Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
+import type { Size } from "./size.ts";
 import { type ProcessTimes, processesIn, timesOf } from "./usage.ts";
 
 /** Simulated duration, which covers three rounds over all guests. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { encodeFrame } from "../../packages/p2p/src/schemas/wire-codec.ts";
 import { measureScale } from "../../packages/sim/src/measure/scale.ts";
 import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
-import { bySize, type CaseInit, type CaseResult, type FleetCase } from "./case-types.ts";
+import type { CaseInit, CaseResult, FleetCase } from "./case-types.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { compareDuplicate } from "./fleet-failover.ts";
 import { median } from "./fleet-figures.ts";
@@ -13,6 +13,7 @@ import { measureAlternately, pauseMax } from "./move.ts";
 import { hostLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
 import { largePolicyCase } from "./scale-policy.ts";
+import { bySize } from "./size.ts";
 
 export const scaleCases: readonly FleetCase[] = [
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },

@@ -1,9 +1,10 @@
 /** The cases of `--only scale` that run many real agents. */
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
-import { bySize, type CaseInit, type CaseResult } from "./case-types.ts";
+import type { CaseInit, CaseResult } from "./case-types.ts";
 import { median } from "./fleet-figures.ts";
 import { sum } from "./plateau.ts";
 import { ProcessFleet } from "./process-fleet.ts";
+import { bySize } from "./size.ts";
 import { receivedBytes } from "./usage.ts";
 
 export async function* massStartCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {

@@ -1,9 +1,10 @@
 /** Compares what Berth and Pacemaker cost three hosts whose QEMU guests all run. */
 import { Fleet } from "../support/fleet/fleet.ts";
-import { bySize, type CaseInit, type CaseResult } from "./case-types.ts";
+import type { CaseInit, CaseResult } from "./case-types.ts";
 import { median } from "./fleet-figures.ts";
 import { configurePacemaker, installPacemaker } from "./pacemaker-guests.ts";
 import { sum } from "./plateau.ts";
+import { bySize } from "./size.ts";
 import { memoryMib, processesIn } from "./usage.ts";
 
 export async function* idleComparisonCase({ size }: CaseInit): AsyncGenerator<CaseResult> {

@@ -4,9 +4,10 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
-import { bySize, type CaseInit, type CaseResult } from "./case-types.ts";
+import type { CaseInit, CaseResult } from "./case-types.ts";
 import { uuidOf } from "./guest-policy.ts";
 import { ProcessFleet } from "./process-fleet.ts";
+import { bySize } from "./size.ts";
 
 const template = readFileSync(
   new URL("../../packages/domain-xml/test/fixtures/qemu/classic.inactive.xml", import.meta.url),

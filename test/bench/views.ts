@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
 import { launcher } from "../support/launcher.ts";
-import { bySize, type Size } from "./case-types.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInterleaved } from "./process.ts";
+import { bySize, type Size } from "./size.ts";
 
 const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];

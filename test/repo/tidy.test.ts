@@ -45,7 +45,7 @@ describe("the repository", () => {
   it("compiles the pure packages without Node or DOM types", () => {
     for (const name of purePackages) {
       const { compilerOptions } = readJson<{ compilerOptions?: object }>(`packages/${name}/tsconfig.json`);
-      expect(compilerOptions, `packages/${name}/tsconfig.json`).toMatchObject({ lib: ["es2023"], types: [] });
+      expect(compilerOptions, `packages/${name}/tsconfig.json`).toMatchObject({ lib: ["es2024"], types: [] });
     }
   });
 

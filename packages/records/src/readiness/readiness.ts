@@ -117,7 +117,10 @@ export class Readiness {
 
   /** Rechecks the peer's guests, which may fail over within seconds and should not be placed on old results. */
   onPeerDown(host: HostId): void {
-    this.request([...this.#guests].filter((guest) => this.#ports.guest(guest)?.claim?.owner === host));
+    this.request(
+      [...this.#guests].filter((guest) => this.#ports.guest(guest)?.claim?.owner === host),
+      0,
+    );
   }
 
   onProtocolNote({ code, guest }: { readonly code: string; readonly guest?: GuestId }): void {
