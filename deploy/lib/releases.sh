@@ -107,7 +107,7 @@ warn_of_downgrade() {
     sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
   state=$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}
   is_safe=yes
-  case $1 in 0.[01].*) warn_of_pushed_policy "$1" ;; esac
+  case $1 in 0.[01].*) warn_of_pushed_policy "$1" ;; 0.2.*) warn_of_large_policy "$1" ;; esac
   # Of the two releases numbered 0.2.0, only e1c7737 knows stops and cordons.
   case $1 in 0.2.0+*e1c7737*) warn_of_many_stops "$1" ;; 0.[012].*) warn_of_stops "$1" ;; esac
   [ $is_safe = yes ]
@@ -118,6 +118,15 @@ warn_of_pushed_policy() {
   [ -n "$pushed" ] || return 0
   print_line "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy applies again, and may shut guests down." >&2
   print_line "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
+  is_safe=no
+}
+
+warn_of_large_policy() {
+  documents=$state/pushed-policy/documents
+  newest=$(find "$documents" -name '[0-9]*.json' -printf '%f %s\n' 2> /dev/null | sort -n | tail -n 1)
+  [ -n "$newest" ] && [ "${newest#* }" -gt 500000 ] || return 0
+  print_line "warning: the pushed policy has more than 500 kB compressed, and release $1 can neither read nor receive a policy of that size." >&2
+  print_line "  Push a smaller policy first." >&2
   is_safe=no
 }
 

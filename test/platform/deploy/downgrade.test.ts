@@ -60,6 +60,16 @@ it("the package warns before dpkg unpacks an older version, even with a custom s
   expect(sh("sh debian/prerm upgrade 0.2.0+2026.abc")).toMatchObject({ status: 0, stdout: "" });
 });
 
+it("warns while the newest pushed policy is too large for the older release", () => {
+  const documents = join(pushedPolicyPath(`${root}/var/lib/berth`), "documents");
+  mkdirSync(documents, { recursive: true });
+  writeFileSync(join(documents, "9.json"), "x".repeat(600_000));
+  expect(sh("sh debian/prerm upgrade 0.2.0+2026.e1c77372").stdout).toContain("more than 500 kB compressed");
+  expect(sh("sh debian/prerm upgrade 0.3.0+2026.abc").stdout).toBe("");
+  writeFileSync(join(documents, "10.json"), "x".repeat(400_000));
+  expect(sh("sh debian/prerm upgrade 0.2.0+2026.e1c77372").stdout).toBe("");
+});
+
 it("a host that uses its local policy gets no warning", () => {
   expect(sh("sh debian/prerm upgrade 0.1.0")).toMatchObject({ status: 0, stdout: "" });
   push(null);
