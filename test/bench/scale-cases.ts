@@ -91,7 +91,7 @@ async function* claimCase({ directory, size }: CaseInit): AsyncGenerator<CaseRes
 }
 
 async function* simulatedCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
-  const [hosts, guests] = [bySize(size, 12, 31, 96), bySize(size, 24, 1_000, 10_000)];
+  const [hosts, guests] = [bySize(size, 10, 31, 96), bySize(size, 200, 1_000, 10_000)];
   const what = `${hosts} simulated hosts and ${guests} guests`;
   const notes: string[] = [];
   for (const { event, ms, messages, bytes, faults } of measureScale(
