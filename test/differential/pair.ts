@@ -32,6 +32,7 @@ export class Pair {
   #imported: Observation = {};
   /** A host that has lost power cannot be asked for its events. */
   #earlierEvents: readonly string[] = [];
+  readonly #eventsOfFormerNames: string[] = [];
   #isOff = false;
 
   constructor(site: Site, sequence: Sequence, number: number) {
@@ -208,6 +209,7 @@ export class Pair {
         : await this.#onBoth(script);
     // libvirt 9.0 cannot rename a guest that has snapshots.
     if (!isRenamed) return void (await this.#take("start"));
+    this.#eventsOfFormerNames.push(...(await this.#site.eventsOf(old)));
     [this.name, this.#isOff] = [name, false];
     if (!this.#site.isControl)
       await this.#editPolicy((text) =>
@@ -251,7 +253,10 @@ export class Pair {
       observe(this.#site.twin, this.name),
     ]);
     const aspects = Object.keys({ ...guest, ...twin }).filter((aspect) => guest[aspect] !== twin[aspect]);
-    const events = aspects.length === 0 ? [] : [...this.#earlierEvents, ...(await this.#site.eventsOf(this.name))];
+    const events =
+      aspects.length === 0
+        ? []
+        : [...this.#eventsOfFormerNames, ...this.#earlierEvents, ...(await this.#site.eventsOf(this.name))];
     return aspects.flatMap((aspect) => {
       const report = this.#reportOf(aspect, guest[aspect], events);
       if (report === undefined) return `${aspect}: the guest has "${guest[aspect]}", the twin "${twin[aspect]}"`;
