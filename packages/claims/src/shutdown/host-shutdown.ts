@@ -110,8 +110,11 @@ export class HostShutdown {
   #giveUpMs(state: ShutdownState, busy: readonly GuestState[]): number {
     const guestMs = Math.max(0, ...busy.map(shutdownMsOf)) + stepMs;
     const isExecuting = busy.some(({ observed }) => observed?.state === "running");
+    // A guest that could be resumed only late, for example when the quorum returned, still gets its whole time.
+    const begunMs = busy.flatMap(({ stoppingSinceMs }) => stoppingSinceMs ?? []);
+    const plannedMs = handoverEndMs(this.#guests.context, state) + state.levels * guestMs;
     return Math.min(
-      handoverEndMs(this.#guests.context, state) + state.levels * guestMs,
+      Math.max(plannedMs, Math.max(...begunMs) + guestMs),
       state.deadlineMs + stepMs,
       isExecuting ? never : this.#leasedMs + leaseWaitMs,
     );

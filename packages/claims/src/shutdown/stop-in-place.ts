@@ -28,7 +28,8 @@ export function handoverEndMs({ here }: ControllerContext, { sinceMs }: Shutdown
 function isHandedOver(context: ControllerContext, g: GuestState, shutdown: ShutdownState, now: Now): boolean {
   if (shutdown.isFleetWide || !context.here.draining || isReserved(context, g)) return false;
   const isOverdue = g.stoppingSinceMs === undefined && now.bootMs >= handoverEndMs(context, shutdown);
-  if (isOverdue || !reachesQuorum(context, now)) return false;
+  // Voters that have just powered off still count as reachable. A migrated guest would stay paused without them.
+  if (isOverdue || !reachesQuorum(context, now) || context.holds.quorumLosses.length > 0) return false;
   return g.action?.kind === "move" || destinationOf(context, g, now) !== undefined;
 }
 
