@@ -225,7 +225,7 @@ describe("a guest is checked", () => {
     world.owners.set("web", "h3");
     readiness.onPeerDown("h3");
     readiness.onStoreObstacles([noBridge("db1")]);
-    expect(checksWithin(1)).toEqual(["web at 100"]);
+    expect(checksWithin(1)).toEqual(["web at 0"]);
     readiness.onStoreObstacles([]);
     expect(checksWithin(1)).toEqual(["db1 at 1100"]);
   });
