@@ -133,3 +133,17 @@ export async function leftovers({ hosts }: SoakFleet): Promise<readonly string[]
   });
   return (await Promise.all(found)).flat();
 }
+
+/** Deletes all guests and waits for their state to be removed. Returns whatever remains after the timeout. */
+export async function drainAndCheck(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
+  let left: readonly string[] = [];
+  const isClean = async () => {
+    await churn.drain();
+    left = await leftovers(fleet);
+    return left.length === 0;
+  };
+  await churn.until("former guests to be forgotten", isClean, 1_000).catch((error: unknown) => {
+    if (left.length === 0) throw error;
+  });
+  return left;
+}

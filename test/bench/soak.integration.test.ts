@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Churn, leftovers } from "./soak-churn.ts";
+import { Churn, drainAndCheck, leftovers } from "./soak-churn.ts";
 import { SoakFleet } from "./soak-fleet.ts";
 
 test("leaves no state behind for 100 deleted guests, and keeps the permanent guest running", {
@@ -14,8 +14,7 @@ test("leaves no state behind for 100 deleted guests, and keeps the permanent gue
   await expect
     .poll(() => leftovers(fleet), { timeout: 60_000 })
     .toContainEqual(expect.stringMatching(/h2: \d+ state records/));
-  await churn.drain();
-  await expect.poll(() => leftovers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
+  expect(await drainAndCheck(churn, fleet)).toEqual([]);
   const logged = fleet.hosts.flatMap(({ daemons }) => [...daemons.log("agent"), ...daemons.log("dead-man")]);
   expect(stays(), logged.filter((line) => /stays|LEASE|STALLED/.test(line)).join("\n")).toEqual(before);
 });

@@ -7,7 +7,7 @@ import { loadavg } from "node:os";
 import { isMet, renderTargets, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 import { growthPerName, type SoakSample, sum, warmUp } from "./plateau.ts";
-import { Churn, leftovers } from "./soak-churn.ts";
+import { Churn, drainAndCheck } from "./soak-churn.ts";
 import { SoakFleet, type SoakHost } from "./soak-fleet.ts";
 
 const namesPerPush = 20;
@@ -86,20 +86,6 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
   process.stdout.write(`\n${renderTargets(targets)}${left.map((line) => `${line}\n`).join("")}`);
   process.stdout.write(`The highest of three hosts; ${churn.pushes} pushes in ${seconds()} s; load before ${load}.\n`);
   return targets.every(isMet);
-}
-
-/** Deletes all guests and waits for their state to be removed. Returns whatever remains after the timeout. */
-async function drainAndCheck(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
-  let left: readonly string[] = [];
-  const isClean = async () => {
-    await churn.drain();
-    left = await leftovers(fleet);
-    return left.length === 0;
-  };
-  await churn.until("former guests to be forgotten", isClean, 1_000).catch((error: unknown) => {
-    if (left.length === 0) throw error;
-  });
-  return left;
 }
 
 function stateBytes(host: SoakHost): SoakSample["bytes"] {

@@ -1,12 +1,15 @@
 /** The short waits of a start for records that other hosts have. */
 
 import { type GuestId, type HostId, type StateVersion, versionHost } from "@berth/claims";
-import type { BasePorts } from "../ports.ts";
+import type { BasePorts, PolicyPorts } from "../ports.ts";
+import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import { sleep, type Task } from "../task.ts";
 import { staleRecord } from "./data-check.ts";
 
-export interface WaitPorts extends Pick<BasePorts, "self" | "log" | "nowMs" | "after"> {
+export interface WaitPorts
+  extends Pick<BasePorts, "self" | "log" | "nowMs" | "after">,
+    Pick<PolicyPorts, "wantedState"> {
   readonly records: { get(guest: GuestId): StoredRecord | undefined };
   readonly recordExchange: { request(guests: readonly GuestId[]): void };
   reachablePeers(): readonly HostId[];
@@ -35,7 +38,10 @@ export function* awaitRecords(
   return new Map(stale());
 }
 
-/** Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not. */
+/**
+ * Waits until another host, the guest's home, has recorded the changes made there. Warns if it does not.
+ * @throws Refusal if the policy that made the home stop the guest arrives here too
+ */
 export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => StoredRecord | undefined): Task {
   const home = () => (["stopped", "removed"].includes(record()?.extension?.off ?? "") ? record()?.host : undefined);
   const pendingHome = () => (home() === versionHost(ports.self) ? undefined : home());
@@ -46,6 +52,7 @@ export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => Store
   for (let polls = 0; pendingHome() !== undefined && ports.nowMs() - beganMs < limitMs(); polls += 1) {
     if (polls % (recordWaitMs / recordPollMs) === 0) ports.recordExchange.request([guest]);
     yield* sleep(ports, recordPollMs);
+    if (ports.wantedState(guest) !== "running") throw new Refusal("policy no longer wants it to run");
   }
   const [host, isOwn] = [home(), pendingHome() === undefined];
   // A home whose record came back from a peer cannot tell a repair from an old copy.

@@ -79,6 +79,14 @@ describe("a guest that was stopped on another host", () => {
     expect([seen.steps.at(-1), seen.logs]).toEqual(["start /vm/moved", []]);
   });
 
+  test.each(["down", "removed"] as const)("is not defined or started if a late policy wants it %s", (wanted) => {
+    const { world, start, seen, timers } = startingHost(onDisk({ extension: { off: "stopped" } }));
+    timers.after(2_000, () => Object.assign(world, { wanted }));
+    expect(() => start()).toThrow("policy no longer wants it to run");
+    expect([seen.steps, seen.logs]).toEqual([[], []]);
+    expect(timers.nowMs()).toBeLessThan(2_100);
+  });
+
   test("starts with a warning if that host is unreachable", () => {
     const { world, start, seen, timers } = startingHost(onDisk({ extension: { off: "stopped" } }));
     world.reachable = [];

@@ -35,7 +35,7 @@ import { PolicyTransfer } from "./policy-transfer.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;
-/** Minimum interval between requests for a newer policy. Many peers announce it at once, and one response is enough. */
+/** Minimum interval between requests for one policy. Many peers announce it at once, and one response is enough. */
 const requestIntervalMs = 1_000;
 /** Retry interval for a refused policy, which may become valid when a file appears or a daemon responds. */
 const retryMs = 60_000;
@@ -62,7 +62,7 @@ export class RolloutController implements Service {
   #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
   #activation: Promise<void> | undefined;
   #ticks = 0;
-  #requestedMs = Number.NEGATIVE_INFINITY;
+  #requested: { readonly status: RolloutStatus; readonly atMs: number } | undefined;
 
   constructor(dependencies: RolloutDependencies) {
     this.#deps = dependencies;
@@ -141,11 +141,17 @@ export class RolloutController implements Service {
     if (isTrial) this.#offerForAll(from, status);
     if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
       this.#transfer.send(from, this.#newest);
-    } else if (order < 0 && performance.now() - this.#requestedMs > requestIntervalMs) {
-      this.#requestedMs = performance.now();
+    } else if (order < 0 && !this.#hasRequested(status)) {
+      this.#requested = { status, atMs: performance.now() };
       // Announcing the older status makes the peer send its whole document.
       network.sendNotice(from, this.#statusNotice());
     }
+  }
+
+  #hasRequested(status: RolloutStatus): boolean {
+    const last = this.#requested;
+    if (last === undefined || performance.now() - last.atMs > requestIntervalMs) return false;
+    return compareVersions(status, last.status) <= 0;
   }
 
   /** Rate-limited: a status does not show whether a peer stores a policy without following it, as a witness does. */
