@@ -2,7 +2,7 @@ import { compareStateVersions, type GuestId } from "@berth/claims";
 import { hasSameContent } from "./firmware-digest.ts";
 import { bucketCount, toggleInDigests } from "./record-digests.ts";
 import type { RecordedFirmware, StoredRecord } from "./state-record.ts";
-import { attempt, immediately, type Task, TaskQueues } from "./task.ts";
+import { all, attempt, immediately, type Task, TaskQueues, unwrap } from "./task.ts";
 
 export interface StoreEntry extends StoredRecord {
   /** Older firmware state, which is kept for as long as the record lacks its own. */
@@ -10,16 +10,19 @@ export interface StoreEntry extends StoredRecord {
 }
 
 export interface StorePorts {
-  /** Atomic and durable. */
+  /** Atomic and durable. The records of a batch are passed together, and so can share a directory sync. */
   write(entry: StoreEntry): Task;
   /** Durable. */
   remove(guests: readonly GuestId[]): Task;
 }
 
+/** A start may have to wait for one batch of other hosts' records. */
+const batchMax = 32;
+
 /**
  * Stores the newest state record of each guest. This host may have the last copy of a record, so only the records of
- * former guests are discarded. Writes are serialized, which leaves the other I/O threads to the voter. A record that
- * cannot be written is kept in memory until it can.
+ * former guests are discarded. One batch is written at a time. A record that cannot be written is kept in memory until it
+ * can.
  */
 export class RecordStore {
   readonly #ports: StorePorts;
@@ -155,9 +158,24 @@ export class RecordStore {
     }
   }
 
+  /** Also writes other waiting records of the same urgency. If one of those fails, it is tried again in its own turn. */
   *#writeNewest(guest: GuestId): Task {
     const record = this.#records.get(guest);
     if (!this.#unwritten.delete(guest) || record === undefined) return;
+    const others: StoredRecord[] = [];
+    for (const name of this.#unwritten) {
+      const other = this.#records.get(name);
+      if (other?.applied !== record.applied || this.#failed.has(name)) continue;
+      this.#unwritten.delete(name);
+      if (others.push(other) === batchMax - 1) break;
+    }
+    const [own] = yield* all([attempt(this.#write(record)), ...others.map((other) => attempt(this.#write(other)))]);
+    for (const other of others) if (this.#failed.has(other.guest)) this.#unwritten.add(other.guest);
+    unwrap(own);
+  }
+
+  *#write(record: StoredRecord): Task {
+    const { guest } = record;
     const earlierFirmware = this.earlierFirmware(guest);
     this.#failed.add(guest);
     yield* this.#ports.write(earlierFirmware.length === 0 ? record : { ...record, earlierFirmware });

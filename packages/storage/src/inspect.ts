@@ -1,8 +1,9 @@
 /** Inspects the disk paths that a guest definition names. No function here blocks on guest storage or throws. */
 
 import { constants } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import type { DiskFingerprint, FoundDisk } from "@berth/records/disks";
+import { Batches } from "@berth/runtime/process/batches";
 import type { DiskSource } from "./backend.ts";
 import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath, volumeAt } from "./classify.ts";
 import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
@@ -83,44 +84,29 @@ export function mountPointOf(path: string, host: DiskHost): string {
   return locatePath(path, host)?.mount.point ?? "/";
 }
 
-/** The probes that wait for their turn. Further paths join them, so that a burst of inspections costs few processes. */
-const waiting = new Map<
-  string,
-  { readonly paths: Set<string>; readonly statuses: Promise<ReadonlyMap<string, PathStatus>> }
->();
+const stats = new Batches<string, ReadonlyMap<string, PathStatus>>(pathsPerProbe);
 
 async function statOnMount(
   mount: string,
   paths: readonly string[],
   followLinks: boolean,
 ): Promise<[string, PathStatus][]> {
-  const key = `${followLinks} ${mount}`;
-  let batch = waiting.get(key);
-  if (batch === undefined || batch.paths.size + paths.length > pathsPerProbe) {
-    const all = new Set<string>();
-    const close = () => void (waiting.get(key)?.paths === all && waiting.delete(key));
-    batch = { paths: all, statuses: statBatch(mount, all, followLinks, close).then((entries) => new Map(entries)) };
-    waiting.set(key, batch);
-  }
-  for (const path of paths) batch.paths.add(path);
-  const statuses = await batch.statuses;
+  const statuses = await stats.join(
+    `${followLinks} ${mount}`,
+    paths,
+    async (take) => new Map(await statBatch(mount, take, followLinks)),
+  );
   return paths.map((path) => [path, statuses.get(path) as PathStatus]);
 }
 
-/** @param close is called when no more paths may join */
 async function statBatch(
   mount: string,
-  batch: ReadonlySet<string>,
+  take: () => readonly string[],
   followLinks: boolean,
-  close: () => void,
 ): Promise<[string, PathStatus][]> {
   const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z\\n\\0";
-  const output = await runProbe(mount, () => {
-    close();
-    return ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...batch];
-  });
-  close();
-  const paths = [...batch];
+  const output = await runProbe(mount, () => ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...take()]);
+  const paths = take();
   if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
   const found = new Map<string, PathStatus>();
   for (const [, path = "", fields = ""] of String(output.stdout).matchAll(/([^\0]*)\0([^\n]*)\n\0/g))
@@ -229,13 +215,13 @@ export async function newerOverlays(
   ignored: Pick<ReadonlySet<string>, "has">,
 ): Promise<readonly string[] | undefined> {
   const [mount, directory] = [mountPointOf(image, host), dirname(image)];
-  const filter = ["-maxdepth", "1", "-type", "f", "-size", "+8", "-readable", "-newer", image];
-  const listed = await runProbe(mount, ["find", "-L", directory, ...filter, "-print0"]);
+  const listed = await listings.join(`${mount}\0${directory}`, [], (close) => listDirectory(mount, directory, close));
   if (listed === undefined) return undefined;
-  const files = String(listed.stdout)
-    .split("\0")
-    .filter((file) => file !== "" && !ignored.has(file))
-    .slice(0, pathsPerProbe);
+  const since = listed.modified.get(basename(image));
+  const files = listed.images
+    .filter(({ path, modified }) => since !== undefined && modified > since && !ignored.has(path))
+    .slice(0, pathsPerProbe)
+    .map(({ path }) => path);
   if (files.length === 0) return [];
   // A file that has vanished yields zeros, so that the headers stay aligned.
   const script = `for file; do cat -- "$file" /dev/zero | head -c ${headerBytes}; done`;
@@ -247,6 +233,32 @@ export async function newerOverlays(
       return backing === image || `${directory}/${backing}` === image;
     })
   );
+}
+
+/** Times are in the unit of find, a tenth of a nanosecond. */
+interface Listing {
+  readonly modified: ReadonlyMap<string, bigint>;
+  /** The readable files that are large enough to be a qcow2 image. */
+  readonly images: readonly { readonly path: string; readonly modified: bigint }[];
+}
+
+const listings = new Batches<never, Listing | undefined>();
+
+async function listDirectory(mount: string, directory: string, close: () => void): Promise<Listing | undefined> {
+  const mark = ["(", "-type", "f", "-size", "+8", "-readable", "-printf", "+", "-o", "-true", ")"];
+  const output = await runProbe(mount, () => {
+    close();
+    return ["find", "-L", directory, "-mindepth", "1", "-maxdepth", "1", ...mark, "-printf", "%T@ %p\\0"];
+  });
+  if (output === undefined) return undefined;
+  const modified = new Map<string, bigint>();
+  const images = [];
+  for (const [, isImage, time = "", path = ""] of String(output.stdout).matchAll(/(\+?)(-?\d+\.\d+) ([^\0]*)\0/g)) {
+    const at = BigInt(time.replace(".", ""));
+    modified.set(path.slice(path.lastIndexOf("/") + 1), at);
+    if (isImage) images.push({ path, modified: at });
+  }
+  return { modified, images };
 }
 
 /** libvirt's limit on the length of a backing chain. */

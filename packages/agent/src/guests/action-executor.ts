@@ -181,10 +181,12 @@ export class ActionExecutor {
     if (this.#deps.stateOf(action.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
     if (action.restores === true) await requireSave(action.guest, hypervisor);
     const step: Step = { kind: "start-domain", paused: true, discardSave: action.restores !== true, ...base };
-    await this.#deps.prepare(action.guest, action.requires, () => {
-      this.#requireInProgress(action);
-      return this.#deps.ownStart(action.guest, () => hypervisor.perform(step));
-    });
+    await this.#deps.prepare(action.guest, action.requires, () =>
+      this.#lanes.launch(() => {
+        this.#requireInProgress(action);
+        return this.#deps.ownStart(action.guest, () => hypervisor.perform(step));
+      }),
+    );
     await this.#deps.onStarted?.(action.guest);
   }
 

@@ -33,11 +33,22 @@ export const embeddedLaneSlots: Readonly<Record<LaneName, number>> = {
   fences: 16,
 };
 
+/**
+ * As many starts are prepared ahead as the hypervisor launches in this time. They share their probes, writes and
+ * messages, and a slow hypervisor still leaves each its whole deadline.
+ */
+const aheadMs = 2_000;
+const aheadPerSlotMax = 11;
+
 export class ActionLimiter {
+  readonly #launches: Semaphore;
+  readonly #launchSlots: number;
   readonly #lanes: Readonly<Record<LaneName, Semaphore>>;
 
   constructor(slots: Readonly<Record<LaneName, number>>) {
     const lane = (name: LaneName) => new Semaphore(slots[name]);
+    this.#launches = lane("starts");
+    this.#launchSlots = slots.starts;
     this.#lanes = {
       starts: lane("starts"),
       resumes: lane("resumes"),
@@ -51,5 +62,16 @@ export class ActionLimiter {
 
   run<Result>(name: LaneName, work: () => Promise<Result>): Promise<Result> {
     return this.#lanes[name].run(work);
+  }
+
+  /** Runs the step of a start that creates the process. The slots of `starts` apply only to this step. */
+  launch(work: () => Promise<void>): Promise<void> {
+    return this.#launches.run(async () => {
+      const beganMs = performance.now();
+      await work().finally(() => {
+        const perSlot = Math.min(aheadPerSlotMax, Math.ceil(aheadMs / (performance.now() - beganMs)));
+        this.#lanes.starts.resize(this.#launchSlots * perSlot);
+      });
+    });
   }
 }

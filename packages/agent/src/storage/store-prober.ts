@@ -62,6 +62,7 @@ export class StoreProber implements Service {
   /** The stores that each peer has lost. */
   readonly #lostBy = new Map<HostId, ReadonlySet<string>>();
   #isStale = true;
+  #hasDisks = false;
   #lastScan = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
   #lostGuests: NoticeOf<"stores">["guests"] = [];
   #obstacles = "[]";
@@ -105,8 +106,7 @@ export class StoreProber implements Service {
   tick(): void {
     const { bootMs } = this.#deps.clock.now();
     if (!this.#deps.home.hypervisor || this.#isStopped) return;
-    if (this.#isStale || (this.#guests.size > 0 && bootMs - this.#lastScan.atMs >= this.#periodMs))
-      this.#locateDisks(bootMs);
+    if (this.#isStale || (this.#hasDisks && bootMs - this.#lastScan.atMs >= this.#periodMs)) this.#locateDisks(bootMs);
     for (const { history } of this.#stores.values()) history.tick(bootMs);
     for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
     if (this.#hasChanges || this.#hadUsers || this.#failing().length > 0) this.#report();
@@ -145,7 +145,8 @@ export class StoreProber implements Service {
       const [promise, runsHere] = [policy.promises.get(guest), this.#runsHere(guest)];
       const mayRun = runsHere || (classMatch && wanted !== "down");
       const record = mayRun ? startCheck.recordOf(guest) : undefined;
-      if (!mayRun || promise === undefined || record?.disks.length === 0 || !this.#applies(promise)) return [];
+      if (!mayRun || promise === undefined || record?.disks.length === 0) return [];
+      if (this.#guests.get(guest)?.basis.promise !== promise && !this.#applies(promise)) return [];
       return [{ promise, record, runsHere, isWaived: startCheck.waiver(guest) !== undefined }];
     });
     const before = this.#guests;
@@ -156,12 +157,15 @@ export class StoreProber implements Service {
       const changed = this.#changesSince(host, nowMs);
       for (const basis of bases) {
         const known = before.get(basis.promise.name);
-        const isSame = (Object.keys(basis) as (keyof StoreBasis)[]).every((key) => known?.basis[key] === basis[key]);
+        const isSame = known !== undefined && isSameBasis(known.basis, basis);
         const isValid = known && isSame && !changed.all && !(changed.devices && known.disks.some((d) => d.isDevice));
-        const disks = isValid ? known.disks : storedDisks(basis, host, known?.disks ?? []);
-        if (disks.length > 0) this.#guests.set(basis.promise.name, { basis, disks });
+        this.#guests.set(
+          basis.promise.name,
+          isValid ? known : { basis, disks: storedDisks(basis, host, known?.disks ?? []) },
+        );
       }
     }
+    this.#hasDisks = this.#guests.values().some(({ disks }) => disks.length > 0);
     this.#listStores();
   }
 
@@ -293,4 +297,8 @@ export class StoreProber implements Service {
     this.#severs ??= "asked";
     return this.#severs === true;
   }
+}
+
+function isSameBasis(a: StoreBasis, b: StoreBasis): boolean {
+  return a.promise === b.promise && a.record === b.record && a.runsHere === b.runsHere && a.isWaived === b.isWaived;
 }

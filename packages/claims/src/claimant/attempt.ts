@@ -17,6 +17,8 @@ export class Attempt {
   readonly ballot: Ballot;
   readonly startedAt: Now;
   readonly proposals = new Map<GuestId, Proposal>();
+  /** Guests that fail together retry together. Separate ballots would add load to voters that were too slow. */
+  jitter: number | undefined;
   readonly #toPrepare = new Set<GuestId>();
   readonly #toAccept = new Set<GuestId>();
   #resentAfterMs = 0;

@@ -239,7 +239,8 @@ export class Claimant implements Claiming {
     }
     const failures = this.#failures.get(failed.guest) ?? 0;
     this.#failures.set(failed.guest, failures + 1);
-    const pauseMs = failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures) * (0.5 + this.deps.random.next());
+    if (failures > 0) attempt.jitter ??= 0.5 + this.deps.random.next();
+    const pauseMs = failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures) * (attempt.jitter ?? 1);
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason });
   }
 

@@ -9,9 +9,11 @@ import { guestsPerMessage } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Profile } from "../types.ts";
 
-/** The size of the first batch, and the increase after each fast batch. */
-const step = 8;
-const sizeMin = 6;
+/**
+ * The size of the first and of the smallest batch, and the increase after each fast one. A ballot and its gossip cost
+ * almost the same for fewer guests, so smaller batches would add load.
+ */
+const step = 16;
 
 export class ClaimPace {
   #size = step;
@@ -39,7 +41,7 @@ export class ClaimPace {
     if (this.#begun === 0) return;
     if (this.freeSlots > 0) this.#open(step);
     else if (now.bootMs >= this.#pauseEndsMs && isBusy) this.#pauseEndsMs = now.bootMs + renewMs / 4;
-    else if (now.bootMs >= this.#pauseEndsMs) this.#open(Math.max(sizeMin, Math.floor(this.#size / 2)));
+    else if (now.bootMs >= this.#pauseEndsMs) this.#open(Math.max(step, Math.floor(this.#size / 2)));
     else if (tookMs <= renewMs / 4) this.#open(Math.min(guestsPerMessage, this.#size + step));
     else this.#pauseEndsMs = Math.min(this.#pauseEndsMs, now.bootMs + Math.min(tookMs, fenceMs));
   }

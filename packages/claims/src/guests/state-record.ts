@@ -15,8 +15,8 @@ import {
 import type { GuestState } from "./state.ts";
 
 /**
- * While more starts than this are under way on a host, those that end within `batchMs` share one ballot for their
- * records. A guest with data stays paused meanwhile, and the last starts are not delayed.
+ * While more starts than this are under way on a host, or further claims wait for them, those that end within `batchMs`
+ * share one ballot for their records. A guest with data stays paused meanwhile, and the last starts are not delayed.
  */
 const massStartMin = 8;
 const batchMs = 1_000;
@@ -51,7 +51,8 @@ export function onRecorded(
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
   const isFirst = (before?.epoch ?? 0) < claim.epoch && !g.runs.hasExecuted && event.hasSoleReplica !== true;
-  const isBatched = isFirst && context.here.starting > massStartMin;
+  const { starting, claimPace } = context.here;
+  const isBatched = isFirst && (starting > massStartMin || claimPace.freeSlots === 0);
   publishVersion(g, isBatched ? Math.ceil(now.bootMs / batchMs) * batchMs : now.bootMs);
   context.touch(g);
 }

@@ -28,8 +28,9 @@ const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
 const batchMs = 100;
 /** The least time between two such batches, which follow each other closely while a large fleet starts its guests. */
 const spacingMs = (guests: number) => Math.min(2_000, 2 * guests);
-/** More new guests than this are reported to the peers only with their results, or at the next tick. */
+/** More new guests than this are reported to the peers only with their results, or after `deferredMs`. */
 const reportedAtOnceMax = 32;
+const deferredMs = (guests: number) => Math.min(20_000, 20 * guests);
 const refreshMs = 2_000;
 
 /** Periodically checks the guests that this host may receive, and passes all hosts' results to the protocol. */
@@ -48,7 +49,7 @@ export class Readiness {
   #guests: ReadonlySet<GuestId> = new Set();
   #active: ReadonlySet<GuestId> = new Set();
   #checkedMs = { urgent: 0, blocked: 0, all: 0, requested: Number.NEGATIVE_INFINITY };
-  #isReportDue = false;
+  #reportDueMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
 
@@ -128,7 +129,7 @@ export class Readiness {
   }
 
   tick(): void {
-    if (this.#isReportDue) this.#publish();
+    if (this.#ports.nowMs() >= this.#reportDueMs) this.#publish();
     if (this.#guests.size === 0) return;
     const nowMs = this.#ports.nowMs();
     const isDue = (which: "urgent" | "blocked" | "all", periodMs: number) => {
@@ -224,7 +225,8 @@ export class Readiness {
   }
 
   #publish(defersReport = false): void {
-    this.#isReportDue = defersReport;
+    const dueMs = Math.min(this.#reportDueMs, this.#ports.nowMs() + deferredMs(this.#obstacles.size));
+    this.#reportDueMs = defersReport ? dueMs : Number.POSITIVE_INFINITY;
     const guests = new Set([...this.#obstacles.keys(), ...this.#storeObstacles.keys()]);
     const obstacles = [...guests].flatMap((guest) => this.#ownObstacle(guest) ?? []);
     if (!defersReport) this.#ports.publish(fitIntoNotice(obstacles, this.#ports.maxNoticeLength));

@@ -11,9 +11,13 @@ const lateMs = 60;
 /** After this timeout the work starts anyway, because only progress can end the overload. */
 const waitMaxMs = 3_000;
 
+/** A probe also admits the work that follows this closely, whose results then share one poll and one message. */
+const trustedMs = 200;
+
 export class LoopBackpressure {
   readonly #sleep: (ms: number) => Promise<unknown>;
   readonly #nowMs: () => number;
+  #responsiveMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: { readonly sleep?: (ms: number) => Promise<unknown>; readonly nowMs?: () => number } = {}) {
     this.#sleep = deps.sleep ?? ((ms) => delay(ms));
@@ -23,10 +27,13 @@ export class LoopBackpressure {
   /** Resolves once a timer fires on time, or after `limitMs`, but at most 3 s. */
   async whenResponsive(limitMs: number = waitMaxMs): Promise<void> {
     const sinceMs = this.#nowMs();
+    if (sinceMs - this.#responsiveMs < trustedMs) return;
     const timeoutMs = Math.min(waitMaxMs, limitMs);
     for (let beganMs = sinceMs; beganMs - sinceMs < timeoutMs; beganMs = this.#nowMs()) {
       await this.#sleep(probeMs);
-      if (this.#nowMs() - beganMs < probeMs + lateMs) return;
+      if (this.#nowMs() - beganMs >= probeMs + lateMs) continue;
+      this.#responsiveMs = this.#nowMs();
+      return;
     }
   }
 }

@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
 import type { GuestId } from "@berth/claims";
@@ -11,6 +11,7 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { definitionsPath } from "../../store/definitions-path.ts";
 import { decodeRecord, encodeRecord } from "./record-encoding.ts";
+import { RecordFiles } from "./record-files.ts";
 
 export type { StoredRecord };
 
@@ -37,10 +38,12 @@ export class StateRecordStore {
   readonly damaged: readonly DamagedRecord[];
   readonly machine: RecordStore;
   readonly #directory: string;
+  readonly #files: RecordFiles;
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
   constructor(options: { readonly stateDir: string }) {
     this.#directory = definitionsPath(options.stateDir);
+    this.#files = new RecordFiles(this.#directory);
     const { stored, damaged } = this.#load();
     this.damaged = damaged;
     this.machine = new RecordStore(
@@ -87,9 +90,7 @@ export class StateRecordStore {
   }
 
   async #remove(guests: readonly GuestId[]): Promise<void> {
-    for (const file of guests.map((guest) => this.#fileOf(guest)))
-      for (const each of [file + firmwareSuffix, file]) await rm(each, { force: true });
-    await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
+    await this.#files.remove(guests.flatMap((guest) => [this.#fileOf(guest) + firmwareSuffix, this.#fileOf(guest)]));
   }
 
   async #write({ earlierFirmware, ...record }: StoreEntry): Promise<void> {
@@ -102,20 +103,8 @@ export class StateRecordStore {
     if (earlierFirmware === undefined && record.firmware.length > 0) await rm(file + firmwareSuffix, { force: true });
   }
 
-  /** Atomic, so that readers and a restarted agent see either the old or the new content. */
-  async #replace(file: string, content: StoredRecord | KeptFirmware): Promise<void> {
-    const draft = `${file}.new`;
-    try {
-      await withFile(await open(draft, "w", 0o600), async (handle) => {
-        await handle.writeFile(`${checksummedLine(JSON.stringify(content))}\n`);
-        await handle.sync();
-      });
-      await rename(draft, file);
-      await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
-    } catch (cause) {
-      await rm(draft, { force: true }).catch(() => {});
-      throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
-    }
+  #replace(file: string, content: StoredRecord | KeptFirmware): Promise<void> {
+    return this.#files.replace(file, `${checksummedLine(JSON.stringify(content))}\n`);
   }
 
   #load(): { readonly stored: readonly StoreEntry[]; readonly damaged: readonly DamagedRecord[] } {
@@ -149,12 +138,4 @@ export class StateRecordStore {
 function readChecked<Content>(file: string): Content | undefined {
   const text = readChecksummedLine(readUtf8(file, "state").replace(/\n$/, ""));
   return text === undefined ? undefined : (JSON.parse(text) as Content);
-}
-
-async function withFile(file: FileHandle, work: (file: FileHandle) => Promise<void>): Promise<void> {
-  try {
-    await work(file);
-  } finally {
-    await file.close();
-  }
 }

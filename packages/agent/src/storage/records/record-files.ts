@@ -1,0 +1,71 @@
+import * as fs from "node:fs";
+import { promisify } from "node:util";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { Batches } from "@berth/runtime/process/batches";
+
+// File handles would cost several times the CPU time of these descriptors.
+const [open, write, sync, close] = [
+  promisify(fs.open),
+  promisify(fs.writeFile),
+  promisify(fs.fsync),
+  promisify(fs.close),
+];
+const { rename, rm } = fs.promises;
+
+interface Replacement {
+  readonly file: string;
+  readonly text: string;
+  failure?: unknown;
+}
+
+/** The voter's journal needs the other I/O threads. */
+const writers = 2;
+
+/** Changes the files of one directory durably. Files that are replaced together share one sync of the directory. */
+export class RecordFiles {
+  readonly #directory: string;
+  readonly #batches = new Batches<Replacement, void>();
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Atomic, so that readers and a restarted agent see either the old or the new content. */
+  async replace(file: string, text: string): Promise<void> {
+    const replacement: Replacement = { file, text };
+    try {
+      await this.#batches.join("", [replacement], (take) => this.#replaceAll(take()));
+      if ("failure" in replacement) throw replacement.failure;
+    } catch (cause) {
+      await rm(`${file}.new`, { force: true }).catch(() => {});
+      throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
+    }
+  }
+
+  async remove(files: readonly string[]): Promise<void> {
+    for (const file of files) await rm(file, { force: true });
+    await this.#syncDirectory();
+  }
+
+  async #replaceAll(replacements: readonly Replacement[]): Promise<void> {
+    const waiting = replacements.values();
+
+    const work = async () => {
+      for (const each of waiting) {
+        try {
+          await write(`${each.file}.new`, each.text, { flush: true, mode: 0o600 });
+          await rename(`${each.file}.new`, each.file);
+        } catch (error) {
+          each.failure = error;
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: writers }, work));
+    await this.#syncDirectory();
+  }
+
+  async #syncDirectory(): Promise<void> {
+    const descriptor = await open(this.#directory, "r");
+    await sync(descriptor).finally(() => close(descriptor));
+  }
+}
