@@ -59,18 +59,18 @@ async function* claimCase({ directory: folder, size }: CaseInit): AsyncGenerator
   };
 }
 
-/** The most that the disk lock of the partitioned host's paused copy may add to a failover. */
-const diskCostMs = 2_000;
+/** The disk lock of the partitioned host's paused copy may add about 2 s to a failover of 5.5 s. */
+const diskCostMax = 1.35;
 
 async function* isolationCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
   for await (const { withDisk, without } of measureIsolation("lan", bySize(size, 1, 1, 5))) {
-    const costs = (median(withDisk) - median(without)) / 1000;
+    const costs = median(withDisk) / median(without);
     yield {
       figures: [
         { group: "isolated", program: "berth, guest with a shared disk", ms: withDisk },
         { group: "isolated", program: "berth, guest without a disk", ms: without },
       ],
-      targets: [{ what: "failover delay caused by a shared disk", limit: diskCostMs / 1000, seen: costs, unit: "s" }],
+      targets: [{ what: "failover with a shared disk", limit: diskCostMax, seen: costs, unit: "x without" }],
     };
   }
 }

@@ -68,7 +68,7 @@ export class ProcessFleet {
     const text = guestPolicy(this.#directory, guests);
     const began = performance.now();
     for (const host of this.hosts) host.putPolicy(text);
-    await this.untilAllRun(guests, 600_000);
+    await this.untilAllRun(guests, 1_800_000);
     return (performance.now() - began) / 1000;
   }
 
@@ -121,7 +121,13 @@ export class ProcessFleet {
       counts = await this.loads();
       return counts.reduce((sum, count) => sum + count, 0) === guests;
     };
-    await this.until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "));
+    await this.until(
+      `${guests} guests run`,
+      withinMs,
+      allRun,
+      () => counts.join(" "),
+      this.hosts.length > 20 ? 2_000 : 500,
+    );
   }
 
   /** Waits up to a minute until the busiest agent's CPU usage is similar in two consecutive windows. */

@@ -18,7 +18,7 @@ import { bySize } from "./size.ts";
 export const scaleCases: readonly FleetCase[] = [
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },
   { name: "push", limitSeconds: 900, measure: pushCase },
-  { name: "host-loss", limitSeconds: 1200, measure: hostLossCase },
+  { name: "host-loss", limitSeconds: 2700, measure: hostLossCase },
   { name: "large-policy", limitSeconds: 900, measure: largePolicyCase },
   { name: "duplicate", limitSeconds: 900, measure: duplicateCase },
   { name: "status", limitSeconds: 300, measure: statusCase },

@@ -19,22 +19,25 @@ export async function measureViews(
   for (const condition of size === "tiny" ? conditions.slice(0, 1) : conditions)
     figures.push(...(await measureCondition(directory, condition, bySize(size, 1, 3, 7))));
   const slowest = (programs: readonly string[]) =>
-    Math.max(...figures.filter(({ program }) => programs.includes(program)).map((figure) => figure.wallSeconds * 1000));
-  const targets = [
-    { what: "berth status, 50 hosts and 2,000 guests", limit: 1000, seen: slowest(["berth status"]), unit: "ms" },
-    { what: "the slowest view of their page", limit: 100, seen: slowest(pages), unit: "ms" },
+    Math.max(...figures.filter(({ program }) => programs.includes(program)).map((figure) => figure.wallSeconds));
+  return { figures, targets: await targetsOf("50 hosts and 2,000 guests", slowest(["berth status"]), slowest(pages)) };
+}
+
+/** The limits are about 1 s and 100 ms on a machine that runs an empty Node program in 33 ms. */
+async function targetsOf(fleet: string, statusSeconds: number, pageSeconds: number): Promise<readonly Target[]> {
+  const [node] = await measureInterleaved([{ program: { command: process.execPath, args: ["-e", "0"] }, runs: 7 }]);
+  const nodeSeconds = node?.wallSeconds ?? Number.NaN;
+  return [
+    { what: `berth status, ${fleet}`, limit: 30, seen: statusSeconds / nodeSeconds, unit: "x node" },
+    { what: `the status page, ${fleet}`, limit: 3, seen: pageSeconds / nodeSeconds, unit: "x node" },
   ];
-  return { figures, targets };
 }
 
 export async function viewTargetsOf(socketPath: string, fleet: string): Promise<readonly Target[]> {
   const [status] = await measureInterleaved([
     { program: { command: launcher, args: ["status", "--socket", socketPath] }, runs: 7 },
   ]);
-  return [
-    { what: `berth status, ${fleet}`, limit: 1000, seen: (status?.wallSeconds ?? Number.NaN) * 1000, unit: "ms" },
-    { what: `the page, ${fleet}`, limit: 100, seen: (await responseSeconds(socketPath, "/", 21)) * 1000, unit: "ms" },
-  ];
+  return targetsOf(fleet, status?.wallSeconds ?? Number.NaN, await responseSeconds(socketPath, "/", 21));
 }
 
 async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {

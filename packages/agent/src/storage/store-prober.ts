@@ -165,7 +165,7 @@ export class StoreProber implements Service {
         );
       }
     }
-    this.#hasDisks = this.#guests.values().some(({ disks }) => disks.length > 0);
+    this.#hasDisks = [...this.#guests.values()].some(({ disks }) => disks.length > 0);
     this.#listStores();
   }
 

@@ -15,8 +15,8 @@ function runBatch(pace: ClaimPace, fromMs: number, toMs: number) {
 describe("claim pacing", () => {
   it("grows the batch without pausing while the voters are fast, up to the capacity of one ballot", () => {
     const pace = new ClaimPace();
-    const sizes = Array.from({ length: 14 }, (_, n) => runBatch(pace, n * 10, n * 10 + 10));
-    expect(sizes).toEqual([8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 96, 96]);
+    const sizes = Array.from({ length: 8 }, (_, n) => runBatch(pace, n * 10, n * 10 + 10));
+    expect(sizes).toEqual([16, 32, 48, 64, 80, 96, 96, 96]);
   });
 
   it("pauses for as long as a slow batch took, however often it is polled, then halves the batch", () => {
@@ -26,7 +26,7 @@ describe("claim pacing", () => {
     pace.idle(at(1_200), profiles.lan);
     expect([pace.freeSlots, pace.nextMs]).toEqual([0, 1_210]);
     pace.idle(at(1_210), profiles.lan);
-    expect([pace.freeSlots, pace.nextMs]).toEqual([8, Number.POSITIVE_INFINITY]);
+    expect([pace.freeSlots, pace.nextMs]).toEqual([16, Number.POSITIVE_INFINITY]);
   });
 
   it("extends the pause while the guests of a slow batch are starting", () => {
@@ -41,7 +41,7 @@ describe("claim pacing", () => {
     for (let ms = 0; ms < 100_000; ms += 14_000) {
       runBatch(pace, ms, ms + 10_000);
       pace.idle(at(ms + 14_000), profiles.lan);
-      expect(pace.freeSlots).toBe(6);
+      expect(pace.freeSlots).toBe(16);
     }
   });
 
@@ -50,6 +50,6 @@ describe("claim pacing", () => {
     runBatch(pace, 0, 10);
     pace.begin(at(10));
     pace.idle(at(3_000), profiles.lan);
-    expect([pace.freeSlots, pace.nextMs]).toEqual([8, Number.POSITIVE_INFINITY]);
+    expect([pace.freeSlots, pace.nextMs]).toEqual([16, Number.POSITIVE_INFINITY]);
   });
 });

@@ -155,6 +155,9 @@ export class Recorder {
     for (const guest of this.#incomplete) this.#inputs.delete(guest);
     this.#incomplete.clear();
     for (const guest of [...this.#inputs.keys(), ...this.#problems.keys()]) if (!this.#owns(guest)) this.#forget(guest);
+    for (const notes of [this.#origins, this.#merged])
+      for (const guest of notes.keys())
+        if (!this.#ports.guest(guest) && !this.#ports.records.get(guest)) notes.delete(guest);
   }
 
   stop(): void {

@@ -83,7 +83,7 @@ describe("a guest that was stopped on another host", () => {
     const { world, start, seen, timers } = startingHost(onDisk({ extension: { off: "stopped" } }));
     timers.after(2_000, () => Object.assign(world, { wanted }));
     expect(() => start()).toThrow("policy no longer wants it to run");
-    expect([seen.steps, seen.logs]).toEqual([[], []]);
+    expect([seen.steps, seen.logs]).toEqual([["record at home"], []]);
     expect(timers.nowMs()).toBeLessThan(2_100);
   });
 

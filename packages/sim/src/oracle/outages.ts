@@ -197,8 +197,9 @@ export class OutageOracle implements OutageEvidence {
     copy.justifiedMs = nowMs;
     copy.haltedMs = nowMs;
     if (executing) Object.assign(copy, { isOvertaken: false, hasLostStore: false });
+    const names = this.namesOf(process.guest);
     for (const other of this.fleet.machines) {
-      for (const name of this.namesOf(process.guest)) {
+      for (const name of names) {
         const rival = other.hypervisor.processes.get(name);
         if (rival === undefined || rival === process || (rival.isMoving && rival.restoredFrom === process)) continue;
         const history = this.copy(other, rival);
