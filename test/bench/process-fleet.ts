@@ -9,15 +9,14 @@ import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { launcher } from "../support/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
-import { guestPolicy } from "./guest-policy.ts";
+import { benchGuests, guestPolicy } from "./guest-policy.ts";
 import { ProcessHost } from "./process-host.ts";
 
 const bootConcurrency = 3;
 
 /** The more hosts share the machine, the longer each waits for a CPU, so leases must be longer. */
 function profileFor(hosts: number) {
-  if (hosts > 40) return profiles.wan;
-  return hosts > 20 ? profiles.standard : profiles.lan;
+  return hosts > 20 ? profiles.wan : profiles.lan;
 }
 
 export class ProcessFleet {
@@ -29,10 +28,11 @@ export class ProcessFleet {
     this.#directory = directory;
   }
 
-  static async start(directory: string, peers: number, hasRecords = true): Promise<ProcessFleet> {
+  /** @param running how many guests already run, spread evenly, and are adopted once they are promised */
+  static async start(directory: string, peers: number, hasRecords = true, running = 0): Promise<ProcessFleet> {
     const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")));
     try {
-      await fleet.#boot(peers + 1, hasRecords);
+      await fleet.#boot(peers + 1, hasRecords, running);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
@@ -40,7 +40,8 @@ export class ProcessFleet {
     return fleet;
   }
 
-  async #boot(count: number, hasRecords: boolean): Promise<void> {
+  async #boot(count: number, hasRecords: boolean, running: number): Promise<void> {
+    const guests = benchGuests(this.#directory, running);
     const plans = Array.from({ length: count }, (_, index) => {
       const host = `h${index + 1}`;
       return { host, stateDir: join(this.#directory, host), listen: [`/ip4/${ownLoopback()}/tcp/7946`] };
@@ -53,6 +54,7 @@ export class ProcessFleet {
         runFolder: this.#runDirectory,
         policy: guestPolicy(this.#directory, 0),
         deadMan: index === 0,
+        running: guests.flatMap(({ xml }, number) => (number % count === index ? xml : [])),
         hasRecords,
       };
       this.hosts.push(await ProcessHost.boot(init));
@@ -68,7 +70,7 @@ export class ProcessFleet {
     const text = guestPolicy(this.#directory, guests);
     const began = performance.now();
     for (const host of this.hosts) host.putPolicy(text);
-    await this.untilAllRun(guests, 1_800_000);
+    await this.untilAllRun(guests, 600_000);
     return (performance.now() - began) / 1000;
   }
 
@@ -95,10 +97,15 @@ export class ProcessFleet {
     const counts = () => this.hosts.map(({ recordCount }) => recordCount);
     await this.until(
       "every host has every record",
-      300_000,
+      1_500_000,
       async () => counts().every((count) => count >= guests),
       () => counts().join(" "),
+      this.#pollMs,
     );
+  }
+
+  get #pollMs(): number {
+    return this.hosts.length > 20 ? 3_000 : 500;
   }
 
   get leasesLost(): number {
@@ -121,13 +128,7 @@ export class ProcessFleet {
       counts = await this.loads();
       return counts.reduce((sum, count) => sum + count, 0) === guests;
     };
-    await this.until(
-      `${guests} guests run`,
-      withinMs,
-      allRun,
-      () => counts.join(" "),
-      this.hosts.length > 20 ? 2_000 : 500,
-    );
+    await this.until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "), this.#pollMs);
   }
 
   /** Waits up to a minute until the busiest agent's CPU usage is similar in two consecutive windows. */

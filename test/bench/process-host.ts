@@ -27,6 +27,8 @@ export interface ProcessHostInit {
   readonly runFolder: string;
   readonly policy: string;
   readonly deadMan: boolean;
+  /** The definitions of guests that already run when the agent starts. */
+  readonly running: readonly string[];
   /** Whether the guests have state records and readiness checks, as real ones do. */
   readonly hasRecords: boolean;
 }
@@ -72,6 +74,7 @@ export class ProcessHost {
       await connection.domains.destroy(domain);
       await connection.domains.undefine(domain);
     }
+    for (const xml of init.running) await connection.domains.start(await connection.domains.define(xml));
     const runDir = join(runFolder, basename(stateDir));
     mkdirSync(runDir);
     const host = new ProcessHost(init, runDir, libvirtd, connection);

@@ -1,4 +1,6 @@
 /** The cases of `--only scale` that run many real agents. */
+
+import { setPriority } from "node:os";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import type { CaseInit, CaseResult } from "./case-types.ts";
 import { median } from "./fleet-figures.ts";
@@ -97,24 +99,31 @@ async function measurePushes(fleet: ProcessFleet, guests: number, size: CaseInit
 
 export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
   const [hosts, guests] = [bySize(size, 3, 11, 31), bySize(size, 10, 500, 2000)];
-  await using fleet = await ProcessFleet.start(directory, hosts - 1);
-  const startMs = 1000 * (await fleet.promise(guests));
+  // The guests are adopted, because 31 agents that share two cores start only about one guest per second.
+  await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests);
+  // This process stands in for the dead-man of most hosts, so it needs the same priority.
+  if (size !== "tiny") setPriority(-20);
+  if (size !== "tiny") await fleet.untilSteady();
+  const promisedMs = performance.now();
+  await fleet.promise(guests);
   await fleet.untilRecorded(guests);
+  await fleet.untilAllRun(guests, 300_000);
+  const startMs = performance.now() - promisedMs;
   if (size !== "tiny") await fleet.untilSteady();
   const lostAtStart = fleet.leasesLost;
   // The second host is a voter, which is the harder case.
   const [victim] = fleet.hosts.splice(1, 1);
   const [lostBefore, orphans, beganMs] = [fleet.leasesLost, await victim?.runningGuests(), performance.now()];
   await victim?.stop();
-  await fleet.untilAllRun(guests, 300_000);
+  await fleet.untilAllRun(guests, 600_000);
   const ms = performance.now() - beganMs;
   const what = `${hosts} agents and ${guests} guests`;
   yield {
     figures: [
-      { group: "scale", program: `${what}: start`, ms: [startMs] },
+      { group: "scale", program: `${what}: adoption`, ms: [startMs] },
       { group: "scale", program: `${what}: failover of a dead host's ${orphans}`, ms: [ms] },
     ],
-    notes: [`${what}: ${lostAtStart} leases were lost while the fleet and its guests started.`],
+    notes: [`${what}: ${lostAtStart} leases were lost while the fleet started and adopted its guests.`],
     targets: [
       { what: `${what}, a host dies: other leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
     ],

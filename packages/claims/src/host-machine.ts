@@ -142,6 +142,7 @@ export class HostMachine implements Host {
         return;
       case "members":
         startupBarrier.onMembers(event.hosts);
+        here.claimPace.onFleetSize(event.hosts.length);
         agentRun.collection.onMembers(event.hosts);
         guests.touchAll();
         return;

@@ -44,6 +44,8 @@ interface Probed {
 /** A store without running guests here is probed this many times less often, unless a host reports it as failing. */
 const standbyFactor = 3;
 const devicesMs = 60_000;
+/** A scan visits every guest, so a large fleet collects its changes for longer. */
+const guestsPerSecond = 200;
 /** Limit on the stores and guests listed in one notice. */
 const listedMax = 200;
 const textMax = 600;
@@ -106,7 +108,9 @@ export class StoreProber implements Service {
   tick(): void {
     const { bootMs } = this.#deps.clock.now();
     if (!this.#deps.home.hypervisor || this.#isStopped) return;
-    if (this.#isStale || (this.#hasDisks && bootMs - this.#lastScan.atMs >= this.#periodMs)) this.#locateDisks(bootMs);
+    const sinceMs = bootMs - this.#lastScan.atMs;
+    const restMs = Math.min(this.#periodMs, Math.floor(this.#guests.size / guestsPerSecond) * 1_000);
+    if (this.#isStale ? sinceMs >= restMs : this.#hasDisks && sinceMs >= this.#periodMs) this.#locateDisks(bootMs);
     for (const { history } of this.#stores.values()) history.tick(bootMs);
     for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
     if (this.#hasChanges || this.#hadUsers || this.#failing().length > 0) this.#report();

@@ -11,12 +11,13 @@ import type { Profile } from "../types.ts";
 
 /**
  * The size of the first and of the smallest batch, and the increase after each fast one. A ballot and its gossip cost
- * almost the same for fewer guests, so smaller batches would add load.
+ * almost the same for fewer guests, so smaller batches would add load. But the voters get the batches of all hosts.
  */
-const step = 16;
+const stepFor = (hosts: number) => Math.min(16, Math.max(8, Math.floor(192 / hosts)));
 
 export class ClaimPace {
-  #size = step;
+  #step = stepFor(1);
+  #size = this.#step;
   #begun = 0;
   #beganMs = 0;
   #pauseEndsMs = Number.POSITIVE_INFINITY;
@@ -30,6 +31,11 @@ export class ClaimPace {
     return this.#pauseEndsMs;
   }
 
+  onFleetSize(hosts: number): void {
+    this.#step = stepFor(hosts);
+    if (this.#begun === 0) this.#size = this.#step;
+  }
+
   begin(now: Now): void {
     if (this.#begun === 0) this.#beganMs = now.bootMs;
     this.#begun += 1;
@@ -37,7 +43,7 @@ export class ClaimPace {
 
   /** Call whenever no claim is in progress. `isBusy` (guests are starting, or renewals are late) extends the pause. */
   idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isBusy = false): void {
-    const tookMs = now.bootMs - this.#beganMs;
+    const [tookMs, step] = [now.bootMs - this.#beganMs, this.#step];
     if (this.#begun === 0) return;
     if (this.freeSlots > 0) this.#open(step);
     else if (now.bootMs >= this.#pauseEndsMs && isBusy) this.#pauseEndsMs = now.bootMs + renewMs / 4;

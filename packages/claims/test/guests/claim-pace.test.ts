@@ -19,6 +19,12 @@ describe("claim pacing", () => {
     expect(sizes).toEqual([16, 32, 48, 64, 80, 96, 96, 96]);
   });
 
+  it("begins with a smaller batch in a large fleet", () => {
+    const pace = new ClaimPace();
+    pace.onFleetSize(31);
+    expect([runBatch(pace, 0, 5), pace.freeSlots]).toEqual([8, 16]);
+  });
+
   it("pauses for as long as a slow batch took, however often it is polled, then halves the batch", () => {
     const pace = new ClaimPace();
     runBatch(pace, 0, 10);
