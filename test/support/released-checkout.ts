@@ -33,13 +33,15 @@ export function installReleasedCheckout(commit: string = releases.first): string
   return directory;
 }
 
-/** The Debian package of release 0.2.0+500fbbe, once `npm run test:setup -- package` has built it. */
-export const releasedPackage = `${directoryOf(releases.latest)}.deb`;
+/** The Debian package of a release, once `npm run test:setup` has built it for a suite that needs it. */
+export const packageOf = (commit: string) => `${directoryOf(commit)}.deb`;
 
-export function buildReleasedPackage(): void {
-  withCheckout(releases.latest, [], (cwd) => {
+export const releasedPackage = packageOf(releases.latest);
+
+export function buildReleasedPackage(commit: string = releases.latest): void {
+  withCheckout(commit, [], (cwd) => {
     const env = { ...process.env, DEB_COMPRESS: "-Znone" };
-    renameSync(execFileSync("deploy/deb.sh", [cwd], { cwd, env, encoding: "utf8" }).trim(), releasedPackage);
+    renameSync(execFileSync("deploy/deb.sh", [cwd], { cwd, env, encoding: "utf8" }).trim(), packageOf(commit));
   });
 }
 

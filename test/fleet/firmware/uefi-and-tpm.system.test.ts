@@ -3,14 +3,13 @@
  * The agents are installed from the Debian package, so they run in their systemd sandbox.
  */
 import { randomBytes } from "node:crypto";
-import { copyFileSync, readFileSync } from "node:fs";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { constants, gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support/linux-guest/guest.ts";
+import { findFirmware, GuestFirmware, labelBytes, stateDirectory } from "../../support/linux-guest/guest-firmware.ts";
 import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
-import { GuestFirmware, labelBytes } from "./guest-firmware.ts";
 
 vi.setConfig({ testTimeout: 900_000 });
 
@@ -57,18 +56,7 @@ async function expectBootFromNewestStateOn(host: string): Promise<void> {
   expect(on(host, "virsh domblklist db1")).toContain(overlay);
 }
 
-/** Searches a command's output for `label`, both raw and gzipped and Base64-encoded as in a state record. */
-function firmwareIn(host: string, command: string, label: string): readonly string[] {
-  on(host, `{ ${command}; } > /srv/guests/searched`);
-  const bytes = readFileSync(outside("/srv/guests/searched"));
-  const decoded = [...bytes.toString("latin1").matchAll(/H4sI[\w+/]{40,}/g)].map(([text]) =>
-    gunzipSync(Buffer.from(text, "base64"), { finishFlush: constants.Z_SYNC_FLUSH }),
-  );
-  const has = (encoding: BufferEncoding) => [bytes, ...decoded].some((each) => each.includes(label, 0, encoding));
-  return [...(has("utf16le") ? ["nvram"] : []), ...(has("latin1") ? ["tpm"] : [])];
-}
-
-const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name '*.new' -exec cat {} +";
+const firmwareIn = (host: string, command: string, label: string) => findFirmware(machines.host(host), command, label);
 
 /** Replication is asynchronous, so a power cut before this resolves would lose the newest firmware state. */
 async function replicatedTo(host: string): Promise<void> {

@@ -19,6 +19,7 @@ import { installMoto, motoProblem, motoServer } from "../../support/moto.ts";
 import {
   buildReleasedPackage,
   installReleasedCheckout,
+  packageOf,
   releasedCheckout,
   releasedCommitProblem,
   releasedPackage,
@@ -130,7 +131,11 @@ const table = {
   },
   "released-package": {
     obstacle: releasedCommitProblem,
-    download: { path: () => releasedPackage, fetch: buildReleasedPackage },
+    download: { path: () => releasedPackage, fetch: () => buildReleasedPackage() },
+  },
+  "stop-table-package": {
+    obstacle: releasedCommitProblem,
+    download: { path: () => packageOf(releases.stopTable), fetch: () => buildReleasedPackage(releases.stopTable) },
   },
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),

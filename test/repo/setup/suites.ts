@@ -148,6 +148,13 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/placement/*.system.test.ts"],
     needs: ["libvirt", "gcc"],
   },
+  releases: {
+    description:
+      "a rolling upgrade from the packages of both releases 0.2.0 and back, with a UEFI guest and a failover",
+    files: ["test/platform/deploy/release-upgrade.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package"],
+    serial: true,
+  },
   seeds: {
     description: "the simulator on 2,300 more seeds",
     files: ["packages/sim/test/seeds/seeds-long-*.test.ts"],

@@ -138,10 +138,10 @@ export function describeXenSpecifics(booted: () => { readonly shells: Shells; re
       async (unit) => {
         const text = readFileSync(join(import.meta.dirname, `../../../../deploy/systemd/${unit}.service`), "utf8");
         const hardening =
-          text.slice(text.indexOf("NoNewPrivileges="), text.indexOf("[Install]")).match(/^\w+=.*/gm) ?? [];
+          text.slice(text.indexOf("NoNewPrivileges="), text.indexOf("[Install]")).match(/^(?!Exec)\w+=.*/gm) ?? [];
         const disk = `<disk type='file'><driver name='qemu' type='raw'/><source file='/var/lib/${unit}.img'/><target dev='xvda'/></disk>`;
         const line = promised(unit, fixture.host.guestXml(unit).replace("<devices>", `<devices>${disk}`));
-        await inside(`truncate -s 1M /var/lib/${unit}.img`);
+        await inside(`mkdir -p /run/libvirt/berth && truncate -s 1M /var/lib/${unit}.img`);
         await converge(line);
         const commands = ["pause", "unpause", "destroy"].map((command) => `xl ${command} ${unit}`).join(" && ");
         expect(

@@ -1,6 +1,9 @@
 /** Writes and reads a UEFI boot entry and a TPM 2.0 NV index from inside the Linux guest, which has only BusyBox. */
 import { randomUUID } from "node:crypto";
-import type { SystemdHost } from "../../support/systemd-host.ts";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { constants, gunzipSync } from "node:zlib";
+import type { SystemdHost } from "../systemd-host.ts";
 
 export const labelBytes = 32;
 
@@ -111,3 +114,16 @@ function le(bytes: number, value: number): Buffer {
 function sized(...parts: Buffer[]): Buffer {
   return Buffer.concat([be(2, Buffer.concat(parts).length), ...parts]);
 }
+
+/** Searches a command's output for `label`, both raw and gzipped and Base64-encoded as in a state record. */
+export function findFirmware(host: SystemdHost, command: string, label: string): readonly string[] {
+  host.must(`{ ${command}; } > /srv/guests/searched`);
+  const bytes = readFileSync(join(host.share, "guests/searched"));
+  const decoded = [...bytes.toString("latin1").matchAll(/H4sI[\w+/]{40,}/g)].map(([text]) =>
+    gunzipSync(Buffer.from(text, "base64"), { finishFlush: constants.Z_SYNC_FLUSH }),
+  );
+  const has = (encoding: BufferEncoding) => [bytes, ...decoded].some((each) => each.includes(label, 0, encoding));
+  return [...(has("utf16le") ? ["nvram"] : []), ...(has("latin1") ? ["tpm"] : [])];
+}
+
+export const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name '*.new' -exec cat {} +";
