@@ -74,7 +74,7 @@ export class ProcessHost {
       await connection.domains.destroy(domain);
       await connection.domains.undefine(domain);
     }
-    for (const xml of init.running) await connection.domains.start(await connection.domains.define(xml));
+    for (const xml of init.running) await connection.domains.create(await connection.domains.define(xml));
     const runDir = join(runFolder, basename(stateDir));
     mkdirSync(runDir);
     const host = new ProcessHost(init, runDir, libvirtd, connection);
