@@ -17,8 +17,16 @@ test.each([
     await work();
     now[what] -= 1;
   };
-  const launch = counted("launches", () => new Promise((resolve) => setTimeout(resolve, launchMs)));
+  let launched = Promise.withResolvers<void>();
+  const launch = counted("launches", () => launched.promise);
   const start = counted("starts", () => limiter.launch(launch));
-  await Promise.all([...Array.from({ length: 40 }, () => limiter.run("starts", start)), vi.runAllTimersAsync()]);
+  const all = Array.from({ length: 40 }, () => limiter.run("starts", start));
+  while (now.starts > 0) {
+    await vi.advanceTimersByTimeAsync(launchMs);
+    launched.resolve();
+    launched = Promise.withResolvers();
+    await vi.advanceTimersByTimeAsync(0);
+  }
+  await Promise.all(all);
   expect(most).toEqual({ starts, launches: 3 });
 });
