@@ -8,7 +8,7 @@ const main = fileURLToPath(new URL("./main.ts", import.meta.url));
 test.each([
   ["host", /guests that do not run after one pass over 200 +0 +0.00/],
   ["installed", /CPU time of berth status +1.8 x node +\d/],
-  ["views", /the slowest view of their page/],
+  ["views", /the status page, .* 3 x node +\d/],
   ["readiness", /readiness checks, 3 guests, 1 blocked/],
   ["fleet --case claim", /berth, a claim\*\* \| \d/],
   ["scale --case mass-start --case simulated", /PREPAREs per guest \| 0.4 +\| \d.*violations \| 0 +\| 0.00/s],
