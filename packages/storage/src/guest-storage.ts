@@ -5,7 +5,12 @@ import { connectionsOf, destroyConnections, type Endpoints, tcpConnections } fro
 interface StorageUse {
   readonly connections: readonly Endpoints[];
   readonly writesOutlive: boolean;
+  /** The process's open files, and how often they have been the same since. */
+  readonly basis?: { readonly opened: string; readonly repeats: number };
 }
+
+/** A new disk or connection shows in the open files. While those are unchanged, the costly rest is read less often. */
+const completeEvery = 6;
 
 /** Records how each guest reaches its storage, because the kernel no longer shows that once its process has exited. */
 export class GuestStorage {
@@ -16,13 +21,22 @@ export class GuestStorage {
 
   /** Records the guests' current storage use. If a process has exited, its last record is kept. */
   record(guests: ReadonlyMap<GuestId, ProcessIdentity>): void {
-    if (guests.size === 0) return;
-    const all = tcpConnections();
+    let all: ReturnType<typeof tcpConnections> | undefined;
     for (const [guest, { pid }] of guests) {
       const files = openFiles(pid);
+      const opened = `${pid} ${files.map(({ fd, target }) => `${fd} ${target}`).join("\0")}`;
+      const known = this.#recorded.get(guest);
+      const repeats = known?.basis?.opened === opened ? known.basis.repeats + 1 : 0;
+      const basis = { opened, repeats };
+      // A new socket may not have been connected at the first look, so the second one is complete too.
+      if (known !== undefined && repeats > 1 && repeats % completeEvery !== 0) {
+        this.#recorded.set(guest, { ...known, basis });
+        continue;
+      }
       const writesOutlive = writesOutliveProcess(pid, files);
       if (files.length === 0 || writesOutlive === undefined) continue;
-      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive });
+      all ??= tcpConnections();
+      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive, basis });
     }
   }
 

@@ -3,6 +3,7 @@ import { promisify } from "node:util";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { Batches } from "@berth/runtime/process/batches";
 
+// File handles would cost several times the CPU time of these descriptors.
 const [open, write, sync, close] = [
   promisify(fs.open),
   promisify(fs.writeFile),
