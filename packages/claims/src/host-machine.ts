@@ -17,6 +17,7 @@ import { onRecorded, onRecording, onWritingRecord } from "./guests/state-record.
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
 import { fenceRefusal } from "./lease-extender/fence-refusal.ts";
+import type { GuestAdvert } from "./messages.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
@@ -76,6 +77,10 @@ export class HostMachine implements Host {
 
   gossipEntries(now: Now): readonly ReceivedEntry[] {
     return this.#agentRun?.gossip.entries(now) ?? [];
+  }
+
+  advertsOf(guest: GuestId): ReadonlyMap<HostId, GuestAdvert> {
+    return this.#agentRun?.gossip.store.guest(guest) ?? new Map();
   }
 
   placementSnapshot(now: Now): PlacementSnapshot {

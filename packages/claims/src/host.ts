@@ -8,7 +8,7 @@
 import type { HostEvent } from "./events.ts";
 import type { HoldOrder, StopOrder } from "./hold/hold-messages.ts";
 import type { MaintenanceSlot } from "./hold/maintenance-slot.ts";
-import type { GossipEntry } from "./messages.ts";
+import type { GossipEntry, GuestAdvert } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
 import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import type { Ready } from "./ready.ts";
@@ -50,6 +50,8 @@ export interface Host {
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
   /** Returns a copy of the newest adverts of all hosts, including this one, for status output. Has no side effects. */
   gossipEntries(now: Now): readonly ReceivedEntry[];
+  /** Returns what each host advertises about one guest. */
+  advertsOf(guest: GuestId): ReadonlyMap<HostId, GuestAdvert>;
 }
 
 export type HostSummary = Omit<HostView, "guests">;

@@ -14,6 +14,7 @@ import { PeerEngine } from "./peer-engine.ts";
 import { type PeerInternals, productionInternals } from "./peer-internals.ts";
 import type {
   Member,
+  MemberLiveness,
   MemberStatus,
   PeerCounter,
   PeerDown,
@@ -228,7 +229,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
     if (isKnownTo({ can: () => false }, message)) return engine.topic.publish(this.#proofs.signed(message));
     // The topic also reaches older releases, which would reject this kind of message as malformed.
-    for (const { member } of this.members()) this.send(member.hostId, message);
+    for (const { member } of this.liveness()) this.send(member.hostId, message);
     return { kind: "queued" };
   }
 
@@ -263,6 +264,10 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
 
   members(): readonly MemberStatus[] {
     return this.#engine?.statuses() ?? [];
+  }
+
+  liveness(): readonly MemberLiveness[] {
+    return this.#engine?.liveness() ?? [];
   }
 
   replaceMembers(members: readonly Member[]): void {

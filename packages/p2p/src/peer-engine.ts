@@ -19,7 +19,7 @@ import { reopenStream } from "./patches/gossipsub.ts";
 import { PeerPaths } from "./paths/peer-paths.ts";
 import type { PeerInternals } from "./peer-internals.ts";
 import { dialMs, helloTimeoutMs, negotiationMs, timeoutScale } from "./peer-limits.ts";
-import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
+import type { Member, MemberLiveness, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";
 import type { Hello } from "./schemas/frame-schema.ts";
@@ -171,9 +171,20 @@ export class PeerEngine {
         ...record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host)),
         ...this.#paths(record.member).status(now),
       };
-      const clones = this.#clones.clonesOf(record.member);
-      return clones === undefined ? status : { ...status, twins: [clones.kept.at, clones.refused.at] };
+      return this.#withClones(status);
     });
+  }
+
+  liveness(): readonly MemberLiveness[] {
+    const now = this.#deps.clock.nowMs;
+    return [...this.#records.values()].map((record) =>
+      this.#withClones({ member: record.member, state: record.state, silentMs: record.silentMs(now) }),
+    );
+  }
+
+  #withClones<Status extends Pick<MemberStatus, "member" | "twins">>(status: Status): Status {
+    const clones = this.#clones.clonesOf(status.member);
+    return clones === undefined ? status : { ...status, twins: [clones.kept.at, clones.refused.at] };
   }
 
   /** Whether a connection comes from a second machine with the key of a reachable member. */

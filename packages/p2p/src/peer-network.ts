@@ -57,6 +57,8 @@ export interface ConnectionBreaks {
   readonly withinMs: number;
 }
 
+export type MemberLiveness = Pick<MemberStatus, "member" | "state" | "twins"> & { readonly silentMs: number };
+
 export interface PeerUp {
   readonly kind: "up";
   readonly host: HostId;
@@ -183,6 +185,8 @@ export interface PeerNetwork {
   onPeerUp(listener: (event: PeerUp) => void): () => void;
   onPeerDown(listener: (event: PeerDown) => void): () => void;
   members(): readonly MemberStatus[];
+  /** A part of {@link members} that is cheap enough for every tick. */
+  liveness(): readonly MemberLiveness[];
   /** Adapts heartbeats and failure detection to another profile. */
   setFenceMs(fenceMs: number): void;
   /** Replaces the member list and disconnects removed members immediately. */

@@ -27,8 +27,8 @@ export interface LocalStatePorts
     Pick<HistoryPorts, "readHistory">,
     Pick<PolicyPorts, "promisedUuid"> {
   hasRecord(guest: GuestId): boolean;
-  /** The guests that another host has claimed and runs. */
-  runningElsewhere(): ReadonlySet<GuestId>;
+  /** Whether another host has claimed the guest and runs it. */
+  runsElsewhere(guest: GuestId): boolean;
   /** The inactive definition. Undefined if there is none, or if the guest writes no data. */
   definitionOf(guest: GuestId): Task<string | undefined>;
   digest(text: string): string;
@@ -37,6 +37,7 @@ export interface LocalStatePorts
 }
 
 const batchMs = 50;
+const guestsPerTick = 4;
 
 export class LocalStates {
   readonly #ports: LocalStatePorts;
@@ -45,6 +46,7 @@ export class LocalStates {
   readonly #due = new Set<GuestId>();
   #defined: ReadonlyMap<GuestId, unknown> = new Map();
   #isWorking = false;
+  #waited = 0;
 
   constructor(ports: LocalStatePorts) {
     this.#ports = ports;
@@ -66,21 +68,23 @@ export class LocalStates {
 
   /** Withdraws the reports that a record has superseded, or a run on a release that keeps no records. */
   tick(): void {
-    if (this.#own.size > 0) {
-      const elsewhere = this.#ports.runningElsewhere();
-      this.#update(
-        [...this.#own.keys()].flatMap((guest) =>
-          this.#ports.hasRecord(guest) || elsewhere.has(guest) ? [[guest, undefined]] : [],
-        ),
-      );
+    const ports = this.#ports;
+    const superseded = [...this.#own.keys()].filter((guest) => ports.hasRecord(guest) || ports.runsElsewhere(guest));
+    // Each change sends the whole report to every peer, so a long one collects its withdrawals for some ticks.
+    this.#waited = superseded.length === 0 ? 0 : this.#waited + 1;
+    if (this.#waited * guestsPerTick >= this.#own.size - superseded.length) {
+      this.#waited = 0;
+      this.#update(superseded.map((guest) => [guest, undefined]));
     }
     this.request([]);
   }
 
   onReport(from: HostId, states: readonly LocalState[]): void {
-    const before = this.#peers.get(from)?.keys() ?? [];
-    this.#peers.set(from, new Map(states.map((state) => [state.guest, state])));
-    this.#ports.onChanged([...before, ...states.map(({ guest }) => guest)]);
+    const before = this.#peers.get(from) ?? new Map<GuestId, LocalState>();
+    const after = new Map(states.map((state) => [state.guest, state]));
+    this.#peers.set(from, after);
+    const guests = [...new Set([...before.keys(), ...after.keys()])];
+    this.#ports.onChanged(guests.filter((guest) => !isSameValue(before.get(guest), after.get(guest))));
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {

@@ -16,7 +16,7 @@ function hosts(...each: { variables?: string; disk?: string; epoch?: number }[])
         guest: () => ({ claim: { epoch } }) as never,
         promisedUuid: () => undefined,
         hasRecord: () => world.hasRecord,
-        runningElsewhere: () => world.elsewhere,
+        runsElsewhere: (guest) => world.elsewhere.has(guest),
         definitionOf: () => immediately(() => (variables === undefined ? undefined : domainXml())),
         inspectDisks: () => immediately(() => [present(disk ?? "share", disk === undefined)]),
         readFirmware: (all) =>

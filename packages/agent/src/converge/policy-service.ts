@@ -6,7 +6,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { mapInSlices } from "@berth/runtime/process/time-slices";
-import { diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
+import { type DiskHost, diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
 import type { PolicyState } from "../core/current-policy.ts";
 import type { HostContext } from "../core/host-context.ts";
 import { type PolicyInForce, policyProblem } from "../core/policy-in-force.ts";
@@ -114,7 +114,7 @@ export class PolicyService implements Service {
     const context = this.#context();
     const rules = { ...agent, shutdownTimeoutMs: config.shutdownTimeoutMs };
     const { guests, diagnostics } = promisedGuests({ promises, guarded }, rules, (p) => startResources(p, context));
-    this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises)]);
+    this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises, context.disks)]);
     this.#persist(() => this.#writeNames(guests));
     const text = JSON.stringify(guests);
     if (text === this.#submitted) return;
@@ -186,7 +186,7 @@ export class PolicyService implements Service {
     const steps = [...promises, ...guarded].map(
       (promise) => () => promise.kind === "guest" && startResources(promise, context),
     );
-    await mapInSlices([...steps, () => this.#conflictsOf(promises)], (step) => step());
+    await mapInSlices([...steps, () => this.#conflictsOf(promises, context.disks)], (step) => step());
   }
 
   #context(): StartResourcesContext {
@@ -210,10 +210,10 @@ export class PolicyService implements Service {
   }
 
   /** Conflicts are only warnings in the policy in force, because the claims keep the second guest from starting. */
-  #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
+  #conflictsOf(promises: PolicyInForce["promises"], host: DiskHost): readonly Diagnostic[] {
     if (this.#conflicts?.promises !== promises) {
       const { agent, home } = this.#deps;
-      const host = diskHost(this.#pools.resolver);
+
       const findings = [
         ...identityFindings(promises, host),
         ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),

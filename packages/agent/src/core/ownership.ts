@@ -32,6 +32,10 @@ export class Ownership {
     return this.#machine.gossipEntries(this.#clock.now()).filter(({ entry }) => entry.body !== null);
   }
 
+  advertsOf(guest: GuestId) {
+    return this.#machine.advertsOf(guest);
+  }
+
   placement() {
     return this.#machine.placementSnapshot(this.#clock.now());
   }

@@ -23,7 +23,7 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly store: Pick<RecordStore, "put">;
   readonly link: Pick<DeadManLink, "writeFeed">;
   readonly extender: Pick<LeaseWorker, "send" | "takeReports" | "stop">;
-  readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "members">;
+  readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "liveness">;
 }
 
 /** Resolution of `os.uptime()`. Wake-ups are rounded up to it, or the boot clock would see them as early. */
@@ -47,7 +47,7 @@ export class ProtocolLoop {
     this.#gossip = new GossipBatcher(
       (push) => network.broadcast(push),
       processTimer,
-      () => network.members().length,
+      () => network.liveness().length,
     );
     this.#loop = new HostLoop({
       machine,

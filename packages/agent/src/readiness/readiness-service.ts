@@ -39,7 +39,7 @@ export class ReadinessService implements Service {
       candidates: () => this.#candidates(),
       activeGuests: () => domains.activeGuests(),
       connectedPeers: () =>
-        new Set(network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []))),
+        new Set(network.liveness().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []))),
       maxNoticeLength,
       publish: (obstacles) => {
         this.#notice = { kind: "readiness", obstacles };

@@ -46,6 +46,8 @@ const standbyFactor = 3;
 const devicesMs = 60_000;
 /** A scan visits every guest, so a large fleet collects its changes for longer. */
 const guestsPerSecond = 200;
+/** The least pause after a scan of a large fleet, as a multiple of its duration. */
+const pauseFactor = 100;
 /** Limit on the stores and guests listed in one notice. */
 const listedMax = 200;
 const textMax = 600;
@@ -65,6 +67,7 @@ export class StoreProber implements Service {
   readonly #lostBy = new Map<HostId, ReadonlySet<string>>();
   #isStale = true;
   #hasDisks = false;
+  #pauseMs = 0;
   #lastScan = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
   #lostGuests: NoticeOf<"stores">["guests"] = [];
   #obstacles = "[]";
@@ -110,7 +113,11 @@ export class StoreProber implements Service {
     if (!this.#deps.home.hypervisor || this.#isStopped) return;
     const sinceMs = bootMs - this.#lastScan.atMs;
     const restMs = Math.min(this.#periodMs, Math.floor(this.#guests.size / guestsPerSecond) * 1_000);
-    if (this.#isStale ? sinceMs >= restMs : this.#hasDisks && sinceMs >= this.#periodMs) this.#locateDisks(bootMs);
+    const isDue = this.#isStale ? sinceMs >= restMs : this.#hasDisks && sinceMs >= this.#periodMs;
+    if (isDue && sinceMs >= this.#pauseMs) {
+      this.#locateDisks(bootMs);
+      this.#pauseMs = Math.min(4 * restMs, pauseFactor * (this.#deps.clock.now().bootMs - bootMs));
+    }
     for (const { history } of this.#stores.values()) history.tick(bootMs);
     for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
     if (this.#hasChanges || this.#hadUsers || this.#failing().length > 0) this.#report();

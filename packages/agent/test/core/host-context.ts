@@ -21,6 +21,7 @@ export function hostContext(self = "h2") {
   const network = {
     self,
     members: () => peers,
+    liveness: () => peers,
     sendNotice: (to: string, notice: AgentNotice) => sent.push({ to, notice }) && { kind: "queued" },
     broadcastNotice: (notice: AgentNotice) => sent.push({ to: "*", notice }),
   } as unknown as HostContext["network"];

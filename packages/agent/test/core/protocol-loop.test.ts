@@ -40,7 +40,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDepend
     extender: { send: () => {}, takeReports: () => [], stop: async () => {} },
     network: {
       self: "h1",
-      members: () => [],
+      liveness: () => [],
       send: (to) => {
         done.push(`send ${to}`);
         return { kind: "queued" };

@@ -18,7 +18,7 @@ import type { Outbox } from "../outbox.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
-import { GossipStore, liveMax } from "./store.ts";
+import { bucketCount, GossipStore, liveMax } from "./store.ts";
 
 /** Interval at which digests go to one random peer while adverts are changing. */
 export const gossipMs = 2_000;
@@ -77,6 +77,8 @@ export class Gossip {
   #lastChangeMs: number;
   #lastGuestChangeMs = Number.NEGATIVE_INFINITY;
   #digestedMs = Number.NEGATIVE_INFINITY;
+  /** The peer from which this host is fetching a large part of the store. */
+  #source = { host: "", untilMs: Number.NEGATIVE_INFINITY };
 
   constructor(deps: GossipDependencies, init: { readonly self: HostId; readonly life: number }, now: Now) {
     this.#deps = deps;
@@ -152,7 +154,7 @@ export class Gossip {
   /** Publishes this step's changes. The host advert goes last, so that peers learn a new agent run's guests first. */
   flush(): void {
     if (this.#pending.size === 0) return;
-    const entries = [...this.#pending.values()].sort((a, b) => Number(a.key === "host") - Number(b.key === "host"));
+    const entries = [...this.#pending.values()].sort(hostLast);
     for (const [key, hosts] of this.#directRecipients) {
       const entry = this.#pending.get(key);
       if (entry !== undefined) for (const to of hosts) this.#push(to, [entry]);
@@ -232,6 +234,8 @@ export class Gossip {
     this.#peers.add(from);
     switch (message.kind) {
       case "gossip-push":
+        if (from === this.#source.host && message.entries.length === entriesPerMessage)
+          this.#source.untilMs = now.bootMs + gossipMs;
         for (const entry of message.entries) {
           this.#receive(entry, now);
           const isItself = entry.origin === from && entry.key === "host";
@@ -239,11 +243,11 @@ export class Gossip {
         }
         return;
       case "gossip-digest":
-        this.#sendSummary(from, this.store.differing(message.digests));
+        this.#onDigest(from, message.digests, now);
         return;
       case "gossip-summary":
         if (message.buckets.length > 0) this.#lastChangeMs = now.bootMs;
-        this.#compare(from, message.buckets, message.have);
+        this.#compare(from, message.buckets, message.have, now);
         return;
       case "gossip-want": {
         const found = message.want.map(({ origin, key }) => this.store.get(origin, key));
@@ -299,12 +303,33 @@ export class Gossip {
     for (const [key, body] of published) if (body !== undefined) this.#publish(key, body);
   }
 
-  #compare(from: HostId, buckets: readonly number[], have: readonly Version[]): void {
+  /**
+   * A host that has just started connects to all peers at once, and each would send it the whole store. So one peer at a
+   * time does that, and the others exchange only their own entries with it.
+   */
+  #fetchesAllFrom(peer: HostId, now: Now): boolean {
+    if (now.bootMs >= this.#source.untilMs) this.#source = { host: peer, untilMs: now.bootMs + gossipMs };
+    if (this.#source.host !== peer) this.#digestedMs = Number.NEGATIVE_INFINITY;
+    return this.#source.host === peer;
+  }
+
+  #onDigest(from: HostId, digests: readonly number[], now: Now): void {
+    const differing = this.store.differing(digests);
+    if (differing.length < bucketCount || this.#fetchesAllFrom(from, now)) this.#sendSummary(from, differing);
+    else {
+      const own = [...this.#publishedJson.keys()].flatMap((key) => this.store.get(this.#self, key) ?? []);
+      this.#push(from, own.sort(hostLast));
+    }
+  }
+
+  #compare(from: HostId, buckets: readonly number[], have: readonly Version[], now: Now): void {
     const theirs = new Map(have.map((v) => [`${v.origin}\n${v.key}`, v]));
     const newer = this.store
       .inBuckets(buckets)
       .filter((mine) => isNewer(mine, theirs.get(`${mine.origin}\n${mine.key}`)));
-    const want = have.filter((v) => isNewer(v, this.store.get(v.origin, v.key)) && this.store.hasCapacity(v));
+    const missing = have.filter((v) => isNewer(v, this.store.get(v.origin, v.key)) && this.store.hasCapacity(v));
+    const wantsAll = missing.length <= largeStore || this.#fetchesAllFrom(from, now);
+    const want = wantsAll ? missing : missing.filter(({ origin }) => origin === from);
     this.#push(from, newer);
     for (let at = 0; at < want.length; at += summaryEntries)
       this.#deps.outbox.send(from, {
@@ -356,6 +381,10 @@ interface Version {
   readonly key: string;
   readonly life: number;
   readonly seq: number;
+}
+
+function hostLast(a: GossipEntry, b: GossipEntry): number {
+  return Number(a.key === "host") - Number(b.key === "host");
 }
 
 function isNewer(a: Pick<Version, "life" | "seq">, b: Pick<Version, "life" | "seq"> | undefined): boolean {

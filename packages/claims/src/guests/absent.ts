@@ -9,7 +9,7 @@ import { avoidsUntilMs, mayClaim } from "./candidates.ts";
 import { setClaim } from "./claim-change.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "./context.ts";
-import { runsElsewhere } from "./copies.ts";
+import { freshMs, runsElsewhere } from "./copies.ts";
 import { cordonBlocksClaim } from "./drain-terms.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
@@ -22,6 +22,8 @@ import { endVacancy, noteVacant } from "./state/vacancy.ts";
 import { type GuestState, ownerOf, whyDown } from "./state.ts";
 
 const pollMs = 1_000;
+/** A large fleet polls at most 50 guests per second that another host is adopting. */
+const pollEachMs = 20;
 const memoryPollMs = 5_000;
 
 export function evaluateAbsent(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
@@ -68,6 +70,7 @@ function isOwnedElsewhere(
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
     const silence = silentMs > now.bootMs ? "" : `, which is silent; ${whyNot(context, g, promise, now.bootMs)}`;
     setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}${silence}`);
+    if (silentMs > now.bootMs) context.ignoreDeadMan(g);
     const verifyAtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
     if (verifyAtMs <= now.bootMs) verifyClaim(context, g, now);
     else context.wakeGuest(g, Math.min(verifyAtMs, silentMs > now.bootMs ? silentMs : now.bootMs + pollMs));
@@ -75,7 +78,8 @@ function isOwnedElsewhere(
   }
   if (!runsElsewhere(context, g, now)) return false;
   setPhase(g, "idle", "runs on another host that has not claimed it yet");
-  context.wakeGuest(g, now.bootMs + pollMs);
+  context.ignoreDeadMan(g);
+  context.wakeGuest(g, now.bootMs + Math.max(pollMs, Math.min(freshMs(context), pollEachMs * context.all.size)));
   return true;
 }
 

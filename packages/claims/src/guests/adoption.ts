@@ -10,7 +10,7 @@ import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import { mayAdopt } from "./candidates.ts";
 import { setClaim } from "./claim-change.ts";
-import type { ControllerContext } from "./context.ts";
+import { type ControllerContext, freeSlots } from "./context.ts";
 import { copiesOf } from "./copies.ts";
 import { delayProposal } from "./state/candidacy.ts";
 import { type Claim, free } from "./state/claim.ts";
@@ -71,6 +71,7 @@ export function adopt(
   const atMs = Math.max(isUnconfirmed ? 0 : untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
     if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {
+      if (!ours && !takeSlot(context, g, now)) return true;
       if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
       context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
@@ -78,6 +79,14 @@ export function adopt(
   }
   context.wakeGuest(g, Math.max(atMs, g.nextTryMs));
   return true;
+}
+
+/** A guest that was found running needs no lease before its proposal, so waiting for busy voters is harmless. */
+function takeSlot(context: ControllerContext, g: GuestState, now: Now): boolean {
+  const isFree = freeSlots(context.here, "claiming") > 0;
+  if (isFree) context.here.claimPace.begin(now);
+  else context.awaitSlot(g, "claiming");
+  return isFree;
 }
 
 /**

@@ -40,6 +40,8 @@ export interface ControllerContext {
   wakeGuest(g: GuestState, atMs: number): void;
   /** Evaluates the guest again once {@link freeSlots} is positive. */
   awaitSlot(g: GuestState, kind: BatchKind): void;
+  /** Notes that the current evaluation does not depend on the dead-man's heartbeat. */
+  ignoreDeadMan(g: GuestState): void;
   /** Forgets that the guest was ever promised, so that it counts as new to Berth if it is promised again. */
   forgetName(g: GuestState): void;
   feedChanged(): void;

@@ -33,7 +33,7 @@ import { requestMove, requestRelease, withdrawMove } from "./state/departure.ts"
 import { effectivePromise } from "./state.ts";
 import { WorkQueue } from "./work-queue.ts";
 
-type Callbacks = "wakeGuest" | "touch" | "awaitSlot" | "forgetName" | "feedChanged" | "advertChanged";
+type Callbacks = "wakeGuest" | "touch" | "awaitSlot" | "ignoreDeadMan" | "forgetName" | "feedChanged" | "advertChanged";
 
 export class GuestController {
   readonly context: ControllerContext;
@@ -55,6 +55,7 @@ export class GuestController {
       ...context,
       all: new Map(),
       awaitSlot: (g, kind) => this.#queue.awaitSlot(g.guest, kind),
+      ignoreDeadMan: (g) => this.#awaitingDeadMan.delete(g.guest),
       wakeGuest: (g, atMs) => this.#queue.wake(g.guest, atMs),
       touch: (g) => this.#queue.touch(g.guest),
       forgetName: (g) => this.#promises.forget(g.guest),
@@ -70,8 +71,9 @@ export class GuestController {
 
   /** When the next evaluation is due (boot time). */
   get nextMs(): number {
-    const { plans, claimPace } = this.context.here;
-    return Math.min(this.#queue.nextMs, plans.nextMs, claimPace.nextMs);
+    const { plans, claimPace, claiming } = this.context.here;
+    // A pause cannot end while a claim is in progress, so its end would be due forever.
+    return Math.min(this.#queue.nextMs, plans.nextMs, claiming === 0 ? claimPace.nextMs : Number.POSITIVE_INFINITY);
   }
 
   /** Restores the state of the previous agent run. `feed` is present only if that run was in the same boot. */
@@ -203,8 +205,8 @@ export class GuestController {
     for (const name of this.#queue.take(all, now)) {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;
-      this.#queue.evaluate(name, () => evaluate(this.context, g, now));
       if (!deadManAlive(here, now)) this.#awaitingDeadMan.add(name);
+      this.#queue.evaluate(name, () => evaluate(this.context, g, now));
       this.#load.count(g);
       if (!isForgettable(this.context, g, now)) continue;
       all.delete(name);

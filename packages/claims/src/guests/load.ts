@@ -20,7 +20,7 @@ export class LoadCounter {
   }
 
   count(g: GuestState): void {
-    const claiming = g.phase === "claiming" && this.#claimant.isProposing(g.guest);
+    const claiming = (g.phase === "claiming" || g.claim.is === "adopting") && this.#claimant.isProposing(g.guest);
     const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
     const waits = load === 1 && !isActive(g);
     const memoryPromisedKib = load === 1 ? (effectivePromise(g)?.memoryKib ?? 0) : 0;

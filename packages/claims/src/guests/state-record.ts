@@ -50,9 +50,9 @@ export function onRecorded(
     is: "owned",
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
-  const isFirst = (before?.epoch ?? 0) < claim.epoch && !g.runs.hasExecuted && event.hasSoleReplica !== true;
+  const isFirst = g.runs.hasExecuted ? before === undefined : (before?.epoch ?? 0) < claim.epoch;
   const { starting, claimPace } = context.here;
-  const isBatched = isFirst && (starting > massStartMin || claimPace.freeSlots === 0);
+  const isBatched = isFirst && event.hasSoleReplica !== true && (starting > massStartMin || claimPace.freeSlots === 0);
   publishVersion(g, isBatched ? Math.ceil(now.bootMs / batchMs) * batchMs : now.bootMs);
   context.touch(g);
 }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { GossipStore } from "../../src/gossip/store.ts";
-import type { GossipEntry } from "../../src/messages.ts";
+import type { GossipEntry, GossipMessage } from "../../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
 const entry: fc.Arbitrary<GossipEntry> = fc
@@ -187,4 +187,30 @@ test("sends digests every two seconds while adverts change, and every ten second
   peer.gossip.advertise("guest/a", advert("a", 1), at(90_000));
   digests(peer, 90_000, 10_000);
   expect(digests(peer, 100_000, 10_000)).toBeGreaterThanOrEqual(4);
+});
+
+test("a host that connects to many peers fetches a large store from one, and exchanges own entries with all", () => {
+  const peers = new Map(Array.from({ length: 9 }, (_, index) => [`h${index}`, new Peer(`h${index}`)]));
+  const [newcomer, others] = [peers.get("h0") as Peer, [...peers].slice(1)];
+  for (const [name, peer] of peers) {
+    for (let i = 0; i < 100; i += 1) peer.gossip.advertise(`guest/${name}-${i}`, advert(`${name}-${i}`, 1), start);
+    peer.gossip.flush();
+    for (const push of peer.take())
+      if (peer !== newcomer) for (const [, other] of others) other.gossip.onMessage(name, push, start);
+  }
+  for (const [name, peer] of others) {
+    peer.gossip.advertise(`guest/${name}-unsent`, advert(`${name}-unsent`, 1), start);
+    peer.gossip.onConnected("h0", start);
+    newcomer.gossip.onConnected(name, start);
+  }
+  let received = 0;
+  for (let round = 0; round < 4; round += 1)
+    for (const [name, peer] of [...peers].reverse())
+      for (const { to, message } of peer.outbox.take(undefined).send) {
+        if (to === "h0" && message.kind === "gossip-push") received += message.entries.length;
+        peers.get(to)?.gossip.onMessage(name, message as GossipMessage, start);
+      }
+  expect(newcomer.gossip.store.all()).toHaveLength(908);
+  for (const [, peer] of others) expect(peer.gossip.store.guest("h0-99").size).toBe(1);
+  expect(received).toBeLessThan(4 * 800);
 });

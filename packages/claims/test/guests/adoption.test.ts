@@ -186,3 +186,19 @@ test("shuts down a guest that is stopped before its adoption is complete, and st
   fleet.advance(15_000);
   expect(fleet.machine("h3").actions).toEqual(["shutdown g", "start-paused g", "resume g", "shutdown g"]);
 });
+
+test("adopts many guests in batches, so that slow voters endanger only the few that were proposed", () => {
+  const guests = Array.from({ length: 100 }, (_, index) => promised(`g${index}`));
+  const fleet = new SmallFleet({ hosts, guests, off: hosts });
+  fleet.drop = (_from, _to, { kind }) => kind === "prepare";
+  for (const { guest } of guests) fleet.place("h2", guest, "running", 5);
+  for (const h of hosts) fleet.powerOn(h);
+  fleet.advance(15_000);
+  expect(fleet.machine("h2").feed?.guests.length).toBeGreaterThan(0);
+  expect(fleet.machine("h2").feed?.guests.length).toBeLessThanOrEqual(32);
+  // The claims fail and are retried during the pauses between batches.
+  fleet.advance(30_000);
+  fleet.drop = () => false;
+  fleet.advanceUntil(() => fleet.view("h2")?.guests.every(({ owned }) => owned) === true, 20_000);
+  expect(hosts.flatMap((h) => fleet.machine(h).actions)).toEqual([]);
+});

@@ -1,4 +1,4 @@
-import { hash, type KeyObject, sign, verify } from "node:crypto";
+import { type KeyObject, sign, verify } from "node:crypto";
 import type { GossipEntry, HostId, Message } from "@berth/claims";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { canonicalJson } from "../canonical-json.ts";
@@ -47,8 +47,8 @@ export class EntryProofs {
   readonly #tally: PeerTally;
   readonly #signed = new RecentMap<string, Pick<GossipEntry, "life" | "seq"> & { readonly proof: string }>(signedMax);
   readonly #publicKeys = new Map<string, KeyObject>();
-  /** For each origin and key, a digest of the signed bytes and signature of the last entry that was verified. */
-  readonly #verified = new RecentMap<string, string>(verifiedMax);
+  /** For each origin and key, the last entry that was verified, and the key that had signed it. */
+  readonly #verified = new RecentMap<string, { readonly entry: GossipEntry; readonly peerId: string }>(verifiedMax);
 
   constructor(init: { readonly fleet: string; readonly self: HostId; readonly key: HostKey }, tally: PeerTally) {
     this.#fleet = init.fleet;
@@ -85,13 +85,12 @@ export class EntryProofs {
     const peerId = entry.origin === this.#self ? this.#key.peerId : members.host(entry.origin)?.peerId;
     // The origin has left the fleet. The sender may not know that yet, so no warning is logged.
     if (peerId === undefined) return false;
-    const proof = Buffer.from(entry.proof ?? "", "base64");
-    const bytes = this.#signedBytes(entry);
     const id = entryId(entry.origin, entry.key);
-    const digest = hash("sha256", Buffer.concat([bytes, proof, Buffer.from(peerId)]), "base64");
-    if (proof.length === 64 && this.#verified.get(id) === digest) return true;
-    if (proof.length === 64 && verify(null, bytes, this.#publicKey(peerId), proof)) {
-      this.#verified.set(id, digest);
+    const known = this.#verified.get(id);
+    if (known?.peerId === peerId && JSON.stringify(known.entry) === JSON.stringify(entry)) return true;
+    const proof = Buffer.from(entry.proof ?? "", "base64");
+    if (proof.length === 64 && verify(null, this.#signedBytes(entry), this.#publicKey(peerId), proof)) {
+      this.#verified.set(id, { entry, peerId });
       return true;
     }
     this.#tally.warn(

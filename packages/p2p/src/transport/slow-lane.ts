@@ -5,6 +5,9 @@
 
 const sliceMs = 5;
 const pauseMs = 250;
+/** A late slice is longer by this share of its delay. Otherwise the queue would stall when iterations take seconds. */
+const delayShare = 0.5;
+const sliceMaxMs = 250;
 /** Queue limit: a fleet of ten sends this many in a few seconds when all its guests change. */
 const waitingMax = 512;
 
@@ -17,6 +20,7 @@ export interface SlowLaneDependencies<T> {
 export class SlowLane<T> {
   readonly #deps: SlowLaneDependencies<T>;
   #waiting: T[] = [];
+  #dueMs = 0;
   #immediate: NodeJS.Immediate | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -47,14 +51,17 @@ export class SlowLane<T> {
 
   #schedule(): void {
     if (this.#waiting.length === 0 || this.#immediate !== undefined || this.#timer !== undefined) return;
-    if (this.#deps.isLagging()) this.#timer = setTimeout(() => this.#slice(), pauseMs);
+    const isLagging = this.#deps.isLagging();
+    this.#dueMs = performance.now() + (isLagging ? pauseMs : 0);
+    if (isLagging) this.#timer = setTimeout(() => this.#slice(), pauseMs);
     else this.#immediate = setImmediate(() => this.#slice());
   }
 
   #slice(): void {
     this.#immediate = undefined;
     this.#timer = undefined;
-    const untilMs = performance.now() + sliceMs;
+    const nowMs = performance.now();
+    const untilMs = nowMs + Math.min(sliceMaxMs, sliceMs + delayShare * Math.max(0, nowMs - this.#dueMs));
     try {
       do {
         const next = this.#waiting.shift();

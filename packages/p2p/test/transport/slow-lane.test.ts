@@ -31,12 +31,12 @@ it("delivers queued items asynchronously and in order", async () => {
 });
 
 it("yields to the event loop between time slices", async () => {
-  const { lane: gossip, delivered } = lane(() => false, 3);
+  const { lane: gossip, delivered } = lane(() => false, 60);
   for (let item = 0; item < 6; item += 1) gossip.take(item);
   await turns(1);
   expect(delivered.length).toBeGreaterThan(0);
   expect(delivered.length).toBeLessThan(6);
-  await expect.poll(() => delivered.length).toBe(6);
+  await expect.poll(() => delivered.length, { timeout: 5_000 }).toBe(6);
 });
 
 it("defers items while the host lags, and drops the oldest when the queue is full", async () => {
@@ -73,4 +73,12 @@ it("a process counts as lagging from its stall until a second afterward", () => 
   expect(clock.isLagging).toBe(true);
   for (readMs = 600; readMs <= 1_500; readMs += 100) clock.tick();
   expect(clock.isLagging).toBe(false);
+});
+
+it("takes a longer slice after a long event loop iteration", async () => {
+  const { lane: claims, delivered } = lane(() => false, 6);
+  for (let item = 0; item < 3; item += 1) claims.take(item);
+  for (const endMs = performance.now() + 500; performance.now() < endMs; );
+  await turns(1);
+  expect(delivered).toEqual([0, 1, 2]);
 });

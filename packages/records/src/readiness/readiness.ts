@@ -30,7 +30,7 @@ const batchMs = 100;
 const spacingMs = (guests: number) => Math.min(2_000, 2 * guests);
 /** More new guests than this are reported to the peers only with their results, or after `deferredMs`. */
 const reportedAtOnceMax = 32;
-const deferredMs = (guests: number) => Math.min(20_000, 20 * guests);
+const deferredMs = (guests: number) => Math.min(120_000, 60 * guests);
 const refreshMs = 2_000;
 
 /** Periodically checks the guests that this host may receive, and passes all hosts' results to the protocol. */
@@ -173,7 +173,7 @@ export class Readiness {
   #urgent(nowMs: number): GuestId[] {
     const up = this.#ports.connectedPeers();
     const isNew = (guest: GuestId) => nowMs - (this.#changedMs.get(guest) ?? 0) < newForMs;
-    return [...this.#obstacles.keys()].filter(
+    return without(this.#obstacles.keys(), this.#checking).filter(
       (guest) => isNew(guest) || !up.has(this.#ports.guest(guest)?.claim?.owner ?? ""),
     );
   }
@@ -205,17 +205,20 @@ export class Readiness {
 
   #applyVerdicts(verdicts: Verdicts): void {
     this.#feedHeld([...verdicts.keys()]);
-    let hasChanged = false;
+    let [hasChanged, hasFinding] = [false, false];
     for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;
       const before = this.#obstacles.get(guest);
       if (before?.why === obstacle?.why && before?.kind === obstacle?.kind) continue;
       hasChanged = true;
+      hasFinding ||= obstacle !== undefined || before?.kind !== "unchecked";
       this.#changedMs.set(guest, this.#ports.nowMs());
       if (obstacle === undefined) this.#obstacles.delete(guest);
       else this.#obstacles.set(guest, obstacle);
     }
-    if (hasChanged && !this.#isStopped) this.#publish();
+    if (!hasChanged || this.#isStopped) return;
+    const unchecked = [...this.#obstacles.values()].filter(({ kind }) => kind === "unchecked");
+    this.#publish(!hasFinding && unchecked.length > reportedAtOnceMax);
   }
 
   #ownObstacle(guest: GuestId): StartObstacle | undefined {

@@ -105,6 +105,7 @@ function counted(core: Host, count: IdleCount): Host {
     placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
     guest: (guest) => core.guest(guest),
+    advertsOf: (guest) => core.advertsOf(guest),
     gossipEntries: (now) => core.gossipEntries(now),
   };
 }

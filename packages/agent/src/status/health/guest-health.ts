@@ -11,6 +11,7 @@ const activeMs = 3_000;
 const idleMs = 15_000;
 /** The pause after a computation, as a multiple of its duration. */
 const pauseFactor = 100;
+const pauseMaxMs = 60_000;
 /** Limited so that the conditions fit into one status notice. */
 const conditionsMax = 100;
 
@@ -48,7 +49,7 @@ export class GuestHealth {
       ...(ailing.length > 0 && { ailing: ailing.slice(0, conditionsMax) }),
       ...memoryOutlook(ownership.placement(), home.self),
     };
-    this.#pauseUntilMs = beganMs + Math.min(idleMs, pauseFactor * (performance.now() - beganMs));
+    this.#pauseUntilMs = beganMs + Math.min(pauseMaxMs, pauseFactor * (performance.now() - beganMs));
   }
 
   #conditionOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): HealthCondition | undefined {

@@ -65,7 +65,7 @@ export class HealthMonitor implements Service {
     if (this.#changed("lease", isLeased)) eventLog.write(leaseEvent(isLeased));
     if (this.#changed("dead-man", deadMan.sign)) eventLog.write(deadManEvent(deadMan.sign));
     if (this.#changed("hypervisor", domains.problem === undefined)) eventLog.write(hypervisorEvent(domains.problem));
-    const clones = clonedHosts(network.members());
+    const clones = clonedHosts(network.liveness());
     for (const clone of clones)
       if (!this.#cloned.has(clone.host)) eventLog.write({ level: "alarm", code: "HOST_CLONED", ...clone });
     this.#cloned = new Set(clones.map(({ host }) => host));

@@ -16,7 +16,9 @@ export function lostNameProblem(self: HostId, { classes, promises }: PolicyInFor
   );
 }
 
-export function clonedHosts(peers: readonly MemberStatus[]): readonly { host: HostId; text: string }[] {
+export function clonedHosts(
+  peers: readonly Pick<MemberStatus, "member" | "twins">[],
+): readonly { host: HostId; text: string }[] {
   return peers.flatMap(({ member: { hostId: host }, twins }) => {
     if (twins === undefined) return [];
     const [kept, refused] = twins;

@@ -27,6 +27,8 @@ export interface LeaseChannelState {
 const missedMax = 3;
 const retryMs = 1_000;
 const quietMs = 60_000;
+/** Each probe costs a voter two signatures, so larger fleets probe less often while all voters respond. */
+const hostsPerTick = 8;
 
 export class LeaseChannelMonitor implements Service {
   readonly tickMs = 5_000;
@@ -39,6 +41,7 @@ export class LeaseChannelMonitor implements Service {
   #isUpdating = false;
   #failure: string | undefined;
   #extensions = 0;
+  #ticks = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: Dependencies) {
@@ -121,7 +124,9 @@ export class LeaseChannelMonitor implements Service {
   }
 
   #toProbe(voters: ReadonlySet<HostId>): readonly HostId[] {
-    const { home, network } = this.#deps;
+    const { home, network, membership } = this.#deps;
+    const period = Math.ceil(membership.members.members.length / hostsPerTick);
+    if (this.#ticks++ % period !== 0 && this.#missed.size === 0) return [];
     const hosts = network
       .members()
       .filter(

@@ -96,7 +96,7 @@ export class OwnStatus {
       this.#keyCopies.warning(membership.members),
       home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
       runsQemu ? diskOwnerProblem() : undefined,
-      ...clonedHosts(network.members()).map(({ text }) => text),
+      ...clonedHosts(network.liveness()).map(({ text }) => text),
       ...rollbacks.problems,
       ...this.#sources.scsiFence.problems,
       ...[...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),

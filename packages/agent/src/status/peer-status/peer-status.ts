@@ -130,7 +130,7 @@ export class PeerStatus implements Service {
     if (digest === "" || bad) return false;
     const nowMs = clock.now().bootMs;
     // A partitioned host may have another policy by now, however fresh its facts seem.
-    const up = new Set(network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])));
+    const up = new Set(network.liveness().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])));
     const hasPolicy = (host: HostId) => {
       const received = this.facts.of(host);
       return up.has(host) && received?.value.facts.policyDigest === digest && nowMs - received.bootMs < maxAgeMs;

@@ -33,7 +33,7 @@ export class RollbackDetector implements Service {
 
   tick(): void {
     // For a cloned host, the lower index came from the clone and does not indicate a rollback.
-    for (const { host } of clonedHosts(this.#deps.network.members())) {
+    for (const { host } of clonedHosts(this.#deps.network.liveness())) {
       const peer = this.#peers.get(host);
       if (peer !== undefined) peer.isRolledBack = false;
     }

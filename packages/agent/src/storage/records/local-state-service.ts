@@ -42,15 +42,9 @@ export class LocalStateService implements Service {
       ...metadata.ports,
       guest: (guest) => ownership.guest(guest),
       hasRecord: (guest) => records.get(guest) !== undefined,
-      runningElsewhere: () =>
-        new Set(
-          ownership
-            .gossip()
-            .flatMap(({ entry: { origin, body } }) =>
-              body?.kind === "guest" && body.state === "running" && body.owner === origin && origin !== home.self
-                ? body.guest
-                : [],
-            ),
+      runsElsewhere: (guest) =>
+        [...ownership.advertsOf(guest)].some(
+          ([host, { state, owner }]) => state === "running" && owner === host && host !== home.self,
         ),
       definitionOf: (guest) =>
         taskOf(async () => {

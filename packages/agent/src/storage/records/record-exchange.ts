@@ -33,7 +33,7 @@ export class RecordExchange implements Service {
         host === home.self
           ? home.hypervisor
           : membership.members.members.some(({ hostId, hypervisor }) => hostId === host && hypervisor),
-      reachablePeers: () => network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
+      reachablePeers: () => network.liveness().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
       send: (to, notice) => {
         const outcome = network.sendNotice(
           to,

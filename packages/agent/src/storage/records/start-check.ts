@@ -26,7 +26,7 @@ export function hostStartCheck(dependencies: Dependencies): StartCheck {
     log: (entry) => eventLog.write(entry),
     localStates,
     renames: dependencies.renames,
-    reachablePeers: () => network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
+    reachablePeers: () => network.liveness().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])),
     statedXml: (guest) => policy.promises.get(guest)?.resources.spec?.xml,
     isDisposable(guest) {
       const promise = policy.promises.get(guest);

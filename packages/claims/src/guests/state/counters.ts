@@ -18,6 +18,7 @@ export const initialCounters: CountersState = {
 
 /** Replaces the guest's contribution to the host's `totals`. */
 export function recount(g: Fields, current: Counted, totals: Record<keyof Counted, number>): void {
+  if (current.load === 0 && current.starting === 0 && g.counted === initialCounters.counted) return;
   const changed = counterNames.filter((name) => current[name] !== g.counted[name]);
   for (const name of changed) totals[name] += current[name] - g.counted[name];
   if (changed.length > 0) g.counted = current;
