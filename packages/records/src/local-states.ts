@@ -91,22 +91,27 @@ export class LocalStates {
     for (const host of this.#peers.keys()) if (!members.has(host)) this.onReport(host, []);
   }
 
-  /** Returns why a guest without a record must not start here. */
-  *obstacle(guest: GuestId): Task<string | undefined> {
+  /** Returns why guests without a record must not start here. All their disks are inspected together. */
+  *obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> {
     const ports = this.#ports;
-    for (const [host, states] of this.#peers) {
-      const state = states.get(guest);
-      if (state === undefined || state.uuid !== (ports.promisedUuid(guest) ?? state.uuid)) continue;
-      const found = state.disks.length === 0 ? [] : yield* ports.inspectDisks(state.disks.map(({ source }) => source));
-      const disk = state.disks.find((each, index) => !isSameDisk(each, found[index] as FoundDisk));
-      const own = this.#own.get(guest);
-      if (disk === undefined && (state.digest === undefined || state.digest === own?.digest)) continue;
+    const asked = new Set(guests);
+    const reports = [...this.#peers].flatMap(([host, states]) =>
+      [...states.values()]
+        .filter(({ guest, uuid }) => asked.has(guest) && uuid === (ports.promisedUuid(guest) ?? uuid))
+        .map((state) => ({ host, ...state })),
+    );
+    const all = reports.flatMap(({ disks }) => disks);
+    const found = all.length === 0 ? [] : yield* ports.inspectDisks(all.map(({ source }) => source));
+    const foreign = new Set(all.filter((each, index) => !isSameDisk(each, found[index] as FoundDisk)));
+    const obstacles = new Map<GuestId, string>();
+    for (const { host, guest, disks, digest } of reports) {
+      const [disk, own] = [disks.find((each) => foreign.has(each)), this.#own.get(guest)];
+      if (obstacles.has(guest) || (disk === undefined && (digest === undefined || digest === own?.digest))) continue;
       const what = disk === undefined ? "its UEFI variables, TPM state or snapshots" : `its disk ${disk.source.place}`;
-      return own === undefined
-        ? `Berth has not run it yet, and ${host} has ${what}`
-        : `Berth has not run it yet, and ${host} has another version of ${what}; undefine it where it is outdated`;
+      const held = own === undefined ? what : `another version of ${what}; undefine it where it is outdated`;
+      obstacles.set(guest, `Berth has not run it yet, and ${host} has ${held}`);
     }
-    return undefined;
+    return obstacles;
   }
 
   *#work(): Task {

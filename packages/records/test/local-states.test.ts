@@ -31,7 +31,11 @@ function hosts(...each: { variables?: string; disk?: string; epoch?: number }[])
   );
   for (const machine of machines) machine.onPolled(new Map([["db1", {}]]));
   time.advance(100);
-  return { world, machines, obstacles: () => machines.map((machine) => time.finish(machine.obstacle("db1"))) };
+  return {
+    world,
+    machines,
+    obstacles: () => machines.map((machine) => time.finish(machine.obstacles(["db1"])).get("db1")),
+  };
 }
 
 test("a guest starts only where its firmware state or local disk is", () => {

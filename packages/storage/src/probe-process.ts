@@ -1,4 +1,6 @@
 /** Probes run in child processes, because any guest path may hang and a thread blocked on it cannot be recovered. */
+
+import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
 import { attempt } from "./kernel-files.ts";
 import { type ProbeOutput, ProbeShell } from "./probe-shell.ts";
 
@@ -35,12 +37,12 @@ async function run(mount: string, command: Command, deadlineMs: number): Promise
   if (shell === undefined) return undefined;
   const { promise, resolve } = Promise.withResolvers<ProbeOutput | undefined>();
   // The child is not killed: as long as it is blocked the mount still hangs, and it exits when the mount recovers.
-  const timer = setTimeout(() => {
+  const timer = setAwakeTimeout(() => {
     stuck.add(mount);
     resolve(undefined);
   }, deadlineMs);
   void shell.run(command).then((output) => {
-    clearTimeout(timer);
+    clearInterval(timer);
     stuck.delete(mount);
     idle.set(shell, setTimeout(() => idle.delete(shell) && shell.close(), idleMs).unref());
     resolve(output);

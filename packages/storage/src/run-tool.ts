@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { AgentError } from "@berth/runtime/agent-error";
+import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
 
 export interface ToolOptions {
   /** Standard input. Use it for secrets, which would be visible as arguments. */
@@ -46,7 +47,7 @@ export const runTool: RunTool = (
     reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
   const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort });
   // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
-  const timer = setTimeout(() => {
+  const timer = setAwakeTimeout(() => {
     child.kill("SIGKILL");
     fail(`did not finish within ${timeoutMs / 1_000} s`, "timeout");
   }, timeoutMs);
@@ -65,5 +66,5 @@ export const runTool: RunTool = (
     else if (code === null) fail(`was terminated by ${signal}`, "signal");
     else fail(`failed with exit code ${code}`, code);
   });
-  return promise.finally(() => clearTimeout(timer));
+  return promise.finally(() => clearInterval(timer));
 };

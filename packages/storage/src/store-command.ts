@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
 import type { StoreState } from "./backend.ts";
 import { attempt } from "./kernel-files.ts";
 import { probeDeadlineMs } from "./probe-process.ts";
@@ -28,9 +29,9 @@ export async function awaitProbe(
   const run = running.get(key) ?? begin();
   running.set(key, run);
   const late = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => late.resolve(undefined), deadlineMs).unref();
+  const timer = setAwakeTimeout(() => late.resolve(undefined), deadlineMs).unref();
   const state = await Promise.race([run, late.promise]);
-  clearTimeout(timer);
+  clearInterval(timer);
   if (state !== undefined && running.get(key) === run) running.delete(key);
   return state;
 }

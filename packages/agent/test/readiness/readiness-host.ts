@@ -30,7 +30,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
     config: { ...config, stateDir: "/nonexistent" },
     renames: { formerNames: () => [] },
     imageDigests: { of: async () => undefined },
-    localStates: { obstacle: () => immediately(() => undefined) },
+    localStates: { obstacles: () => immediately(() => new Map<string, string>()) },
     ...context,
     agent,
     recordExchange: { request: () => {} },

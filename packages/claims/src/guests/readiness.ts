@@ -22,6 +22,8 @@ export function onReadiness(
     const [was, is] = [before.get(guest), after.get(guest)];
     const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : context.all.get(guest);
     if (g === undefined) continue;
+    // Another host's obstacle matters only for a guest that needs a host, or that this host may hand over.
+    if (host !== context.self && g.vacancy === undefined && g.claim.is === "free") continue;
     // Plan again immediately if the plan found no host, or chose one that is not ready.
     const planned = g.vacancy?.planned?.host;
     if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is)))) discardPlan(g.vacancy);

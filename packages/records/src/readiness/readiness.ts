@@ -59,7 +59,11 @@ export class Readiness {
 
   onReport(from: HostId, obstacles: readonly StartObstacle[]): void {
     this.#peers.set(from, obstacles);
-    this.#feed(from, obstacles);
+    // Placement ignores the pending checks of other hosts, of which a new policy can bring thousands.
+    this.#feed(
+      from,
+      obstacles.filter(({ kind }) => kind !== "unchecked"),
+    );
   }
 
   obstacleOn(host: HostId, guest: GuestId): StartObstacle | undefined {

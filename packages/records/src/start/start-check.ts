@@ -28,7 +28,7 @@ export interface StartCheckPorts
   readonly records: WaitPorts["records"] & ChainPorts["records"] & MetadataPorts["records"];
 
   readonly renames: { formerNames(guests: readonly GuestId[]): readonly GuestId[] };
-  readonly localStates: { obstacle(guest: GuestId): Task<string | undefined> };
+  readonly localStates: { obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> };
 
   /** The definition that policy states for the guest, if any. */
   statedXml(guest: GuestId): string | undefined;
@@ -189,10 +189,8 @@ export class StartCheck {
         return why === undefined ? [] : [[guest, { why, isUnknown }]];
       }),
     );
-    for (const guest of guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined)) {
-      const why = yield* this.#stateElsewhere(guest);
-      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
-    }
+    const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
+    for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
     // An owner may be activating the disks just now, and its start has made this check.
     for (const guest of guests) {
       const why = obstacles.has(guest) ? undefined : this.#metadataObstacle(guest);
@@ -245,7 +243,7 @@ export class StartCheck {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
     const record = this.recordOf(guest);
     this.#checkMetadata(guest, xml, acquire);
-    if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere(guest)) };
+    if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere([guest])).get(guest) };
     // A waived start restores an outdated record too, so it needs the facts.
     if (stale !== undefined && this.waiver(guest) === undefined) return { obstacle: stale };
     const starting = xml ?? record.xml;
@@ -283,14 +281,24 @@ export class StartCheck {
   }
 
   /** Returns why a guest without a record of its own is not a new one. */
-  *#stateElsewhere(guest: GuestId): Task<string | undefined> {
-    const { records, renames, localStates } = this.#ports;
+  *#stateElsewhere(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string>> {
+    const renamed = new Map<GuestId, string>();
+    for (const guest of guests) {
+      const why = this.#awaitedRename(guest);
+      if (why !== undefined) renamed.set(guest, why);
+    }
+    const others = guests.filter((guest) => !renamed.has(guest));
+    return others.length === 0 ? renamed : new Map([...renamed, ...(yield* this.#ports.localStates.obstacles(others))]);
+  }
+
+  #awaitedRename(guest: GuestId): string | undefined {
+    const { records, renames } = this.#ports;
     // The register of a name that another guest has had does not require the record of the former name.
     const [former] =
       records.get(guest) === undefined || this.#ports.promisedUuid(guest) === records.get(guest)?.uuid
         ? []
         : renames.formerNames([guest]);
-    if (former === undefined) return yield* localStates.obstacle(guest);
+    if (former === undefined) return undefined;
     return `it was renamed from ${former}, and that guest's record has not reached this host from ${records.get(former)?.host}`;
   }
 

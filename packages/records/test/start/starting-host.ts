@@ -109,7 +109,15 @@ export function startingHost(first?: StoredRecord) {
     inactiveDomains: () => world.inactive,
     reachablePeers: () => world.reachable,
     imageDigest: (path) => immediately(() => world.digests.get(path)),
-    localStates: { obstacle: () => immediately(() => world.localState) },
+    localStates: {
+      obstacles: (guests) =>
+        immediately(
+          () =>
+            new Map(
+              guests.flatMap((guest) => (world.localState === undefined ? [] : [[guest, world.localState] as const])),
+            ),
+        ),
+    },
     statedXml: () => world.stated,
     isDisposable: () => world.isDisposable,
     receivedDisks: () => world.received,

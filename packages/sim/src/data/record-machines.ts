@@ -111,7 +111,7 @@ export function createRecordMachines(
     publish: (record) => exchange.publish(record),
   });
   // No simulated guest with data has run before Berth and is off.
-  const localStates = { obstacle: () => immediately(() => undefined) };
+  const localStates = { obstacles: () => immediately(() => new Map<string, string>()) };
   const startCheck = new StartCheck({
     cachedMetadata: () => undefined,
     ...host,
