@@ -18,8 +18,11 @@ interface Replacement {
   failure?: unknown;
 }
 
-/** The voter's journal needs the other I/O threads. */
-const writers = 2;
+/**
+ * Two writers leave the other I/O threads to the voter's journal. A backlog gets more, because each file takes five
+ * iterations of an event loop that may be slow.
+ */
+const writersFor = (files: number) => Math.min(32, Math.max(2, Math.floor(files / 4)));
 
 /** Changes the files of one directory durably. Files that are replaced together share one sync of the directory. */
 export class RecordFiles {
@@ -60,7 +63,7 @@ export class RecordFiles {
         }
       }
     };
-    await Promise.all(Array.from({ length: writers }, work));
+    await Promise.all(Array.from({ length: writersFor(replacements.length) }, work));
     await this.#syncDirectory();
   }
 

@@ -222,7 +222,7 @@ function parametersOf(
   ];
 }
 
-/** Leaves 80 ms of the downtime to the handover of the claim, but not so much that the copy could never end. */
+/** Leaves 100 ms of the downtime to the handover of the claim, but not so much that the copy could never end. */
 function copyPauseMs(maxPauseMs: number): number {
-  return Math.max(maxPauseMs - 80, Math.ceil((2 * maxPauseMs) / 3));
+  return Math.max(maxPauseMs - 100, Math.ceil((2 * maxPauseMs) / 3));
 }
