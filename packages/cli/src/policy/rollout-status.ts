@@ -53,9 +53,10 @@ function newestText({ number: newest, by, at, from, first, entry }: Newest): str
 export async function statesOf(
   options: FleetOptions,
   session: Session,
+  limit: { readonly deadlineMs?: number } = {},
 ): Promise<{ readonly rows: readonly HostRollout[]; readonly newest: Newest | undefined; readonly self: string }> {
   const { rolloutStates } = await import("@berth/agent/policy/rollout/rollout-states");
-  const { self, members, peers, rollout } = await (await connect(options, session)).snapshot();
+  const { self, members, peers, rollout } = await (await connect(options, session, limit)).snapshot();
   if (rollout === undefined) {
     throw new CliError("NOT_FOUND", `the agent of ${self} is an older release that does not support pushed policy`, {
       remedy: "Restart it: systemctl restart berth-agent",

@@ -169,7 +169,9 @@ async function waitForHosts(
 ): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const poll = async (): Promise<Progress> => {
-    const { rows, newest } = await statesOf(options, session);
+    // An agent that is loading thousands of guests can take longer to respond than a request usually may.
+    const deadlineMs = 1_000 * Math.min(60, Math.max(5, timeoutSeconds));
+    const { rows, newest } = await statesOf(options, session, { deadlineMs });
     const isSeen =
       newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
     if (!isSeen) return { done: false, left: "the agent has not received it yet" };
