@@ -19,7 +19,7 @@ import type { GuestState } from "./state.ts";
  * share one ballot for their records. A guest with data stays paused meanwhile, and the last starts are not delayed.
  */
 const massStartMin = 8;
-const batchMs = 1_000;
+const batchMs = 2_000;
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
   return stateVersionOf(ownedClaim(g)?.runId);

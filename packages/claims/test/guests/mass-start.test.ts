@@ -20,6 +20,6 @@ test.each([
     return pending();
   });
   expect(Math.max(...seen) > 2).toBe(waits);
-  fleet.advance(1_000);
+  fleet.advance(2_000);
   expect(pending()).toBe(0);
 });
