@@ -1,7 +1,6 @@
 // Node's compile cache stores code before a file runs, when V8 has not compiled its functions yet. This cache stores
 // code after the run, so that the next run of the same command compiles almost nothing.
 const { mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule("node:fs");
-const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 
 /**
@@ -22,7 +21,10 @@ export class CompiledScripts {
 
   /** Returns the exports of `./file` in the directory, of a built-in module, or of a package. */
   require = (name) => {
-    if (!name.startsWith("./")) return process.getBuiltinModule(name) ?? createRequire(this.#folder)(name);
+    if (!name.startsWith("./"))
+      return (
+        process.getBuiltinModule(name) ?? process.getBuiltinModule("node:module").createRequire(this.#folder)(name)
+      );
     if (!this.#modules.has(name)) {
       const module = { exports: {} };
       const filename = this.#folder + name.slice(2);

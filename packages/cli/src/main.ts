@@ -10,7 +10,7 @@ import { buildProgram } from "./program.ts";
 /** `argv` is what follows `berth`. User errors and unreachable hypervisors go to stderr and never cause a rejection. */
 export async function main(
   argv: readonly string[],
-  terminal: Terminal = argv[0] === "check" ? outputTerminal() : processTerminal(),
+  terminal: Terminal = argv[0] === "check" || argv[0] === "status" ? outputTerminal() : processTerminal(),
 ): Promise<ExitCode> {
   const session: Session = new Session({
     terminal,

@@ -16,27 +16,27 @@ const responseBytesMax = 268_435_456;
 
 /** @throws AgentError see {@link toAgentError} */
 export async function textRequest(target: SocketTarget, path: string): Promise<string> {
-  const { signal, done } = deadline(target);
+  const { reply, done } = open(target, path);
   try {
-    const response = await open(target, path, signal);
+    const response = await reply;
     const text = await read(response);
     if ((response.statusCode ?? 500) >= 300) throw refusal(response.statusCode ?? 500, text, target);
     return text;
   } catch (error) {
-    throw signal.aborted ? timeoutError(target) : toAgentError(error, target);
+    throw toAgentError(error, target);
   } finally {
     done();
   }
 }
 
 export async function* lineRequest(target: SocketTarget, path: string, signal: AbortSignal): AsyncGenerator<string> {
-  const first = deadline(target);
+  const first = open(target, path, signal);
   let response: IncomingMessage;
   try {
-    response = await open(target, path, AbortSignal.any([signal, first.signal]));
+    response = await first.reply;
   } catch (error) {
     if (signal.aborted) return;
-    throw first.signal.aborted ? timeoutError(target) : toAgentError(error, target);
+    throw toAgentError(error, target);
   } finally {
     first.done();
   }
@@ -59,17 +59,12 @@ async function* linesOf(response: IncomingMessage, signal: AbortSignal): AsyncGe
   }
 }
 
-function deadline({ deadlineMs = defaultDeadlineMs }: SocketTarget): {
-  readonly signal: AbortSignal;
-  readonly done: () => void;
-} {
-  const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(), deadlineMs);
-  return { signal: controller.signal, done: () => clearTimeout(timer) };
-}
-
-function open({ socketPath, body }: SocketTarget, path: string, signal: AbortSignal): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
+/** The deadline applies until `done` is called. It uses no abort signal, which a short command would have to load. */
+function open(target: SocketTarget, path: string, signal?: AbortSignal) {
+  const { socketPath, body, deadlineMs = defaultDeadlineMs } = target;
+  let stream: ClientRequest | IncomingMessage | undefined;
+  const timer = setTimeout(() => stream?.destroy(timeoutError(target)), deadlineMs);
+  const reply = new Promise<IncomingMessage>((resolve, reject) => {
     const text = body === undefined ? undefined : JSON.stringify(body);
     const headers =
       text === undefined ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
@@ -77,21 +72,28 @@ function open({ socketPath, body }: SocketTarget, path: string, signal: AbortSig
     // Bypass Node's HTTP agent, which would try to derive a server name that a socket path does not have.
     const createConnection = () => connect(socketPath);
     const clientRequest: ClientRequest = request({ createConnection, path, method, headers, signal });
-    clientRequest.once("response", resolve);
+    stream = clientRequest;
+    clientRequest.once("response", (response) => {
+      stream = response;
+      resolve(response);
+    });
     clientRequest.on("error", reject);
     clientRequest.end(text);
   });
+  return { reply, done: () => clearTimeout(timer) };
 }
 
-async function read(response: IncomingMessage): Promise<string> {
+function read(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
+  response.on("data", (chunk: Buffer) => {
     size += chunk.length;
-    if (size > responseBytesMax) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString("utf8");
+    if (size <= responseBytesMax) chunks.push(chunk);
+    else response.destroy(new AgentError("OPERATION_FAILED", "the agent's response is too large"));
+  });
+  return new Promise((resolve, reject) => {
+    response.on("error", reject).on("end", () => resolve(Buffer.concat(chunks).toString("utf8")));
+  });
 }
 
 function timeoutError({ socketPath, deadlineMs = defaultDeadlineMs }: SocketTarget): AgentError {
