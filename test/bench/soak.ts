@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- --case soak [--quick]` creates and deletes 20,000 guests in 1,000 pushes. The heap, the state
  * directory and the snapshot must each reach a plateau. `--quick` runs a tenth of this, which is too short to judge a
- * plateau.
+ * plateau. `--rounds N` sets the number of pushes, which tells a slow warm-up from a leak.
  */
 import { loadavg } from "node:os";
 import { isMet, renderTargets, type Target } from "./figures.ts";
@@ -36,10 +36,9 @@ interface Gauge {
 }
 
 /** @returns whether every target is met */
-export async function benchSoak(isQuick: boolean): Promise<boolean> {
+export async function benchSoak(isQuick: boolean, rounds = isQuick ? 100 : 1_000): Promise<boolean> {
   const [load, beganMs] = [loadavg()[0]?.toFixed(1), performance.now()];
   const seconds = () => ((performance.now() - beganMs) / 1_000).toFixed(0);
-  const rounds = isQuick ? 100 : 1_000;
   await using fleet = new SoakFleet();
   const churn = new Churn(fleet, namesPerPush);
   await churn.start();
