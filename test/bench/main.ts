@@ -94,11 +94,7 @@ try {
   }
   if (values.only === "definitions") await benchDefinitions();
   if (values.only === "record-window") await benchRecordWindow(3 * runs);
-  if (
-    values.only === "soak" &&
-    !(await benchSoak(values.quick, values.rounds === undefined ? undefined : Number(values.rounds)))
-  )
-    process.exitCode = 1;
+  if (values.only === "soak" && !(await benchSoak(values.quick, rounds))) process.exitCode = 1;
   if (values.only === "first-write" && !(await benchFirstWrite(values.storage, values.quick ? 1 : 3)))
     process.exitCode = 1;
   if (values.only.startsWith("move") && !(await benchMove(rounds ?? runs, values.only === "move-speed")))

@@ -304,8 +304,8 @@ export class Gossip {
   }
 
   /**
-   * A host that has just started connects to all peers at once, and each would send it the whole store. So one peer at a
-   * time does that, and the others exchange only their own entries with it.
+   * A host that has just started connects to all peers at once, and each would send it the whole store. So one peer at
+   * a time does that, and the others exchange only their own entries with it.
    */
   #fetchesAllFrom(peer: HostId, now: Now): boolean {
     if (now.bootMs >= this.#source.untilMs) this.#source = { host: peer, untilMs: now.bootMs + gossipMs };

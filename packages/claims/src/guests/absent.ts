@@ -22,7 +22,7 @@ import { endVacancy, noteVacant } from "./state/vacancy.ts";
 import { type GuestState, ownerOf, whyDown } from "./state.ts";
 
 const pollMs = 1_000;
-/** A large fleet polls at most 50 guests per second that another host is adopting. */
+/** A guest that another host is adopting is polled less often in a large fleet, by this much per guest. */
 const pollEachMs = 20;
 const memoryPollMs = 5_000;
 

@@ -287,3 +287,10 @@ describe("a peer's report", () => {
     expect(["h1", "h3"].map((host) => readiness.hasReported(host))).toEqual([false, true]);
   });
 });
+
+it("keeps a peer's pending checks for commands, but does not pass them to placement", () => {
+  const { readiness, fed } = readyHost();
+  readiness.onReport("h3", [unchecked("db1"), noBridge("web")]);
+  expect(readiness.obstacleOn("h3", "db1")).toEqual(unchecked("db1"));
+  expect(fed.at(-1)).toEqual({ kind: "readiness", host: "h3", obstacles: [noBridge("web")] });
+});
