@@ -99,7 +99,7 @@ function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
   proposal: Proposal,
-  { evenIfReserved, ticket, needsTicket, heldRecord }: Extract<Intent, { kind: "claim" }>,
+  { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
   const { rules, self, holder } = claimant.deps;
@@ -115,6 +115,11 @@ function decideClaim(
     return;
   }
   const isTakeover = current !== undefined && current.owner !== null && current.owner !== self;
+  // The owner has rebooted and is back. The next plan knows that, and reserves the guest for it.
+  if (isTakeover && knowsNoOwner === true && claimant.deps.advertisedInc(current.owner) > current.inc) {
+    claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
+    return;
+  }
   const hasRecord = heldRecord === undefined || isRecordCurrent(heldRecord, stateVersionOf(current?.runId));
   if (isTakeover && !rules.fencesWithRecord(hasRecord)) {
     const retryAtMs = now.bootMs + recordRetryMs;

@@ -14,6 +14,8 @@ export type Intent =
       readonly kind: "claim";
       readonly evenIfReserved: boolean;
       readonly leavesMissing?: boolean;
+      /** The guest was planned as one without an owner, because this host knows of no claim. */
+      readonly knowsNoOwner?: boolean;
       readonly ticket?: string;
       /** This host cannot boot the guest, so it claims it only with the migrated copy that the ticket names. */
       readonly needsTicket?: boolean;

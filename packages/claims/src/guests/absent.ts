@@ -127,6 +127,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
       kind: "claim",
       evenIfReserved,
       leavesMissing: !skipsOwnerWait(context, g),
+      knowsNoOwner: g.known === undefined && !g.claimRequested,
       heldRecord,
     },
     // Naming the owner sends FENCE together with PREPARE, before the register shows which record is required.

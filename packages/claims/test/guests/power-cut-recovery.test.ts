@@ -47,3 +47,18 @@ test.each(["first", "last"])("a guest runs again if its owner boots %s with an e
   fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   fleet.advance(10_000, () => expect(fleet.running("g")).toHaveLength(1));
 });
+
+test("a cordoned owner that is back gets its guest, although another host reads the register first", () => {
+  const { fleet, owner, others } = allOff();
+  let heldUntilMs = Number.POSITIVE_INFINITY;
+  fleet.drop = (from, _to, { kind }) => {
+    if (kind === "prepare" && from !== owner) heldUntilMs = Math.min(heldUntilMs, fleet.nowMs + 200);
+    return kind === "prepare" && from === owner && fleet.nowMs < heldUntilMs;
+  };
+  fleet.powerOn(owner);
+  fleet.deliver(owner, { kind: "operator", command: { kind: "cordon" } });
+  fleet.advance(1_000);
+  for (const host of others) fleet.powerOn(host);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
+  expect(fleet.running("g")).toEqual([owner]);
+});
