@@ -95,7 +95,7 @@ async function awaitEffects(
       return { done: false, left: "the running guest has not taken the change" };
     for (const { text } of missing)
       session.note(
-        `warning: ${text}, but the running guest has not taken that change. It applies at the next start at the latest.`,
+        `warning: ${text}, but the running guest has not taken that change. It applies at the next start at the latest. \`berth plan\` on ${guest.host} has the details.`,
         "yellow",
       );
     return { done: true };

@@ -174,7 +174,7 @@ async function waitForHosts(
     const { rows, newest } = await statesOf(options, session, { deadlineMs });
     const isSeen =
       newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
-    if (!isSeen) return { done: false, left: "the agent has not received it yet" };
+    if (!isSeen) return { done: false, left: `waiting for this host's agent to receive policy ${signed}` };
     const refused = rows.find(({ state }) => state === "refused");
     if (refused !== undefined) {
       throw new CliError("POLICY_INVALID", `${refused.host} does not follow policy ${signed}: ${refused.reason}`, {
@@ -182,7 +182,9 @@ async function waitForHosts(
       });
     }
     const behind = rows.filter(({ state }) => state === "behind").map(({ host }) => host);
-    return behind.length === 0 ? { done: true } : { done: false, left: `not yet followed by ${behind.join(", ")}` };
+    return behind.length === 0
+      ? { done: true }
+      : { done: false, left: `waiting for ${behind.join(", ")} to follow policy ${signed}` };
   };
   await waitUntil({ poll, timeoutSeconds, what: "the rollout" }, session);
   session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
