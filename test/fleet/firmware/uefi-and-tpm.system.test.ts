@@ -113,7 +113,7 @@ step("fails over after a snapshot and a power cut, to a host that has never run 
   changeFirmwareOn("h1", "after snapshot");
   await writesOn("h1");
   await replicatedTo("h2");
-  expect(on("h2", "find /var/lib/libvirt/qemu/nvram /var/lib/libvirt/swtpm -mindepth 1")).toBe("");
+  expect(on("h2", "find /var/lib/libvirt -path '*/nvram/*' -o -path '*/swtpm/*'")).toBe("");
   await machines.powerCut("h1");
   await expectBootFromNewestStateOn("h2");
 });
