@@ -26,9 +26,14 @@ function namedFetch(names: readonly string[], module: string): string {
   const pairs = names.map((name) => name.trim().split(" as ")).map(([from = "", to = from]) => ({ from, to }));
   const isFunctions = lazyFunctions.includes(module) && pairs.every(({ from }) => /^[a-z]/.test(from));
   if (isFunctions || lazy.includes(module)) {
-    return pairs.map(({ from, to }) => `const ${to} = (...args) => ${fetch(module)}.${from}(...args);`).join("\n");
+    return pairs.map(({ from, to }) => `const ${to} = ${lazyFunction(`${fetch(module)}.${from}`)};`).join("\n");
   }
   return `const { ${pairs.map(({ from, to }) => (from === to ? from : `${from}: ${to}`)).join(", ")} } = ${fetch(module)};`;
+}
+
+/** Forwards properties as well as calls, because `promisify` finds the result's shape in a property of `execFile`. */
+function lazyFunction(original: string): string {
+  return `new Proxy((...args) => ${original}(...args), { get: (_, key) => ${original}[key] })`;
 }
 
 function defaultFetch(name: string, module: string): string {

@@ -1,3 +1,4 @@
+import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { fetchBuiltinsDirectly } from "../../build/builtin-imports.ts";
 
@@ -7,14 +8,7 @@ describe("imports of built-in modules in the bundle", () => {
       'import { join, sep as slash } from "node:path";',
       'const { join, sep: slash } = process.getBuiltinModule("node:path");',
     ],
-    [
-      'import { createHash } from "node:crypto";',
-      'const createHash = (...args) => process.getBuiltinModule("node:crypto").createHash(...args);',
-    ],
-    [
-      'import { connect } from "node:net";',
-      'const connect = (...args) => process.getBuiltinModule("node:net").connect(...args);',
-    ],
+
     [
       'import { Socket, connect } from "node:net";',
       'const { Socket, connect } = process.getBuiltinModule("node:net");',
@@ -38,5 +32,21 @@ describe("imports of built-in modules in the bundle", () => {
   ])("loads the module of %s on first use", (code, use) => {
     const rewritten = fetchBuiltinsDirectly(code);
     expect(new Function(`${rewritten}\nreturn ${use}.stdout.toString();`)()).toBe("hello\n");
+  });
+
+  it.each(['import { createHash } from "node:crypto";', 'import { connect } from "node:net";'])(
+    "loads nothing for an unused %s",
+    (code) => {
+      const loaded: string[] = [];
+      new Function("process", fetchBuiltinsDirectly(code))({ getBuiltinModule: (name: string) => loaded.push(name) });
+      expect(loaded).toEqual([]);
+    },
+  );
+
+  it("keeps the result that promisify gives a function", async () => {
+    const execFile = new Function(
+      `${fetchBuiltinsDirectly('import { execFile } from "node:child_process";')} return execFile;`,
+    )();
+    expect(await promisify(execFile)("echo", ["hello"])).toEqual({ stdout: "hello\n", stderr: "" });
   });
 });
