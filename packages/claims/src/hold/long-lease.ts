@@ -43,6 +43,7 @@ export class LongLease {
   #lastAttempt = 0;
   #isGranted = false;
   #isGivenBack = false;
+  #wasLeased = false;
   /** Until when (boot time) this host needs a long lease for its own restart, regardless of the orders. */
   ownUntilMs = 0;
   /** When the next request is due (boot time). */
@@ -85,6 +86,9 @@ export class LongLease {
       this.#isGranted = false;
       this.nextMs = now.bootMs;
     }
+    const isLeased = holder.isLeased(now);
+    if (isLeased && !this.#wasLeased && rules.shutdown.asksWithFirstLease(!this.#isGranted)) this.nextMs = now.bootMs;
+    this.#wasLeased = isLeased;
     if (now.bootMs < this.nextMs) return isNew;
     this.nextMs = now.bootMs + (this.#isGranted ? stragglerMs : membership.config.profile.renewMs);
     // Send no request for an earlier boot's incarnation: this disk may be a copy, and the original may be alive.

@@ -184,10 +184,12 @@ export class Holder {
 
   /** Counts the voters of the current set that replied within T_fence. */
   reachableVoters(now: Now): number {
-    const { membership } = this.#deps;
-    const recent = (replyAt: Now | undefined) =>
-      replyAt !== undefined && now.bootMs - replyAt.bootMs < membership.config.profile.fenceMs;
-    return membership.voterIds.filter((voter) => recent(this.#lastReplyAt.get(voter))).length;
+    return this.#deps.membership.voterIds.filter((voter) => this.reaches(voter, now)).length;
+  }
+
+  reaches(voter: VoterId, now: Now): boolean {
+    const replyAt = this.#lastReplyAt.get(voter);
+    return replyAt !== undefined && now.bootMs - replyAt.bootMs < this.#deps.membership.config.profile.fenceMs;
   }
 
   /** When the next renewal is due (boot time). */

@@ -3,6 +3,7 @@ import type { OperatorCommand } from "../events.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { fleetPowerOffSubject, fleetShutdownSubject } from "../hold/announcements.ts";
 import { holdMaxMs, skewMs } from "../hold/hold-messages.ts";
+import { shutdownStage } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import { reachesQuorum } from "./presence.ts";
 
@@ -94,8 +95,15 @@ export class FleetShutdown {
     const serial = Math.max(...losses.map((order) => order.serial));
     if (this.#quorum?.serial !== serial) this.#quorum = { sinceMs: now.bootMs, serial };
     const isLasting = now.bootMs >= this.#quorum.sinceMs + exitMs + membership.config.profile.fenceMs;
-    if (rules.shutdown.endsCover(hasJustBooted || isLasting))
-      for (const { subject } of losses) holds.expire(subject, now);
+    const isBack = hasJustBooted && rules.shutdown.trustsFirstLease(this.#isVoterLeaving(now));
+    if (rules.shutdown.endsCover(isBack || isLasting)) for (const { subject } of losses) holds.expire(subject, now);
+  }
+
+  #isVoterLeaving(now: Now): boolean {
+    const { gossip, holder, membership } = this.#context;
+    return membership.config.voters.some(
+      ({ host, voter }) => holder.reaches(voter, now) && shutdownStage(gossip.store.hosts.get(host)) !== undefined,
+    );
   }
 
   #expire(now: Now): void {

@@ -8,6 +8,10 @@ export const shutdownRules = Object.freeze({
   reliesOnVoter: (withholdsLeases: boolean): boolean => !withholdsLeases,
   /** The long leases delay failover, so they end once the quorum is back. */
   endsCover: (isQuorumBack: boolean): boolean => isQuorumBack,
+  /** The first lease after a boot shows that the quorum is back, unless one of its voters is about to leave. */
+  trustsFirstLease: (isVoterLeaving: boolean): boolean => !isVoterLeaving,
+  /** Voters refuse a long lease before the ordinary one, and may leave before the next regular request. */
+  asksWithFirstLease: (lacksLongLease: boolean): boolean => lacksLongLease,
   /** A new boot tells the voters that the previous one has returned its long lease. */
   repeatsLeaseReturn: (isEarlierBoot: boolean): boolean => isEarlierBoot,
   /** A guest stops after the guests that start after it. */

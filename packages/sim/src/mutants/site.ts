@@ -38,6 +38,18 @@ export const siteMutants: readonly Mutant[] = [
     "site-regains-its-quorum",
   ),
   siteMutant(
+    "boot-ends-the-long-leases",
+    "a host that has just booted ends the long leases while the voters are leaving",
+    { trustsFirstLease: () => true },
+    "boot-as-the-voters-leave",
+  ),
+  siteMutant(
+    "long-lease-is-requested-late",
+    "a host that has just booted asks for its long lease after the voters have left",
+    { asksWithFirstLease: () => false },
+    "boot-as-the-voters-leave",
+  ),
+  siteMutant(
     "lease-return-is-forgotten",
     "the last host to power off waits for its own long lease at its next boot",
     { repeatsLeaseReturn: () => false },
