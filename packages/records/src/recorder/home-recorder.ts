@@ -45,6 +45,8 @@ export class HomeRecorder {
   readonly #ports: HomePorts;
   readonly #parts: RecorderParts;
   readonly #due = new Set<GuestId>();
+  /** Guests whose removal awaits its record. Policy may name a new guest of that name before the record is made. */
+  readonly #removed = new Set<GuestId>();
   readonly #watches = new Map<GuestId, () => void>();
   #workers = 0;
 
@@ -67,8 +69,11 @@ export class HomeRecorder {
   onPolled(guests: readonly GuestId[]): void {
     for (const guest of guests) {
       const recorded = this.#ports.records.get(guest)?.extension?.off;
-      if (recorded !== "deleted" && this.#offState(guest) !== recorded && !this.#parts.queues.has(guest))
-        this.request(guest);
+      if (recorded === "deleted") continue;
+      const off = this.#offState(guest);
+      if (off === undefined) this.#removed.delete(guest);
+      else if (off === "removed" && off !== recorded) this.#removed.add(guest);
+      if ((off !== recorded || this.#removed.has(guest)) && !this.#parts.queues.has(guest)) this.request(guest);
     }
   }
 
@@ -131,9 +136,11 @@ export class HomeRecorder {
     const [held, off] = [ports.records.get(guest), this.#offState(guest)];
     if (held === undefined || off === undefined) return;
     this.watch(guest);
+    const wasRemoved = this.#removed.has(guest);
     const content = yield* this.#describe(held, off);
     if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
     yield* this.#parts.writer.commitAtHome(held, content);
+    if (wasRemoved || content.extension?.off === "deleted") this.#removed.delete(guest);
     // The stop was meant for the deleted guest, and not for the next one of its name.
     if (content !== held && content.extension?.off === "deleted") ports.endStop(guest);
     for (const disk of content.disks) {
@@ -170,7 +177,8 @@ export class HomeRecorder {
   *#withoutDefinition(held: StoredRecord, off: OffState): Task<Content> {
     const { guest, uuid, xml, disks, extension } = held;
     if (extension?.off === "deleted") return held;
-    if (![off, extension?.off].includes("removed") || disks.length === 0) return extended(held, { off });
+    const isRemoved = this.#removed.has(guest) || [off, extension?.off].includes("removed");
+    if (!isRemoved || disks.length === 0) return extended(held, { off });
     const found = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
     // A new guest's disks may already be at the same paths. They may also be restored ones, which need their firmware.
     const isGone = disks.every((disk, index) => {

@@ -203,6 +203,20 @@ describe("the home of a stopped guest", () => {
     expect(extension()?.off).toBe(off);
     expect(seen.steps.includes("stop ended")).toBe(off === "deleted");
   });
+
+  test.each([
+    ["before its removal is recorded", 0, "deleted"],
+    ["long before its disk goes missing", 500, "stopped"],
+  ])("handles a name that policy promises again %s", (_, ms, off) => {
+    const { world, recorder, advance, tick, extension } = stopped();
+    Object.assign(world, { wanted: "removed", inactive: undefined });
+    recorder.onPolled([]);
+    world.wanted = "down";
+    advance(ms);
+    world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount: "/vm" });
+    tick();
+    expect(extension()?.off).toBe(off);
+  });
 });
 
 test("an owner records firmware state that is restored while its guest is off", () => {
