@@ -5,7 +5,7 @@ import { operations, undrawnCommands } from "./operations.ts";
 import { failuresOf, runSequences } from "./run.ts";
 import { drawSequence, faultOf, parseSequence } from "./sequences.ts";
 
-/** Each of these once ended with other state than the twin's, or with the guest off. */
+/** Each of these once ended with other state than the twin's, with the guest off, or could not be compared. */
 const regressions = [
   "bios full shared overlay write commit release",
   "bios placement shared overlay commit destroy",
@@ -16,6 +16,7 @@ const regressions = [
   "uefi full shared set-variable migrate stop rename release",
   "bios full shared eject resize-memory migrate destroy",
   "bios placement shared snapshot begin-backup power-cut backup",
+  "bios full shared overlay overlay write begin-commit power-cut",
 ].map(parseSequence);
 
 test("guests of a fleet equal their twins on plain libvirt", { timeout: 400_000 }, async () => {

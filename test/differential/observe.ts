@@ -69,7 +69,7 @@ export async function observe(host: PrivateLibvirtd, guest: string): Promise<Obs
   const disks = devices.flatMap(({ inserted }) => (inserted?.ro === false ? inserted : []));
   const bitmaps = disks.flatMap((disk) => disk["dirty-bitmaps"] ?? []);
   const reads = Array.from({ length: 12 }, (_, block) => ["-c", `read -v ${64 * block}k 1`]).flat();
-  const { stdout } = await host.run("qemu-io", "-Ur", ...reads, /<source file='([^']+)/.exec(live)?.[1] ?? "");
+  const { stdout } = await host.run("qemu-io", "-Ur", ...reads, "--image-opts", imageOptions(live));
   return {
     ...always,
     ...aspectsOf("live", live),
@@ -80,6 +80,17 @@ export async function observe(host: PrivateLibvirtd, guest: string): Promise<Obs
     bitmaps: namesOf(bitmaps.filter(({ persistent, inconsistent }) => persistent && !inconsistent)),
     "snapshots in images": namesOf(disks.flatMap(({ image }) => image.snapshots ?? [])),
   };
+}
+
+/** Opens the first disk. A block commit locks the images between its top and its base even against `-U`. */
+function imageOptions(xml: string): string {
+  const [top, ...below] =
+    xml
+      .slice(0, xml.indexOf("</disk>"))
+      .split("<mirror")[0]
+      ?.match(/(?<=<source file=')[^']+/g) ?? [];
+  const unlocked = below.slice(1).map((_, depth) => `${"backing.".repeat(depth + 1)}file.locking=off`);
+  return [`file.filename=${top}`, ...unlocked].join();
 }
 
 function namesOf(items: readonly { readonly name?: string }[]): string {

@@ -142,6 +142,8 @@ async function stallWhilePaused(transport: string): Promise<void> {
   await expect
     .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
     .toMatchObject({ phase: "failed", transport, reason: expect.stringMatching(/ 60 s/) });
+  // The stall alone outlasts the time allowed for the recovery, which therefore counts from here.
+  incident.fault();
   await incident.finish({ on: [from.name], mayEnd: [`shared on ${to.name}`], withinMs: 60_000 });
   expect(fleet.diskOf("shared")).toMatchObject({ faults: [], boots: { length: boots } });
 }
