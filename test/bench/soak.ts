@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- --case soak [--quick]` creates and deletes 40,000 guests in 2,000 pushes. The heap, the state
+ * `npm run bench -- --case soak [--quick]` creates and deletes 80,000 guests in 4,000 pushes. The heap, the state
  * directory and the snapshot must each reach a plateau. `--quick` runs 100 pushes, which is too short to judge a
  * plateau. `--rounds N` sets the number of pushes, which tells a slow warm-up from a leak.
  */
@@ -36,7 +36,7 @@ interface Gauge {
 }
 
 /** @returns whether every target is met */
-export async function benchSoak(isQuick: boolean, rounds = isQuick ? 100 : 2_000): Promise<boolean> {
+export async function benchSoak(isQuick: boolean, rounds = isQuick ? 100 : 4_000): Promise<boolean> {
   const [load, beganMs] = [loadavg()[0]?.toFixed(1), performance.now()];
   const seconds = () => ((performance.now() - beganMs) / 1_000).toFixed(0);
   await using fleet = new SoakFleet();
