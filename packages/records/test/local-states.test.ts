@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { LocalStates } from "../src/local-states.ts";
+import { describe, expect, test } from "vitest";
+import { type LocalState, type LocalStatePorts, LocalStates } from "../src/local-states.ts";
 import { immediately } from "../src/task.ts";
 import { domainXml } from "./recorder/recording-host.ts";
 import { present } from "./start/starting-host.ts";
@@ -77,4 +77,83 @@ test("a report ends with its host's membership", () => {
   const { machines, obstacles } = hosts({ variables: "one" }, {});
   machines[1]?.onMembersChanged(new Set(["h2"]));
   expect(obstacles()).toEqual([undefined, undefined]);
+});
+
+describe("the report of one host", () => {
+  function reportingHost(count: number, ports: Partial<LocalStatePorts> = {}) {
+    const time = virtualTime();
+    const guests = Array.from({ length: count }, (_, index) => `g${index}`);
+    const world = { recorded: new Set<string>(), fails: false, xml: domainXml() as string | undefined };
+    const [reads, reports] = [[] as string[], [] as (readonly LocalState[])[]];
+    const machine = new LocalStates({
+      ...time.timers,
+      guest: () => undefined,
+      promisedUuid: () => undefined,
+      hasRecord: (guest) => world.recorded.has(guest),
+      runsElsewhere: () => false,
+      definitionOf: (guest) =>
+        immediately(() => {
+          reads.push(guest);
+          if (world.fails) throw new Error("libvirt fails");
+          return world.xml;
+        }),
+      inspectDisks: () => immediately(() => [present("a", false)]),
+      readFirmware: () => immediately(() => []),
+      readHistory: () => immediately(() => undefined),
+      digest: (text) => text,
+      publish: (states) => reports.push(states),
+      onChanged() {},
+      ...ports,
+    });
+    const tick = () => {
+      machine.onPolled(new Map(guests.map((guest) => [guest, {}])));
+      machine.tick();
+      time.advance(1_000);
+      return reports.at(-1)?.length;
+    };
+    return { ...time, world, machine, reads, reports, tick };
+  }
+
+  test("reads a guest once, and is sent again only if a later read differs", () => {
+    const { machine, world, reads, reports, tick } = reportingHost(2);
+    tick();
+    tick();
+    machine.request(["g0"]);
+    tick();
+    expect([reads, reports.length]).toEqual([["g0", "g1", "g0"], 1]);
+    world.xml = undefined;
+    machine.request(["g0"]);
+    expect(tick()).toBe(1);
+  });
+
+  test("keeps a guest that cannot be read, and tries again at the next tick", () => {
+    const { machine, world, reports, tick, advance } = reportingHost(1);
+    tick();
+    Object.assign(world, { fails: true, xml: undefined });
+    machine.request(["g0"]);
+    expect(tick()).toBe(1);
+    world.fails = false;
+    machine.tick();
+    advance(100);
+    expect(reports.at(-1)).toEqual([]);
+  });
+
+  test("collects withdrawals for one tick per four remaining guests", () => {
+    const { world, tick } = reportingHost(13);
+    tick();
+    tick();
+    world.recorded.add("g0");
+    expect([tick(), tick(), tick()]).toEqual([13, 13, 12]);
+    world.recorded.add("g1");
+    expect([tick(), tick(), tick()]).toEqual([12, 12, 11]);
+  });
+
+  test("omits a disk without an identity, but not the guest's snapshots", () => {
+    const inspectDisks = () => immediately(() => [{ ...present("a", false), ids: [] }]);
+    expect(reportingHost(1, { inspectDisks }).tick()).toBeUndefined();
+    const readHistory = () => immediately(() => ({ packed: "snapshots", revertsTo: [] }));
+    const { tick, reports } = reportingHost(1, { inspectDisks, readHistory });
+    tick();
+    expect(reports).toMatchObject([[{ disks: [], digest: '["snapshots"]' }]]);
+  });
 });

@@ -25,3 +25,22 @@ test("a new policy renews the requests for records, the search for replicas and 
   for (const each of [exchange.onPolicyChanged, replicas.onPolicyChanged, readiness.request])
     expect(each).toHaveBeenCalledOnce();
 });
+
+test("a guest is recorded when it is released, changes its state or is redefined", () => {
+  const { events, recorder, readiness } = setUp();
+  events.onProtocolNote({ level: "info", code: "CLAIMED", guest: "claimed", text: "" });
+  events.onProtocolNote({ level: "info", code: "RELEASED", guest: "released", text: "" });
+  events.onLifecycleEvent("paused");
+  events.onDefinitionChanged("edited");
+  expect(recorder.request.mock.calls.flat()).toEqual(["released", "paused", "edited"]);
+  expect(readiness.request.mock.calls).toEqual([[["edited"]]]);
+});
+
+test("a renamed guest gets its record before its readiness is checked", () => {
+  const { events, renames, readiness } = setUp();
+  events.onPromisedGuestsChanged();
+  expect(renames.follow).toHaveBeenCalledBefore(readiness.onGuestsChanged);
+  renames.follow.mockClear();
+  events.onRecordChanged("old");
+  expect(renames.follow).toHaveBeenCalledBefore(readiness.request);
+});

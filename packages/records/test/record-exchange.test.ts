@@ -251,3 +251,58 @@ describe("with many guests", () => {
     expect(sent.slice(1)).toEqual([["h1", { kind: "state-want", guests: [{ guest: "new" }] }]]);
   });
 });
+
+it.each([
+  [{ host: "h2", extension: { off: "stopped" } }, true],
+  [{ host: "h2" }, false],
+  [{ host: "h2", epoch: 2, extension: { off: "stopped" } }, false],
+  [{ host: "h1", extension: { off: "stopped" } }, false],
+] as const)(
+  "only a home's own later record of a stopped guest counts as applied when it returns: %j",
+  (change, applied) => {
+    const { exchange, records } = exchangeOn("h2", [record({ host: change.host, applied: true })]);
+    exchange.onNotice("h1", noticeOf(record({ serial: 2, ...change })));
+    expect(records.get("db1")).toMatchObject({ serial: 2, applied });
+  },
+);
+
+describe("a host that catches up", () => {
+  function catchingUp(count: number) {
+    const host = exchangeOn("h2");
+    Object.assign(host.world, { peers: ["h1"], promised: Array.from({ length: count }, (_, index) => `g${index}`) });
+    const asked = () =>
+      host.sent.splice(0).map(([, notice]) => ("guests" in notice ? notice.guests.length : notice.kind));
+    const differs = () =>
+      host.exchange.onNotice("h1", { kind: "state-digests", version: 1, digests: Array(32).fill(1) });
+    return { ...host, asked, differs };
+  }
+
+  it.each([
+    [8, [8, 8]],
+    [9, ["state-digests"]],
+  ])("on %i guests sends %j for two equal policies", (count, notices) => {
+    const { exchange, asked } = catchingUp(count);
+    exchange.onPolicyChanged();
+    exchange.onPolicyChanged();
+    expect(asked()).toEqual(notices);
+  });
+
+  it("asks once for the guests of all policies that arrived before the digests", () => {
+    const { exchange, world, asked, differs } = catchingUp(9);
+    exchange.onPolicyChanged();
+    world.promised = world.promised.flatMap((guest) => [guest, `new-${guest}`]);
+    exchange.onPolicyChanged();
+    differs();
+    differs();
+    expect(asked()).toEqual(["state-digests", "state-digests", 18]);
+  });
+
+  it("forgets its question to a peer that has become unreachable", () => {
+    const { exchange, world, asked, differs } = catchingUp(9);
+    exchange.onPeerUp("h1");
+    world.peers = [];
+    exchange.tick();
+    differs();
+    expect(asked()).toEqual(["state-digests"]);
+  });
+});

@@ -180,3 +180,38 @@ it("repeats the failed writes in turn, and stops at the first that fails again",
   }
   expect(changes).toEqual([first, second, first, first, second]);
 });
+
+it("knows which guests use a disk, also after one of them has left it", () => {
+  const { store, offer, finish } = slowStore(["a", "b"].map((guest) => record({ guest, disks: [disk("/both")] })));
+  const isUsedByOthers = () => ["a", "b"].map((guest) => store.isDiskOfAnother("/both", guest));
+  expect(isUsedByOthers()).toEqual([true, true]);
+  offer(record({ guest: "a", serial: 2 }));
+  expect(isUsedByOthers()).toEqual([true, false]);
+  run(store.discard([store.get("b") as StoredRecord]));
+  finish();
+  expect([isUsedByOthers(), store.digests]).toEqual([
+    [false, false],
+    slowStore([record({ guest: "a", serial: 2 })]).store.digests,
+  ]);
+});
+
+it("writes a start's record first and alone, and those of other hosts 32 at a time", () => {
+  const { begin, finish, changes } = slowStore();
+  for (let index = 0; index < 41; index += 1) begin(record({ guest: `g${index}` }));
+  begin(record({ guest: "own", applied: true }));
+  const batches = [];
+  while (changes.length > 0) {
+    const batch = changes.splice(0);
+    batches.push(batch);
+    for (const _ of batch) finish();
+  }
+  expect(batches.map(({ length }) => length)).toEqual([1, 1, 32, 8]);
+  expect(batches[1]).toMatchObject([{ guest: "own" }]);
+});
+
+it("reports a failed write of a batch only to the record that it concerns", () => {
+  const { begin, finish } = slowStore();
+  const [results, error] = [["a", "b", "c"].map((guest) => begin(record({ guest }))), new Error("no space")];
+  for (const outcome of [undefined, undefined, error, error]) finish(outcome);
+  expect(results).toEqual([[true], [true], [error]]);
+});

@@ -35,7 +35,20 @@ test("a host that does not own the guest ignores a record that it finishes late"
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   const owner = ownerOf(fleet).host;
   const other = hosts.find((host) => host !== owner) ?? "";
-  for (const guest of ["g", "unknown"]) fleet.deliver(other, { kind: "recorded", guest, version: survivor });
+  for (const guest of ["g", "unknown"]) {
+    fleet.deliver(other, { kind: "recording", guest, awaits: "its record" });
+    fleet.deliver(other, { kind: "recording-disks", guest });
+    fleet.deliver(other, { kind: "recorded", guest, version: survivor });
+  }
   fleet.advance(2_000);
   expect([fleet.machine(other).agent?.guest("g")?.owned, fleet.running("g")]).toEqual([false, [owner]]);
+});
+
+test.each([1, 2])("a late report of record %i changes nothing once the voters have record 2", (serial) => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
+  const version = { ...ownerOf(fleet), serial: 2 };
+  fleet.deliver(version.host, { kind: "recorded", guest: "g", version });
+  fleet.advance(2_000);
+  fleet.deliver(version.host, { kind: "recorded", guest: "g", version: { ...version, serial } });
+  expect(fleet.machine(version.host).agent?.guest("g")?.record).toMatchObject({ version, isPending: false });
 });

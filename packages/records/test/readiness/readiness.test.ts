@@ -294,3 +294,41 @@ it("keeps a peer's pending checks for commands, but does not pass them to placem
   expect(readiness.obstacleOn("h3", "db1")).toEqual(unchecked("db1"));
   expect(fed.at(-1)).toEqual({ kind: "readiness", host: "h3", obstacles: [noBridge("web")] });
 });
+
+describe("the report of many new guests", () => {
+  function unanswered(count: number) {
+    const host = readyHost([]);
+    Object.assign(host.world, { checkMs: 100_000, guests: Array.from({ length: count }, (_, index) => `g${index}`) });
+    host.readiness.onGuestsChanged();
+    host.advance(0);
+    host.world.checkMs = 0;
+    const check = (guest: string) => {
+      host.finish(host.readiness.refresh(guest));
+      return host.published.length;
+    };
+    return { ...host, check };
+  }
+
+  it("waits while more than 32 are unchecked", () => {
+    expect(unanswered(32).published).toHaveLength(1);
+    expect(["g0", "g1"].map(unanswered(34).check)).toEqual([0, 1]);
+  });
+
+  it("does not wait with an obstacle, or with the end of one", () => {
+    const { world, check } = unanswered(50);
+    world.obstacles.set("g0", noBridge("g0"));
+    expect(check("g0")).toBe(1);
+    world.obstacles.clear();
+    expect(check("g0")).toBe(2);
+  });
+
+  it("waits for at most 60 ms per guest", () => {
+    const { published, checksWithin } = unanswered(50);
+    checksWithin(3);
+    expect(published).toEqual([]);
+    checksWithin(1);
+    expect(published).toHaveLength(1);
+    checksWithin(10);
+    expect(published).toHaveLength(1);
+  });
+});
