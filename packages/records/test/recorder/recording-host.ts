@@ -27,6 +27,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     isFirmwareShared: false,
     disk: { status: { is: "present" }, shared: true, ids: ["disk"], inode: "7" } as FoundDisk,
     applied: undefined as { stated: string; applied: string } | undefined,
+    others: new Map<string, { view: GuestView; xml: string }>(),
     isHosted: true,
     hasMemory: true,
     needsDefinition: false,
@@ -65,7 +66,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     ...time.timers,
     self: "h1",
     records,
-    guest: () => world.view as GuestView,
+    guest: (guest) => world.others.get(guest)?.view ?? (world.view as GuestView),
     standing: () => ({ config: { number: 1 } as Configuration, leaseRemainingMs: world.leaseRemainingMs }),
     handle(event) {
       if (event.kind === "recording") seen.awaits = event.awaits;
@@ -88,6 +89,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
       immediately(() => {
         seen.read.add(guest);
         failIf("libvirt");
+        if (world.others.has(guest)) return world.others.get(guest)?.xml;
         return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
       }),
     wantedState: () => world.wanted,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { FoundDisk } from "../../src/disks.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
 import { domainXml, recordingHost } from "./recording-host.ts";
 
 const file = (id: string, modifiedMs = 1, mount = "/vm"): FoundDisk => ({
@@ -228,4 +229,51 @@ test("an owner records firmware state that is restored while its guest is off", 
   settle();
   expect(variables()).toBe("restored");
   expect([...seen.watches.keys()].map((each) => each === watcher)).toEqual([false]);
+});
+
+test.each([
+  ["may be a restored one if the guest has firmware state", domainXml(), "removed"],
+  ["is otherwise a new guest's", domainXml({ nvram: "" }), "deleted"],
+])("another file in the place of a removed guest's disk %s", (_, xml, off) => {
+  const { world, tick, extension } = stopped(xml);
+  Object.assign(world, { wanted: "removed", inactive: undefined });
+  world.files.set("/vm/db", file("other"));
+  tick();
+  expect(extension()?.off).toBe(off);
+});
+
+test("a home makes one record of a file that is written in several steps", () => {
+  const { world, recorder, seen, advance } = stopped();
+  seen.published.length = 0;
+  for (const variables of ["half", "whole"]) {
+    world.variables = variables;
+    recorder.request("db1");
+    advance(60);
+  }
+  expect(seen.published).toMatchObject([{ firmware: [{ files: { variables: "whole" } }] }]);
+});
+
+test("a local file that appears in the place of a stopped guest's shared firmware state is not recorded", () => {
+  const { world, tick, record } = stopped();
+  for (const isFirmwareShared of [true, false]) {
+    Object.assign(world, { isFirmwareShared });
+    tick();
+  }
+  expect(record()?.firmware).toMatchObject([{ shared: true }]);
+});
+
+test.each([
+  ["is over", { owned: false }, "stopped"],
+  ["still has its claim", { owned: true }, undefined],
+  ["was followed by another host's claim", { claim: { owner: "h2", epoch: 9 } }, undefined],
+])("a renamed guest whose run under its former name %s", (_, view, off) => {
+  const held = running().record() as StoredRecord;
+  const { world, records, poll } = recordingHost([
+    { ...held, extension: { renamedFrom: "old", formerNames: ["old"] } },
+  ]);
+  Object.assign(world, { wanted: "down", view: { owned: false }, inactive: undefined, variables: "repaired" });
+  world.others.set("old", { view: view as never, xml: domainXml().replace(">db1<", ">old<") });
+  poll("off");
+  expect(records.get("db1")?.extension?.off).toBe(off);
+  expect(records.get("db1")?.firmware).toMatchObject([{ files: { variables: off ? "repaired" : "first" } }]);
 });
