@@ -2,14 +2,15 @@ import { expect, test } from "vitest";
 import { RecordStore } from "../src/record-store.ts";
 import { Renames } from "../src/renames.ts";
 import type { StoredRecord } from "../src/state-record.ts";
-import { immediately } from "../src/task.ts";
+import { call, immediately, run } from "../src/task.ts";
 import { record } from "./start/fixtures.ts";
 
 const former = record({ guest: "old", epoch: 7, applied: true, extension: { off: "stopped" } });
 
-function follow(stored: readonly StoredRecord[], { old = "removed", self = "h1", view = {} } = {}) {
+function follow(stored: readonly StoredRecord[], { old = "removed", self = "h1", view = {}, isDraft = false } = {}) {
   const nothing = () => immediately(() => {});
-  const records = new RecordStore({ write: nothing, remove: nothing }, stored);
+  const records = new RecordStore({ write: isDraft ? () => call<void>(() => {}) : nothing, remove: nothing }, stored);
+  if (isDraft) run(records.offer({ ...former, serial: 2 }));
   const seen: string[] = [];
   const renames = new Renames(
     {
@@ -64,4 +65,16 @@ test("only the home puts its guest in the place of a stopped one that had the na
   });
   expect(follow([former, other({ off: "stopped" })], { self: "h2" }).renamed?.uuid).toBe("other");
   expect(follow([former, other({})]).renamed?.uuid).toBe("other");
+});
+
+test("an author copies its record only once that is durable", () => {
+  expect(follow([former], { isDraft: true }).renamed).toBeUndefined();
+  expect(follow([former], { isDraft: true, self: "h2" }).renamed?.serial).toBe(2);
+});
+
+test.each([
+  [7, []],
+  [8, ["published", "changed"]],
+])("a copy of epoch 7 is renewed only by a later record: epoch %i", (epoch, seen) => {
+  expect(follow([{ ...former, epoch }, follow([former]).renamed as StoredRecord]).seen).toEqual(seen);
 });

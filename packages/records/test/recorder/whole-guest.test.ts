@@ -277,3 +277,15 @@ test.each([
   expect(records.get("db1")?.extension?.off).toBe(off);
   expect(records.get("db1")?.firmware).toMatchObject([{ files: { variables: off ? "repaired" : "first" } }]);
 });
+
+test("a home renews its watch of a replaced firmware file, and ends it when the guest runs elsewhere", () => {
+  const { world, seen, advance, variables, tick } = stopped();
+  const [watcher] = seen.watches.keys();
+  world.variables = "restored";
+  watcher?.();
+  advance(200);
+  expect([variables(), [...seen.watches.keys()].map((each) => each === watcher)]).toEqual(["restored", [false]]);
+  world.view = { requiredRecord: { epoch: 6, serial: 9, host: "h2" } };
+  tick();
+  expect(seen.watches.size).toBe(0);
+});

@@ -39,6 +39,8 @@ export function startingHost(first?: StoredRecord) {
     /** Null if the storage does not respond. */
     overlays: new Map<string, readonly string[] | null>(),
     unacquirable: new Set<string>(),
+    chains: new Map<string, readonly string[]>(),
+    otherDefinitions: new Map<string, string>(),
     defined: undefined as string | undefined,
     stated: undefined as string | undefined,
     required: undefined as StateVersion | undefined,
@@ -105,7 +107,7 @@ export function startingHost(first?: StoredRecord) {
     promisedUuid: () => world.uuid,
     wantedState: (guest) => (guest === "db1" ? world.wanted : "removed"),
     renames: { formerNames: () => (world.records.has("old") ? ["old"] : []) },
-    backingChain: () => immediately(() => []),
+    backingChain: (path) => immediately(() => world.chains.get(path) ?? []),
     inactiveDomains: () => world.inactive,
     reachablePeers: () => world.reachable,
     imageDigest: (path) => immediately(() => world.digests.get(path)),
@@ -139,7 +141,10 @@ export function startingHost(first?: StoredRecord) {
       home: { record: () => step("record at home") },
       history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },
     },
-    removeDefinition: ({ name }) => step(`undefine ${name}`),
+    *removeDefinition({ name }) {
+      world.inactive = world.inactive.filter((domain) => domain.name !== name);
+      yield* step(`undefine ${name}`);
+    },
     endStop: (guest) => seen.steps.push(`end stop of ${guest}`),
     diskAccess: { use: (_guest, _purpose, work) => work(acquire) },
     replicas: {
@@ -151,7 +156,7 @@ export function startingHost(first?: StoredRecord) {
     isManaged: () => world.isManaged,
     needsDefinition: () => world.needsDefinition,
     runsLocally: () => world.runsLocally,
-    definitionOf: () => immediately(() => world.defined),
+    definitionOf: (guest) => immediately(() => world.otherDefinitions.get(guest) ?? world.defined),
     *define(_guest, xml) {
       world.defined = xml;
       yield* step(`define ${placesOf(xml)}`);

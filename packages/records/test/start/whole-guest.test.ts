@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { RecordedBase } from "../../src/record-extension.ts";
-import { disk, uuid } from "./fixtures.ts";
+import { disk, tpm, uuid } from "./fixtures.ts";
 import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
 
 const file = (id: string, modifiedMs = 1, bytes = 9) => ({ ...present(id), stamp: { bytes, modifiedMs } });
@@ -167,4 +167,53 @@ test("a recorded disk is checked while it may be below an overlay that only the 
   world.files.set("/vm/db", present("old copy"));
   world.files.set("/share/overlay", silent);
   expect(start).toThrow("/vm/db is not the disk that it last wrote");
+});
+
+test.each([
+  [["/vm/db"], true],
+  [[], false],
+])("a new image on the chain %j needs the recorded disk: %s", (chain, isNeeded) => {
+  const { world, start } = startingHost(onDisk({ xml: definition("/share/new") }));
+  world.files.set("/vm/db", present("old copy"));
+  world.files.set("/share/new", { ...file("new"), shared: true });
+  world.chains.set("/share/new", chain);
+  if (isNeeded) expect(start).toThrow("/vm/db is not the disk that it last wrote");
+  else expect(start).not.toThrow();
+});
+
+test("a renamed guest starts at home from its definition under the former name, with its snapshots", () => {
+  const extension = { formerNames: ["old"], history: { packed: "x", revertsTo: [] } };
+  const { world, start, seen } = startingHost(onDisk({ host: "h2", applied: true, extension }));
+  const edited = definition("/vm/db").replace("</name>", "</name><title>edited</title>");
+  world.inactive = [{ name: "old", uuid }];
+  world.otherDefinitions.set("old", edited.replace("db1", "old"));
+  start();
+  expect(seen.steps.join()).toBe("undefine old,define /vm/db,restore history,converge,start /vm/db");
+  expect(world.defined).toMatch(/<name>db1<.*edited/s);
+});
+
+test.each([
+  ["h2", true, 0],
+  ["h2", false, 1],
+  ["h1", true, 1],
+])(
+  "other firmware state counts as a repair only where the guest last ran: %s, applied %s",
+  (host, applied, installs) => {
+    const { world, start, seen } = startingHost(
+      onDisk({ host, applied, firmware: [tpm({ files: { permall: "keys" } })] }),
+    );
+    world.files.set("/tpm", present("repaired"));
+    start();
+    expect(seen.installed).toHaveLength(installs);
+  },
+);
+
+test.each([
+  [["/vm/newer", "/vm/db"], true],
+  [["/vm/db"], false],
+])("an overlay in another directory, on %j, is newer than the record: %s", (chain, isNewer) => {
+  const { world, check, finish } = startingHost(onDisk());
+  world.overlays.set("/vm/db", ["/vm/newer"]);
+  world.chains.set("/other/top", chain);
+  expect(finish(check.isAboveRecord(onDisk(), definition("/other/top")))).toBe(isNewer);
 });
