@@ -26,14 +26,15 @@ test("a new policy renews the requests for records, the search for replicas and 
     expect(each).toHaveBeenCalledOnce();
 });
 
-test("a guest is recorded when it is released, changes its state or is redefined", () => {
+test("a guest is recorded when it is released, changes its state, is redefined or gets a record", () => {
   const { events, recorder, readiness } = setUp();
   events.onProtocolNote({ level: "info", code: "CLAIMED", guest: "claimed", text: "" });
   events.onProtocolNote({ level: "info", code: "RELEASED", guest: "released", text: "" });
   events.onLifecycleEvent("paused");
   events.onDefinitionChanged("edited");
-  expect(recorder.request.mock.calls.flat()).toEqual(["released", "paused", "edited"]);
-  expect(readiness.request.mock.calls).toEqual([[["edited"]]]);
+  events.onRecordChanged("received");
+  expect(recorder.request.mock.calls.flat()).toEqual(["released", "paused", "edited", "received"]);
+  expect(readiness.request.mock.calls).toEqual([[["edited"]], [["received"]]]);
 });
 
 test("a renamed guest gets its record before its readiness is checked", () => {

@@ -332,3 +332,9 @@ describe("the report of many new guests", () => {
     expect(published).toHaveLength(1);
   });
 });
+
+it("leaves 2 ms per guest between two requested checks", () => {
+  const { readiness, checksWithin } = readyHost(Array.from({ length: 300 }, (_, index) => `g${index}`));
+  readiness.request(["g0"]);
+  expect(checksWithin(1)).toEqual(["g0 at 600"]);
+});

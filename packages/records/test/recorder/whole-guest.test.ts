@@ -289,3 +289,30 @@ test("a home renews its watch of a replaced firmware file, and ends it when the 
   tick();
   expect(seen.watches.size).toBe(0);
 });
+
+test("a home discards what it has read if the guest has run elsewhere meanwhile", () => {
+  const { world, recorder, advance, variables } = stopped();
+  Object.assign(world, { variables: "stale", inspectMs: 500 });
+  recorder.request("db1");
+  advance(200);
+  world.view = { requiredRecord: { epoch: 6, serial: 9, host: "h2" } };
+  advance(2_000);
+  expect(variables()).toBe("first");
+});
+
+test("a home records nothing until a policy is in force", () => {
+  const { world, tick, variables } = stopped();
+  Object.assign(world, { variables: "other", wanted: undefined });
+  tick();
+  expect(variables()).toBe("first");
+});
+
+test("polls no longer read a deleted guest", () => {
+  const { world, tick, poll, seen } = stopped();
+  Object.assign(world, { wanted: "removed", inactive: undefined });
+  world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount: "/vm" });
+  tick();
+  seen.read.clear();
+  poll();
+  expect([...seen.read]).toEqual([]);
+});
