@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isSameDisk } from "../src/disks.ts";
+import { isSameDisk, sourceAt } from "../src/disks.ts";
 
 const disk = (id: string, shared: boolean, inode = "12") => ({ ids: [id], shared, inode });
 
@@ -11,4 +11,15 @@ test("an NFS server's local file is the disk that its clients see with the same 
 test("the same inode on two hosts' own disks, or on two shares, is a coincidence", () => {
   expect(isSameDisk(disk("h1", false), disk("h2", false))).toBe(false);
   expect(isSameDisk(disk("one export", true), disk("another export", true))).toBe(false);
+});
+
+test("a device's path identifies a disk only if one side knows nothing better", () => {
+  const device = (...ids: string[]) => ({ ids: ["/dev/sdb", ...ids], shared: true });
+  expect(isSameDisk(device(), device("wwn 1"))).toBe(true);
+  expect(isSameDisk(device("wwn 1"), device())).toBe(true);
+  expect(isSameDisk(device("wwn 1"), device("wwn 2"))).toBe(false);
+});
+
+test("a backing image below /dev is inspected as a block device", () => {
+  expect(["/dev/vg/base", "/vm/base"].map((path) => sourceAt(path).type)).toEqual(["block", "file"]);
 });

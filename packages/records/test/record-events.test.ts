@@ -45,3 +45,18 @@ test("a renamed guest gets its record before its readiness is checked", () => {
   events.onRecordChanged("old");
   expect(renames.follow).toHaveBeenCalledBefore(readiness.request);
 });
+
+test("a guest is recorded as soon as its claim is durable", () => {
+  const { events, recorder } = setUp();
+  events.onPersisted([
+    { kind: "owned", guest: "claimed" },
+    { kind: "voter-register", guest: "another host's" },
+  ]);
+  expect(recorder.request.mock.calls).toEqual([["claimed"]]);
+});
+
+test("a hypervisor that is lost or back has every guest checked without delay", () => {
+  const { events, readiness } = setUp();
+  events.onHypervisorsChanged();
+  expect(readiness.request.mock.calls).toEqual([[undefined, 0]]);
+});

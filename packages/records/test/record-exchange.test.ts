@@ -14,6 +14,7 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
   const world = {
     peers: ["h1", "witness", "old"].filter((host) => host !== self),
     promised: ["db1"],
+    renamedTo: [] as string[],
     needsDefinition: true,
     isDiskFull: false,
     writeMs: 0,
@@ -28,8 +29,8 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
   }
   const records = new RecordStore({ write, remove: write }, stored);
   const exchange = new RecordExchange({
-    wantedState: () => "running",
-    guestsWithUuid: () => [],
+    wantedState: (guest) => (world.renamedTo.length > 0 && guest === "db1" ? "removed" : "running"),
+    guestsWithUuid: () => world.renamedTo,
     promisedUuid: () => undefined,
     ...time.timers,
     self,
@@ -305,4 +306,11 @@ describe("a host that catches up", () => {
     differs();
     expect(asked()).toEqual(["state-digests"]);
   });
+});
+
+it.each(["onPolicyChanged", "request"] as const)("%s gives a renamed guest the record that this host has", (call) => {
+  const { exchange, world, records } = exchangeOn("h2", [record({ extension: { off: "stopped" } })]);
+  Object.assign(world, { promised: ["new"], renamedTo: ["new"] });
+  exchange[call](["new"]);
+  expect(records.get("new")?.extension?.renamedFrom).toBe("db1");
 });

@@ -78,3 +78,10 @@ test.each([
 ])("a copy of epoch 7 is renewed only by a later record: epoch %i", (epoch, seen) => {
   expect(follow([{ ...former, epoch }, follow([former]).renamed as StoredRecord]).seen).toEqual(seen);
 });
+
+test.each([
+  ["down", ["old"]],
+  ["running", []],
+])("peers are asked for a former name that policy wants %s: %j", (old, names) => {
+  expect(follow([former], { old }).renames.formerNames(["new"])).toEqual(names);
+});

@@ -205,3 +205,42 @@ test("a guest is not resumed until its start is recorded", () => {
   fleet.advance(500);
   expect(fleet.running("g")).toEqual([owner]);
 });
+
+test("a handover is logged, and shown until the voters have it", () => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g", { eligible: false })] });
+  fleet.setPolicy([promised("g")], "h4");
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.setPolicy([promised("g")]);
+  fleet.advance(3_000);
+  const m = fleet.machine("h4");
+  fleet.drop = (from, _to, { kind }) => from === "h4" && kind === "prepare";
+  fleet.deliver("h4", { kind: "operator", command: { kind: "release", guest: "g", to: "h1" } });
+  expect(m.agent?.guest("g")?.phase).toBe("stopping");
+  fleet.advance(600);
+  expect(m.agent?.guest("g")?.phase).toBe("releasing");
+  expect(m.notes.filter(({ code }) => code === "RELEASED")).toMatchObject([{ text: "g handed over to h1" }]);
+});
+
+test("in gossip mode, a guest is handed over to the named host and back, without the voters", () => {
+  const { fleet, owner } = settled([promised("g", { mode: "gossip" })]);
+  fleet.messages = [];
+  let from = owner;
+  for (const to of [...hosts.filter((host) => host !== owner), owner]) {
+    fleet.deliver(from, { kind: "operator", command: { kind: "release", guest: "g", to } });
+    fleet.advance(10_000);
+    expect([fleet.running("g"), fleet.machine(from).store.has("released/g")]).toEqual([[to], false]);
+    from = to;
+  }
+  expect(fleet.messages.filter(({ message }) => message.kind === "prepare")).toEqual([]);
+});
+
+test("a guest that ignores its shutdown is asked again, and destroyed at the end of its time", () => {
+  const { fleet, owner } = settled([promised("g", { shutdownMs: 9_000 })]);
+  const m = fleet.machine(owner);
+  Object.assign(m, { ignoresShutdown: true, actions: [] });
+  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other(owner) } });
+  fleet.advance(8_999);
+  expect(m.actions.join()).toMatch(/^(shutdown g,?){4,6}$/);
+  fleet.advance(1);
+  expect(m.actions).toContain("destroy g");
+});

@@ -283,3 +283,23 @@ test("a stop that one voter rejects does not wait for another that is down", () 
   fleet.advance(100);
   expect(inRegister("h2")).toEqual({ guest: "g", by: "ann", serial: expect.any(Number) });
 });
+
+test("a state version that is recorded during a command's ballot reaches the voters right after it", () => {
+  const { fleet, start } = steady("h4");
+  start("h4");
+  fleet.advance(2);
+  fleet.deliver("h4", { kind: "recorded", guest: "g", version: { epoch: 1, serial: 2, host: "h4" } });
+  fleet.advance(60);
+  expect(fleet.machine("h4").agent?.guest("g")?.record).toMatchObject({ version: { serial: 2 }, isPending: false });
+});
+
+test("a command's ballot begins at once, and the command ends on time between other timers", () => {
+  const { fleet, stop } = steady("h1");
+  fleet.advance(137);
+  fleet.drop = (from, _to, { kind }) => from === "h4" && kind === "prepare";
+  fleet.messages = [];
+  stop("h4");
+  expect(fleet.messages.map(({ message }) => message.kind)).toContain("prepare");
+  fleet.advance(4_000);
+  expect(fleet.view("h4")?.stops).toBeUndefined();
+});

@@ -281,10 +281,12 @@ export class SmallFleet {
         this.observe(m.name);
         return;
       }
+      const keepsState =
+        action.kind === "shutdown" ? m.ignoresShutdown : ["clear-autostart", "fence-disk"].includes(action.kind);
       if (action.kind === "start-paused") this.place(m.name, action.guest, "paused");
       else if (action.kind === "resume") this.#change(m, action.guest, "running");
       else if (action.kind === "suspend") this.#change(m, action.guest, "paused");
-      else if (action.kind !== "clear-autostart" && action.kind !== "fence-disk") this.#change(m, action.guest, "off");
+      else if (!keepsState) this.#change(m, action.guest, "off");
       if (m.agent !== agent) return;
       this.deliver(m.name, { kind: "act-done", act: action, outcome: "done" });
       this.observe(m.name);

@@ -57,6 +57,8 @@ export interface Machine {
   /** Actions of these kinds never end and have no effect. */
   hanging: Set<Action["kind"] | "let-go" | "sever" | "kill">;
   failing: Set<Action["kind"]>;
+  /** Whether guests keep running after a shutdown request. */
+  ignoresShutdown: boolean;
   /** While set, starts fail and report that they wait for this. */
   awaits: StartAwaits | undefined;
   /** When the dead-man last found the deadline passed. */
@@ -83,6 +85,7 @@ export function newMachine(name: HostId, hypervisor: boolean, policy: readonly P
     wakeAtMs: 0,
     hanging: new Set(),
     failing: new Set(),
+    ignoresShutdown: false,
     awaits: undefined,
     stoppedMs: 0,
   };

@@ -567,3 +567,107 @@ it("does not delay the release of a surrendered guest whose firmware state is sh
   host.recorder.beforeSurrender(["db1"]);
   expect(host.seen.steps.slice(-2)).toEqual(["announced", "free"]);
 });
+
+describe("a surrendered guest", () => {
+  it("is recorded once per surrender, without a call to the hypervisor", () => {
+    const { recorder, seen } = running();
+    seen.read.clear();
+    for (const guests of [["db1"], ["db1"], [], ["db1"]]) recorder.beforeSurrender(guests);
+    expect([seen.steps.filter((step) => step === "held").length, seen.read.size]).toEqual([2, 0]);
+  });
+
+  it("is not taken for a new start because it is paused", () => {
+    const { recorder, world, seen, advance } = running();
+    Object.assign(world, { writeMs: 1_000, variables: "last" });
+    recorder.beforeSurrender(["db1"]);
+    recorder.beforePoll([{ guest: "db1", isPaused: true }]);
+    advance(5_000);
+    expect(seen.steps).toEqual(["held", "written", "published", "changed", "announced", "free"]);
+  });
+});
+
+it("watches the firmware state again in a guest's next run", () => {
+  const { poll, world, seen, settle, variables } = running();
+  poll("off");
+  poll("running");
+  world.variables = "second run";
+  for (const changed of [...seen.watches.keys()]) changed();
+  settle();
+  expect(variables()).toBe("second run");
+});
+
+it("records each of several restores of an owned guest's firmware state", () => {
+  const { poll, world, seen, settle, variables } = running();
+  poll("off");
+  for (const content of ["one backup", "another backup"]) {
+    world.variables = content;
+    for (const changed of [...seen.watches.keys()]) changed();
+    settle();
+    expect(variables()).toBe(content);
+  }
+});
+
+it("reads eight guests at a time while the storage is slow", () => {
+  const { recorder, world, seen, advance } = recordingHost();
+  world.inspectMs = 1_000;
+  for (let index = 0; index < 20; index += 1) recorder.request(`guest${index}`);
+  advance(500);
+  expect(seen.read.size).toBe(8);
+  advance(10_000);
+  expect(seen.read.size).toBe(20);
+});
+
+it("repeats a recording that failed, although the definition is the same", () => {
+  const { world, change, records } = running();
+  const { disk } = world;
+  world.inactive = `${domainXml()}\n`;
+  world.failing.add("inspection");
+  change();
+  world.failing.clear();
+  change();
+  expect(records.get("db1")).toMatchObject({ xml: world.inactive, disks: [{ ids: disk.ids }] });
+});
+
+it("does not hold back the start of a guest without data that policy defines", () => {
+  const { world, start, seen } = recordingHost();
+  world.hasMemory = false;
+  start();
+  expect(seen.steps).toEqual([]);
+});
+
+it("keeps the record of a guest that was undefined as it stopped", () => {
+  const { world, poll, seen } = running();
+  world.inactive = undefined;
+  poll("off");
+  expect([seen.steps, seen.logged]).toEqual([["held", "free"], []]);
+});
+
+it("does not replace another host's record with the definition of a domain that has just stopped", () => {
+  const { world, recorder, records } = restarted({ host: "h2", epoch: 3, applied: false });
+  world.state = "off";
+  run(recorder.recordStart("db1"));
+  expect(records.get("db1")?.host).toBe("h2");
+});
+
+it("discards a change if a successor's record arrives while the disks are inspected", () => {
+  const { world, change, records, advance, seen } = running();
+  Object.assign(world, { inspectMs: 1_000, inactive: `${domainXml()}\n` });
+  change();
+  run(records.offer({ ...records.get("db1"), epoch: 5, serial: 9, host: "h2" } as StoredRecord));
+  advance(5_000);
+  expect([records.get("db1")?.host, seen.logged]).toEqual(["h2", []]);
+});
+
+it("continues the record that its claim names, even if that has a higher epoch", () => {
+  const { world, poll, records } = restarted({ host: "h2", epoch: 6, applied: false });
+  world.view = { ...world.view, record: { version: { epoch: 6, serial: 1, host: "h2" }, isPending: false } };
+  poll();
+  expect(records.get("db1")).toMatchObject({ host: "h1", epoch: 6, serial: 2 });
+});
+
+it("does not inspect the disks of a guest without data", () => {
+  const { world, poll, records, seen } = recordingHost();
+  Object.assign(world, { hasMemory: false, needsDefinition: true });
+  poll();
+  expect([records.get("db1")?.disks, seen.inspections]).toEqual([[], 0]);
+});

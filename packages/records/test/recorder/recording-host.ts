@@ -10,6 +10,8 @@ import { immediately, run, sleep, type Task } from "../../src/task.ts";
 import { uuid } from "../start/fixtures.ts";
 import { virtualTime } from "../start/virtual-time.ts";
 
+type Part = "history" | "inspection" | "libvirt" | "write" | "watch";
+
 export function domainXml({ disk = "/vm/db", more = "", nvram = "<nvram>/nvram/db1</nvram>" } = {}): string {
   const devices = `<disk type="file" device="disk"><source file="${disk}"/>${more}<target dev="vda"/></disk>`;
   return `<domain type="kvm"><name>db1</name><uuid>${uuid}</uuid><os>${nvram}</os><devices>${devices}</devices></domain>`;
@@ -32,7 +34,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     hasMemory: true,
     needsDefinition: false,
     isDisposable: false,
-    failing: new Set<"history" | "libvirt" | "write" | "watch">(),
+    failing: new Set<Part>(),
     writeMs: 0,
     inspectMs: 0,
     leaseRemainingMs: 1_000,
@@ -40,6 +42,8 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     /** Files other than `disk`. */
     files: new Map<string, FoundDisk>(),
     digests: new Map<string, string>(),
+    chains: new Map<string, string[]>(),
+    promisedUuid: undefined as string | undefined,
     history: undefined as GuestHistory | undefined,
     jobs: undefined as RunningJobs | undefined,
   };
@@ -53,7 +57,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     read: new Set<string>(),
     watches: new Map<() => void, readonly string[]>(),
   };
-  const failIf = (part: "history" | "libvirt" | "write" | "watch") => {
+  const failIf = (part: Part) => {
     if (world.failing.has(part)) throw new Error(`${part} fails`);
   };
   function* write(): Task {
@@ -93,10 +97,10 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
         return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
       }),
     wantedState: () => world.wanted,
-    promisedUuid: () => undefined,
+    promisedUuid: () => world.promisedUuid,
     isRenamed: () => false,
     endStop: () => seen.steps.push("stop ended"),
-    backingChain: () => immediately(() => undefined),
+    backingChain: (path) => immediately(() => world.chains.get(path)),
     imageDigest: (path) => immediately(() => world.digests.get(path)),
     runningJobs: () => immediately(() => world.jobs),
     readHistory: () => immediately(() => world.history),
@@ -110,6 +114,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     ownAddresses: () => ["192.0.2.1"],
     *inspectDisks(sources) {
       if (world.inspectMs > 0) yield* sleep(time.timers, world.inspectMs);
+      failIf("inspection");
       seen.inspections += 1;
       return sources.map(({ place }) => world.files.get(place) ?? world.disk);
     },

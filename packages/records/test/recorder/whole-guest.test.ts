@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { FoundDisk } from "../../src/disks.ts";
 import type { StoredRecord } from "../../src/state-record.ts";
+import { uuid } from "../start/fixtures.ts";
 import { domainXml, recordingHost } from "./recording-host.ts";
 
 const file = (id: string, modifiedMs = 1, mount = "/vm"): FoundDisk => ({
@@ -315,4 +316,156 @@ test("polls no longer read a deleted guest", () => {
   seen.read.clear();
   poll();
   expect([...seen.read]).toEqual([]);
+});
+
+describe("the backing chain of a disk whose definition omits it", () => {
+  const inFormat = (type: string) => domainXml({ more: `<driver name="qemu" type="${type}"/>` });
+
+  test.each([
+    ["is read from a stopped guest's qcow2 image", stopped, "qcow2", "/vm", ["/vm/base"]],
+    ["is not read from a raw image, whose header the guest controls", stopped, "raw", "/vm", []],
+    ["is not read from a file that hides the disk", stopped, "qcow2", "/", []],
+    ["is not read while the guest runs", running, "qcow2", "/vm", []],
+  ])("%s", (_, create, format, mount, backing) => {
+    const { world, use, tick, record } = create(inFormat(format));
+    world.files.set("/vm/db", { ...file("rebased", 2, mount), path: "/vm/db" });
+    world.chains.set("/vm/db", ["/vm/base"]);
+    use(`${inFormat(format)}\n`);
+    tick();
+    expect(record()?.disks[0]?.backing).toEqual(backing);
+  });
+
+  test.each([
+    ["/vm/db", ["/vm/db", "/vm/base"]],
+    ["/vm/other", ["/vm/db"]],
+  ])("continues the stated part only if the image agrees with it (%s)", (below, backing) => {
+    const xml = chain("/vm/overlay", "/vm/db").replace("<target", '<driver name="qemu" type="qcow2"/><target');
+    const { world, tick, record } = stopped(xml);
+    world.files.set("/vm/overlay", { ...file("overlay"), path: "/vm/overlay" });
+    world.chains.set("/vm/overlay", [below, "/vm/base"]);
+    tick();
+    expect(record()?.disks[0]?.backing).toEqual(backing);
+  });
+});
+
+describe("a stopped guest that is redefined at its home", () => {
+  const missing = { status: { is: "missing" }, shared: false, ids: [], mount: "/vm" } as const;
+
+  test.each([
+    ["a new image", "/vm/new", file("new"), ["new"]],
+    ["an image that does not exist", "/vm/new", missing, []],
+    ["its own image, which is missing now,", "/vm/db", missing, ["db"]],
+    ["its backing image, which another file hides,", "/vm/base", file("old copy", 1, "/"), ["base"]],
+  ])("with %s is recorded with the right identity", (_, disk, found, ids) => {
+    const { world, tick, record } = stopped(chain("/vm/db", "/vm/base"));
+    world.files.set(disk, found);
+    world.inactive = domainXml({ disk });
+    tick();
+    expect(record()?.disks).toMatchObject([{ source: { place: disk }, ids }]);
+  });
+
+  const other = uuid.replace(/^./, "0");
+  test.each([
+    [uuid, uuid],
+    [other, other],
+    [undefined, other],
+  ])("with another UUID is recorded unless policy demands the earlier one (%s)", (promisedUuid, recorded) => {
+    const { world, tick, record } = stopped();
+    Object.assign(world, { promisedUuid, inactive: domainXml().replace(uuid, other) });
+    tick();
+    expect(record()?.uuid).toBe(recorded);
+  });
+
+  test("with the same image is recorded every time, without a note about its image", () => {
+    const { world, tick, record, seen } = stopped();
+    for (let count = 0; count < 10; count += 1) {
+      world.inactive = domainXml({ more: `<serial>${count}</serial>` });
+      tick();
+      expect(record()?.xml).toBe(world.inactive);
+    }
+    expect(seen.logged).toEqual([]);
+  });
+
+  test("during a slow recording is recorded again afterward", () => {
+    const { world, recorder, advance, record } = stopped();
+    world.inspectMs = 1_000;
+    for (let count = 0; count < 20; count += 1) recorder.request("db1");
+    advance(500);
+    world.inactive = `${domainXml()}\n`;
+    recorder.request("db1");
+    advance(2_000);
+    expect(record()?.xml).toBe(world.inactive);
+  });
+});
+
+test("a home warns if it cannot read a stopped guest", () => {
+  const { world, tick, seen } = stopped();
+  world.failing.add("libvirt");
+  tick();
+  expect(seen.logged).toMatchObject([{ text: "the state of db1 could not be recorded: libvirt fails" }]);
+});
+
+test.each([{ host: "h2" }, { applied: false }])("a host is not the home of a guest whose record has %j", (change) => {
+  const held = { ...stopped().record(), ...change } as StoredRecord;
+  const { world, poll, recorder, finish, records, seen } = recordingHost([held]);
+  Object.assign(world, { wanted: "down", view: { owned: false }, variables: "stale" });
+  poll("off");
+  finish(recorder.home.record("db1"));
+  expect([records.get("db1"), seen.watches.size]).toEqual([held, 0]);
+});
+
+test("the claim of the last run does not make a stopped guest wanted", () => {
+  const { world, tick, extension } = stopped();
+  world.view = { owned: false, claim: { owner: "h1", epoch: 4 } };
+  tick();
+  expect(extension()?.off).toBe("stopped");
+});
+
+test("a deleted guest stays deleted, and a stop of the next guest of its name is not lifted", () => {
+  const { world, tick, extension, seen } = stopped();
+  Object.assign(world, { wanted: "removed", inactive: undefined });
+  world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount: "/vm" });
+  tick();
+  seen.steps.length = 0;
+  world.wanted = "down";
+  tick();
+  expect([extension()?.off, seen.steps, seen.watches.size]).toEqual(["deleted", [], 0]);
+});
+
+test("the record says that a guest is kept off from before its release until its next start", () => {
+  const { world, poll, start, extension, seen } = running();
+  world.wanted = "down";
+  poll("off");
+  expect(extension()?.off).toBe("stopped");
+  world.wanted = "running";
+  start();
+  expect([extension()?.off, seen.recorded.at(-1)?.blocksResume]).toEqual([undefined, false]);
+});
+
+test("a start after a stop waits for a majority if the voters still lack the home's record", () => {
+  const { world, poll, start, seen } = running();
+  world.wanted = "down";
+  poll("off");
+  Object.assign(world.view.record, { isPending: true });
+  start();
+  expect(seen.recorded.at(-1)?.blocksResume).toBe(true);
+});
+
+test("a recorded commit does not excuse a later definition below an overlay", () => {
+  const { world, recorder, use, poll, record } = running(chain("/vm/overlay", "/vm/db"));
+  recorder.onMerged("db1");
+  use(domainXml());
+  use(chain("/vm/overlay", "/vm/db"));
+  world.inactive = domainXml();
+  poll("off");
+  expect(record()?.disks).toMatchObject([{ source: { place: "/vm/overlay" } }]);
+});
+
+test("a commit is remembered across a tick", () => {
+  const { world, recorder, poll, record } = running(chain("/vm/overlay", "/vm/db"));
+  world.inactive = domainXml();
+  recorder.onMerged("db1");
+  recorder.tick();
+  poll("off");
+  expect(record()?.disks).toMatchObject([{ source: { place: "/vm/db" } }]);
 });

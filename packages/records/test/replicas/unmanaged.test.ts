@@ -61,3 +61,13 @@ test("the host warns once when a running guest leaves policy", () => {
   for (const _ of [1, 2]) host.keeper.tick();
   expect(host.logged).toMatchObject([{ text: expect.stringContaining("it hangs if DRBD loses its peer") }]);
 });
+
+test("the warning is repeated if the guest leaves policy a second time", () => {
+  const host = replicaHost({});
+  host.runs({ isPeerInSync: true });
+  for (const change of ["delete", "add", "delete"] as const) {
+    host.state.promised[change]("db");
+    host.keeper.tick();
+  }
+  expect(host.logged).toHaveLength(2);
+});

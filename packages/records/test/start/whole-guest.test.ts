@@ -25,6 +25,20 @@ describe("a backing image", () => {
     ["a copy that is still being read", template, file("copy"), undefined, "has not been compared"],
     ["the file that the guest wrote", written, file("base", 2), undefined, undefined],
     ["a copy of what the guest wrote", written, file("copy"), "same", "is not the image"],
+    [
+      "the share that its owner could not inspect",
+      { ...written, shared: true, ids: [] },
+      { ...file("base"), shared: true },
+      undefined,
+      undefined,
+    ],
+    [
+      "a local file that its owner could not inspect",
+      { ...written, ids: [] },
+      { ...file("base"), shared: true },
+      undefined,
+      "is not the image",
+    ],
     ["no file", template, missing, undefined, "is missing"],
     ["on hung storage", template, silent, undefined, "cannot be checked"],
   ])("is %s", (_, base, found, digest, problem) => {
