@@ -46,11 +46,11 @@ test("a renamed guest gets its record before its readiness is checked", () => {
   expect(renames.follow).toHaveBeenCalledBefore(readiness.request);
 });
 
-test("a guest is recorded as soon as its claim is durable", () => {
+test("a guest is recorded as soon as a change of this host's claim is durable", () => {
   const { events, recorder } = setUp();
   events.onPersisted([
-    { kind: "owned", guest: "claimed" },
-    { kind: "voter-register", guest: "another host's" },
+    { kind: "owned", guest: "claimed", value: null },
+    { kind: "voter-register", guest: "another host's", value: null },
   ]);
   expect(recorder.request.mock.calls).toEqual([["claimed"]]);
 });

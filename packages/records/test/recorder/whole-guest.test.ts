@@ -416,7 +416,7 @@ test.each([{ host: "h2" }, { applied: false }])("a host is not the home of a gue
 
 test("the claim of the last run does not make a stopped guest wanted", () => {
   const { world, tick, extension } = stopped();
-  world.view = { owned: false, claim: { owner: "h1", epoch: 4 } };
+  world.view = { owned: false, claim: { owner: "h1", epoch: 4, inc: 1, runId: "h1/1/1" } };
   tick();
   expect(extension()?.off).toBe("stopped");
 });
@@ -446,7 +446,7 @@ test("a start after a stop waits for a majority if the voters still lack the hom
   const { world, poll, start, seen } = running();
   world.wanted = "down";
   poll("off");
-  Object.assign(world.view.record, { isPending: true });
+  Object.assign(world.view.record ?? {}, { isPending: true });
   start();
   expect(seen.recorded.at(-1)?.blocksResume).toBe(true);
 });
