@@ -17,10 +17,12 @@ export class Conditions {
   readonly #restarting = new Map<FleetHost, HostProcess>();
   readonly #faults = new Set<{ readonly host: FleetHost; readonly fault: Fault }>();
   readonly #fencedByOne = new Set<string>();
+  readonly #expiriesBefore: readonly number[];
   readonly #timer: NodeJS.Timeout;
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
+    this.#expiriesBefore = fleet.hosts.map(countExpiries);
     this.#recordFences();
     this.#sample();
     this.#timer = setInterval(() => this.#sample(), sampleMs);
@@ -46,6 +48,11 @@ export class Conditions {
       ...sample,
       hasQuorum: voters - Number(this.#fencedByOne.has(sample.host)) > length / 2,
     }));
+  }
+
+  expiredHosts(): string[] {
+    const expired = this.#fleet.hosts.filter((host, index) => countExpiries(host) !== this.#expiriesBefore[index]);
+    return expired.map(({ name }) => name);
   }
 
   /** A host that one voter has fenced lacks that vote for the rest of its incarnation. Only its own log shows this. */
@@ -83,4 +90,8 @@ export class Conditions {
     this.#restarting.delete(host);
     return true;
   }
+}
+
+function countExpiries(host: FleetHost): number {
+  return readFileSync(host.daemon("dead-man").logFile, "utf8").match(/DEADLINE_PASSED/g)?.length ?? 0;
 }

@@ -101,7 +101,8 @@ export async function runEpisode(
   const fenced = fleet.hosts.map(({ name }) => name).filter((name) => now.get(name) !== before.get(name));
   const record = await fleet.recorder.look(sinceMs);
   const figures = figuresOf({ record, powerCuts, manualActions, stopMs: fleet.profile.stopMs, sinceMs });
-  const outages = outagesOf({ record, sinceMs, profile: fleet.profile, conditions: conditions.end(), fenced });
+  const expired = conditions.expiredHosts();
+  const outages = outagesOf({ record, sinceMs, profile: fleet.profile, conditions: conditions.end(), fenced, expired });
   problems.push(
     ...figures.overlaps.map((o) => `OVERLAP ${o.guest} on ${o.hosts.join(" and ")}: ${o.ms.toFixed(1)} ms`),
   );

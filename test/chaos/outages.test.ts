@@ -17,6 +17,7 @@ interface Scenario {
   readonly profile?: Profile;
   /** When the control guest's process ended. */
   readonly controlEndMs?: number;
+  readonly expired?: readonly string[];
 }
 
 function causes({
@@ -28,6 +29,7 @@ function causes({
   gap = [0, 0],
   profile = profiles.lan,
   controlEndMs,
+  expired = [],
 }: Scenario) {
   const spansOf = (guest: string, each: Scenario["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
@@ -46,7 +48,7 @@ function causes({
     .map((atMs) => {
       return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
     });
-  const outages = outagesOf({ record, conditions, sinceMs: 0, profile, fenced: [] });
+  const outages = outagesOf({ record, conditions, sinceMs: 0, profile, fenced: [], expired });
   return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
 }
 
@@ -91,6 +93,30 @@ test("treats a stall as shared even if the control guest ticks briefly during it
   const stall = { ...pausedUntil(17_000), events: [] };
   expect(causes({ ...stall, control: runningUntil(14_540) })).toEqual(["pause: the control guest paused too"]);
   expect(causes({ ...stall, control: runningUntil(16_000) })).toEqual(["pause: none"]);
+});
+
+test("excuses a stall of one guest under load, unless it outlasts the load or Berth may have caused it", () => {
+  const condition: Scenario["condition"] = (atMs) => ({ faults: atMs > 10_000 && atMs < 18_000 ? ["load"] : [] });
+  const stall = { ...pausedUntil(15_000), events: [], condition };
+  expect(causes(stall)).toEqual(["pause: stalled, not suspended"]);
+  expect(causes({ ...stall, expired: ["h1"] })).toEqual(["pause: none"]);
+  expect(causes({ ...stall, ...pausedUntil(15_000) })).toEqual(["pause: none"]);
+  expect(causes({ ...stall, runs: pausedUntil(20_000).runs })).toEqual(["pause: none"]);
+});
+
+test("counts the wait of a destroyed guest for a hung mount as part of its termination", () => {
+  const slowExit = (condition: Partial<HostCondition>) =>
+    causes({
+      runs: [[0, 10_000]],
+      processes: [{ host: "h1", openMs: 0, closeMs: 16_000 }],
+      condition: () => condition,
+    });
+  expect(slowExit({ unwanted: ["g1"], faults: ["mount"] })).toEqual([
+    "pause: required by policy",
+    "end: required by policy",
+  ]);
+  expect(slowExit({ unwanted: ["g1"] })).toEqual(["pause: none", "end: required by policy"]);
+  expect(slowExit({ faults: ["mount"] })).toEqual(["pause: none", "end: none"]);
 });
 
 test("excuses a termination followed by a boot elsewhere only if policy required it", () => {

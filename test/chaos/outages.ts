@@ -24,6 +24,8 @@ export interface OutageInput {
   readonly conditions: readonly HostCondition[];
   /** Hosts whose incarnation changed during the episode. */
   readonly fenced: readonly string[];
+  /** Hosts whose dead-man saw its deadline pass during the episode, and may therefore have frozen a guest. */
+  readonly expired: readonly string[];
 }
 
 export interface Outage {
@@ -76,6 +78,14 @@ function causeOfPause(input: OutageInput, span: Span, untilMs: number): string |
   // longer.
   const isStarved = controlMs > 0 && untilMs - controlMs < 2 * toleranceMs;
   if (!isSuspended && (untilMs - toMs < 2 * toleranceMs || isStarved)) return "stalled, not suspended";
+  if (!isSuspended && !input.expired.includes(host)) {
+    const had = (part: Fault["touches"], atMs: number) =>
+      wasEverTrue(input, host, atMs - toleranceMs, atMs + toleranceMs, ({ faults }) => faults.includes(part));
+    if (had("load", toMs) && had("load", untilMs)) return "stalled, not suspended";
+    // A QEMU that is destroyed stops the guest at once, but cannot exit until its disks respond.
+    const ended = record.processes.find((each) => isSpanOf(span, each) && each.closeMs === untilMs);
+    if (ended !== undefined && had("mount", untilMs)) return causeOfEnd(input, ended, untilMs);
+  }
   if (ranElsewhere(record, span, span.fromMs, toMs) && toMs - span.fromMs < reactionMs) return "another host has it";
   if (!mayHaveLostLease(input, host, toMs, Math.max(toMs, controlMs))) return undefined;
   const isHindered = (c: HostCondition) => !c.hasQuorum || c.faults.length > 0;
