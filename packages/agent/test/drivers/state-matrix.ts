@@ -137,7 +137,10 @@ export function describeStateMatrix(
       test(`${promised} is reached from every start state, and a second run does nothing`, async () => {
         const starts = statesOf(host);
         const names = starts.map((_, index) => `${promised}-${index}`);
-        await Promise.all(starts.map((state, index) => arrange(names[index] ?? "", state)));
+        const arrangements = starts.map((state, index) => () => arrange(names[index] ?? "", state));
+        // vcsim lists a machine without a name while it creates it, and Berth creates no guest beside such a machine.
+        if (inVsphere) for (const each of arrangements) await each();
+        else await Promise.all(arrangements.map((each) => each()));
         const bystander = `${promised}-bystander`;
         await arrange(bystander, "paused");
         const lines = names.map(

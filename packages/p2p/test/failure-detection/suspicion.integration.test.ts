@@ -60,7 +60,9 @@ describe("with staggered heartbeats", () => {
     for (const [index, { network }] of fleet.hosts.entries()) {
       network.replaceMembers([...fleet.membersFor(index), child.member]);
     }
-    await fleet.connected("up");
+    // Gossip streams open one after another. If the child stopped before, it would delay those between live hosts,
+    // whose connections the stream guard then replaces.
+    await fleet.connected("gossip", soon.timeout);
     const recorded = fleet.hosts.map(downs);
     expect(fleet.host(0).network.links?.heartbeatIntervalMs).toBe(0.3 * fenceMs);
     const frameAgeMs = () =>
@@ -83,6 +85,10 @@ describe("with staggered heartbeats", () => {
     child.signal("SIGSTOP");
     await expect.poll(() => recorded.every((events) => events.some(({ host }) => host === "child")), soon).toBe(true);
     expect(stopwatch.elapsedMs).toBeLessThanOrEqual(fenceMs / 2);
-    expect(recorded.flat().filter(({ host }) => host !== "child")).toEqual([]);
+    const log = JSON.stringify(fleet.hosts.map((host) => host.log));
+    expect(
+      recorded.flat().filter(({ host }) => host !== "child"),
+      log,
+    ).toEqual([]);
   });
 });
