@@ -180,7 +180,6 @@ export class VsphereSession {
 
   async #logIn(): Promise<void> {
     this.#cookie = undefined;
-    this.#views.clear();
     const response = await this.#send("RetrieveServiceContent", { type: "ServiceInstance", id: "ServiceInstance" }, []);
     const content = childNamed(response, "returnval") ?? response;
     this.#content = Object.fromEntries(
@@ -196,6 +195,8 @@ export class VsphereSession {
         newElement("password", {}, [password]),
       ]),
     );
+    // This includes the views that other queries requested during the login, which the server refuses.
+    this.#views.clear();
     this.#logins += 1;
   }
 

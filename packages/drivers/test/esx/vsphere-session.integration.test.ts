@@ -42,6 +42,9 @@ const count = (method: string) => relay.calls.filter((call) => call.method === m
 const logOut = ({ forward }: SoapCall) =>
   forward(envelope('<Logout xmlns="urn:vim25"><_this type="SessionManager">ha-sessionmgr</_this></Logout>'));
 const noObjects = envelope("<RetrievePropertiesExResponse/>");
+const viewIsGone = envelope(
+  '<Fault><faultstring>The object is deleted.</faultstring><detail><ManagedObjectNotFoundFault xsi:type="ManagedObjectNotFound"/></detail></Fault>',
+);
 
 async function open(options?: SessionOptions) {
   const hypervisor = await openVsphere(relay.uri, options);
@@ -84,6 +87,37 @@ describe("an expired session", () => {
     await relay.calls.slice(-1).map(logOut)[0];
     expect(await Promise.all([hypervisor.observe(), hypervisor.observe()])).toEqual([before, before]);
     expect(count("Login")).toBe(2);
+  });
+
+  test("leaves no view behind that another query requested during the login", async () => {
+    const session = await openSession();
+    const list = () => session.retrieveAll("VirtualMachine", ["name"]);
+    const before = await list();
+    const retried = Promise.withResolvers<void>();
+    const viewRefused = Promise.withResolvers<void>();
+    onTestFinished(() => retried.resolve());
+    await relay.calls.slice(-1).map(logOut)[0];
+    relay.calls.length = 0;
+    relay.rule = async (call) => {
+      const previous = relay.calls[relay.calls.indexOf(call) - 1];
+      // One query learns that its view is gone only while the other logs in, and its request for a new one fails late.
+      if (previous === undefined) {
+        await vi.waitUntil(() => count("Login") > 0, 20_000);
+        return viewIsGone;
+      }
+      if (call.method === "Login") await viewRefused.promise;
+      const response = await call.forward();
+      if (previous.method === "Login") {
+        viewRefused.resolve();
+        await retried.promise;
+      }
+      return response;
+    };
+    const queries = [list(), list()];
+    await Promise.race(queries);
+    retried.resolve();
+    for (const found of await Promise.all(queries)) expect(found).toHaveLength(before.length);
+    expect(count("Login")).toBe(1);
   });
 
   test("is never mistaken for an empty inventory", async () => {
