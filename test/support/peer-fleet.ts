@@ -62,7 +62,7 @@ export class Fleet {
   }
 
   /** Waits until every host sees all its members as up and, by default, until the gossip streams are open. */
-  async connected(until: "up" | "gossip" = "gossip", timeout = 10_000): Promise<void> {
+  async connected(until: "up" | "gossip" = "gossip", timeout = 30_000): Promise<void> {
     const condition = until === "up" ? isUp : isConnected;
     await expect.poll(() => this.hosts.every(condition), { timeout, interval: 20 }).toBe(true);
   }

@@ -141,13 +141,15 @@ it("a network promised as deleted stays while a guest uses it", async () => {
   expect(await networksOf(owner)).toContain("lan");
 });
 
-it("a guest promised as deleted is stopped and undefined, its disk is kept, and then its network is deleted", async () => {
+it("a guest promised as deleted is stopped before its network is deleted, is undefined, and keeps its disk", async () => {
   const owner = await fleet.ownerOf("wired");
   const sinceMs = nowMs();
   fleet.setPolicy([...guests, { ...wired, state: "delete" }], [{ name: "lan", state: "delete" }]);
   const isGone = async () => !(await networksOf(owner)).includes("lan");
   await fleet.until("the network is gone", isGone, { withinMs: 30_000 });
-  expect(await owner.libvirtd.virsh("list", "--all", "--name")).not.toContain("wired");
+  expect(await owner.libvirtd.virsh("list", "--name")).not.toContain("wired");
+  // The network waits only until the guest is off. The definition also waits until the claim is released.
+  await expect.poll(() => owner.libvirtd.virsh("list", "--all", "--name")).not.toContain("wired");
   const lastEvents = async () => {
     const { events } = await fleet.recorder.look(sinceMs);
     const own = events.filter(({ guest, host }) => guest === "wired" && host === owner.name);

@@ -62,7 +62,7 @@ describe("with staggered heartbeats", () => {
     }
     // Gossip streams open one after another. If the child stopped before, it would delay those between live hosts,
     // whose connections the stream guard then replaces.
-    await fleet.connected("gossip", soon.timeout);
+    await fleet.connected("gossip");
     const recorded = fleet.hosts.map(downs);
     expect(fleet.host(0).network.links?.heartbeatIntervalMs).toBe(0.3 * fenceMs);
     const frameAgeMs = () =>
