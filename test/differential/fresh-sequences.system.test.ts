@@ -10,7 +10,7 @@ test.each([
   ["two guests without Berth stay equal", drawn(12), { control: true }],
   [`300 sequences from seed ${seed}`, drawn(300), {}],
   ["every order of three storage operations", storageSequences(), {}],
-])("%s", { timeout: 3_600_000 }, async (_, sequences, options) => {
+])("%s", { timeout: 7_200_000 }, async (_, sequences, options) => {
   const [first, ...others] = (await runSequences(sequences, options)).filter(({ failure }) => failure !== undefined);
   expect(failuresOf(first === undefined ? [] : [await shrink(first, options), ...others])).toEqual([]);
 });

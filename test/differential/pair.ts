@@ -11,6 +11,8 @@ import { hostFaults, type Sequence } from "./sequences.ts";
 import type { Site } from "./site.ts";
 
 const startMs = 45_000;
+/** A host starts or migrates only a few guests at a time, so the last one waits for all the others. */
+const queuedEachMs = 5_000;
 /** How long a difference may last. Reverts and their events wait for the next convergence run. */
 const settleMs = 15_000;
 
@@ -90,14 +92,16 @@ export class Pair {
       });
   }
 
-  afterFault(fault: string): Promise<void> {
+  /** @param guests the number of guests that the fault has struck */
+  afterFault(fault: string, guests: number): Promise<void> {
+    const withinMs = startMs + queuedEachMs * (guests - 1);
     const struck = this.host;
     const isMigrating = async () =>
       /waiting|preparing|disks|memory/.test((await moveOf(struck, this.name))?.phase ?? "");
     return this.#checked(async () => {
       if (this.#isOff) return;
-      if (fault !== "power-cut") await until("the migration ends", async () => !(await isMigrating()), startMs, 250);
-      await this.#awaitRunning(fault === "drain" ? struck : undefined);
+      if (fault !== "power-cut") await until("the migration ends", async () => !(await isMigrating()), withinMs, 250);
+      await this.#awaitRunning(fault === "drain" ? struck : undefined, withinMs);
       // A guest that had just migrated has escaped the power cut.
       if (fault !== "power-cut" || !(await hasBootedSinceMark(this.host.libvirtd, this.name))) return;
       // `virsh destroy` would save the twin's bitmaps.
@@ -218,7 +222,7 @@ export class Pair {
     await this.#startOrEnd();
   }
 
-  async #awaitRunning(except?: FleetHost): Promise<void> {
+  async #awaitRunning(except?: FleetHost, withinMs = startMs): Promise<void> {
     const find = async () => {
       const hosts = this.#site.upHosts;
       const states = await Promise.all(hosts.map(({ libvirtd }) => stateOn(libvirtd, this.name)));
@@ -226,7 +230,7 @@ export class Pair {
       return others.length === 0 && states.includes("running") && host !== except && host;
     };
     const why = () => this.#site.berth(this.#site.upHosts[0] ?? this.host, `explain guest/${this.name}`).catch(String);
-    this.host = await until("the guest runs", find, startMs, 250, why);
+    this.host = await until("the guest runs", find, withinMs, 250, why);
   }
 
   async #checked(step: () => Promise<unknown>): Promise<void> {

@@ -37,7 +37,14 @@ export async function runSequences(
       results.push(...found);
     }
   };
-  await Promise.all(Array.from({ length: concurrentFleets }, work));
+  const workers = Array.from({ length: concurrentFleets }, work);
+  try {
+    await Promise.all(workers);
+  } finally {
+    // After an error, the other fleet would otherwise go on beside the next test and starve it.
+    left.length = 0;
+    await Promise.allSettled(workers);
+  }
   return results;
 }
 
@@ -57,6 +64,7 @@ async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options
     active = waiting.filter(({ host }) => host === waiting[0]?.host);
     if (active[0] !== undefined) await strike(site, active[0].host, fault, active);
   }
+  for (const pair of pairs) pair.failure &&= `${pair.failure}\n${site.fleet.keepLogs()}`;
   return pairs.map(({ name, sequence, begun, failure, reported, refused }) => {
     return { name, sequence: { ...sequence, steps: sequence.steps.slice(0, begun) }, failure, reported, refused };
   });
@@ -73,7 +81,7 @@ async function strike(site: Site, host: FleetHost, fault: string, pairs: readonl
     });
     await forEach(pairs, (pair) => pair.endJob());
   }
-  await forEach(pairs, async (pair) => pair.failure ?? pair.afterFault(fault));
+  await forEach(pairs, async (pair) => pair.failure ?? pair.afterFault(fault, pairs.length));
   if (fault === "power-cut") await host.boot();
   if (fault === "drain") await site.berth(host, "undrain");
   await fleet.calm([]);

@@ -6,6 +6,7 @@ import { Fleet, type ProfileName } from "../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
+import { until } from "../support/until.ts";
 
 export interface SiteOptions {
   /** The checkout whose agents are tested. @default this one */
@@ -56,19 +57,13 @@ export class Site {
     });
     await Promise.all(this.fleet.hosts.slice(1).map((host) => host.start("agent")));
     await this.fleet.calm([]);
-    // Until policy has been applied once, Berth cannot tell an operator's change from a change of policy.
-    const isApplied = () => globSync(`${h1.stateDir}/applied/*.definition`).length >= full.length;
-    const isProtected = async () =>
-      isApplied() &&
-      (await agentOf(h1).list("guests")).items.every(({ owner, failover }) => {
-        return (
-          owner === "h1" &&
-          (failover?.ready.length ?? 0) +
-            (failover?.obstacles.filter(({ why }) => why.includes("the data is on")).length ?? 0) ===
-            2
-        );
-      });
-    await this.fleet.until("h1 has adopted the guests", isProtected, { withinMs: 120_000, everyMs: 250 });
+    let pending: readonly string[] = [];
+    const isAdopted = async () => {
+      pending = await pendingAdoptions(h1, full.length);
+      return pending.length === 0;
+    };
+    const why = () => [...pending, this.fleet.keepLogs()].join("\n");
+    await until("h1 has adopted the guests", isAdopted, 120_000, 250, why);
   }
 
   editPolicy(edit: (text: string) => string): void {
@@ -95,4 +90,17 @@ export class Site {
     await this.twin.stop();
     await this.fleet.stop();
   }
+}
+
+/** Says what is missing until the host owns every guest, and both other hosts have checked it. */
+async function pendingAdoptions(host: FleetHost, definitions: number): Promise<string[]> {
+  const { items } = await agentOf(host).list("guests");
+  const unprotected = items.flatMap(({ name, owner, failover }) => {
+    const withoutData = failover?.obstacles.filter(({ why }) => why.includes("the data is on")) ?? [];
+    const isProtected = owner === host.name && (failover?.ready.length ?? 0) + withoutData.length === 2;
+    return isProtected ? [] : `${name} is owned by ${owner}: ${JSON.stringify(failover)}`;
+  });
+  // Until policy has been applied once, Berth cannot tell an operator's change from a change of policy.
+  const applied = globSync(`${host.stateDir}/applied/*.definition`).length;
+  return applied < definitions ? [...unprotected, `${applied} of ${definitions} definitions are applied`] : unprotected;
 }

@@ -61,6 +61,7 @@ export class Fleet {
   readonly profile: Profile;
   readonly hosts: readonly FleetHost[];
   #guests: readonly GuestPromise[];
+  #keepsLogs = process.env.BERTH_KEEP_LOGS !== undefined;
 
   private constructor(parts: Pick<Fleet, "folder" | "fabric" | "recorder" | "profile" | "hosts">, init: FleetInit) {
     this.folder = parts.folder;
@@ -295,13 +296,19 @@ export class Fleet {
       (guest) => `${guest}: executes on [${executingOn(record, guest)}], present on [${presentOn(record, guest)}]`,
     );
     const cuts = this.fabric.cuts.map(({ from, to }) => `${from}>${to}`);
-    return [...places, `cuts: ${cuts.join(" ") || "none"}`, `logs: ${this.folder}`].join("\n");
+    return [...places, `cuts: ${cuts.join(" ") || "none"}`, this.keepLogs()].join("\n");
+  }
+
+  /** Keeps the fleet's directory after the test, and returns a line that names it for a failure message. */
+  keepLogs(): string {
+    this.#keepsLogs = true;
+    return `logs: ${this.folder}`;
   }
 
   async stop(): Promise<void> {
     await Promise.all(this.hosts.map((host) => host.stop()));
     await Promise.all([this.fabric.close(), this.recorder.close()]);
-    if (process.env.BERTH_KEEP_LOGS === undefined) rmSync(this.folder, { recursive: true, force: true });
+    if (!this.#keepsLogs) rmSync(this.folder, { recursive: true, force: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
