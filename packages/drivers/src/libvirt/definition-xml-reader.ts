@@ -85,6 +85,8 @@ export class DefinitionXmlReader {
     const name = `${domain.uuid} ${view}`;
     this.#redacted.delete(name);
     const xml = await reads.domains.xml(domain, { inactive });
+    // libvirt finds a domain by its UUID, even under a new name. The lookup fails if the former name is gone.
+    if (!xml.includes(`<name>${domain.name}</name>`)) await reads.domains.lookupByName(domain.name);
     if (!mayHaveSecrets(xml)) return xml;
     const executors = await changes.open().catch(() => undefined);
     if (executors !== undefined) return executors.connection.domains.xml(domain, { inactive, secure: true });
