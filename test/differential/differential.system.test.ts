@@ -9,6 +9,7 @@ import { drawSequence, faultOf, parseSequence } from "./sequences.ts";
 const regressions = [
   "bios full shared overlay write commit release",
   "bios placement shared overlay commit destroy",
+  "bios placement shared write overlay pull migrate",
   "bios full shared snapshot overlay write revert release",
   "bios placement shared snapshot write checkpoint migrate revert",
   "uefi full shared backup release incremental-backup",

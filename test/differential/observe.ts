@@ -3,6 +3,7 @@ import { childNamed, elementsOf, parseXml, textOf, type XmlElement } from "@bert
 import { type Connection, connect, type Domain } from "node-libvirt";
 import type { PrivateLibvirtd } from "../support/libvirtd.ts";
 import { variableAddress } from "./guest.ts";
+import { qemuIo } from "./operations.ts";
 
 /** Values by aspect, such as `live disk vda` or `snapshots`. */
 export type Observation = Record<string, string>;
@@ -68,6 +69,8 @@ export async function observe(host: PrivateLibvirtd, guest: string): Promise<Obs
   const devices = (await libvirt.monitor.execute(domain, "query-block")) as BlockDevice[];
   const disks = devices.flatMap(({ inserted }) => (inserted?.ro === false ? inserted : []));
   const bitmaps = disks.flatMap((disk) => disk["dirty-bitmaps"] ?? []);
+  // QEMU caches the image's metadata, so another process would not see what a block job has written.
+  await monitor(host, guest, `${qemuIo} flush`);
   const reads = Array.from({ length: 12 }, (_, block) => ["-c", `read -v ${64 * block}k 1`]).flat();
   const { stdout } = await host.run("qemu-io", "-Ur", ...reads, "--image-opts", imageOptions(live));
   return {

@@ -31,7 +31,7 @@ const backup = (more = "") => `
   virsh backup-begin $G /run/$G.backup /run/$G.checkpoint`;
 const edit = (expression: string) => `virsh dumpxml --inactive $G | sed "${expression}" | virsh define /dev/stdin`;
 const nic = `echo "<interface type='user'><mac address='${mac}'/><model type='virtio'/><rom enabled='no'/></interface>" |`;
-const qemuIo = "qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend";
+export const qemuIo = "qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend";
 
 export const operations: Readonly<Record<string, Operation>> = {
   write: { script: `virsh qemu-monitor-command $G --hmp "${qemuIo} \\"write -f -P $N $((N * 64))k 4k\\""` },

@@ -49,8 +49,8 @@ export async function runSequences(
 }
 
 async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options: SiteOptions): Promise<Result[]> {
-  // On a busy host, an agent restarts too slowly for the default profile's lease (docs/failures.md).
-  await using site = await Site.start(options, fault === "agent-crash" ? "standard" : "lan");
+  // On a busy host, an agent restarts too slowly for the lease of a shorter profile (docs/failures.md).
+  await using site = await Site.start(options, fault === "agent-crash" ? "wan" : "lan");
   const pairs = sequences.map((sequence, index) => new Pair(site, sequence, index + 1));
   const namesWith = (policy: string) => pairs.flatMap(({ sequence, name }) => (sequence.policy === policy ? name : []));
   await forEach(pairs, (pair) => pair.install());
