@@ -346,3 +346,34 @@ test("a copy that fails to resume for two minutes is destroyed, and the guest re
   fleet.advanceUntil(() => fleet.running("g").join() === owner, 5_000);
   expect(fleet.machine(owner).domains.get("g")?.process).not.toEqual(process);
 });
+
+test.each([
+  ["the protocol has stopped waiting", 61_000, undefined],
+  ["the agent has reported a timeout", 55_000, "failed"],
+] as const)("a start that runs and then suspends the guest after %s is not a manual pause", (_when, ms, outcome) => {
+  const { fleet, owner, notes } = steady();
+  fleet.advance(60_000);
+  fleet.machine(owner).hanging.add("start-paused");
+  end(fleet, owner, "crashed");
+  const act = fleet.lastAction(owner);
+  if (act?.kind !== "start-paused") return expect.unreachable("the owner did not start the guest");
+  fleet.advance(54_000);
+  fleet.place(owner, "g", "running");
+  fleet.observe(owner);
+  fleet.advance(ms - 54_000);
+  if (outcome !== undefined) fleet.deliver(owner, { kind: "act-done", act, outcome });
+  fleet.advance(6_000);
+  fleet.observe(owner);
+  setDomainState(fleet, owner, "paused");
+  fleet.advance(3_000);
+  expect(notes("GUEST_PAUSED")).toEqual([]);
+  expect(fleet.running("g")).toEqual([owner]);
+
+  // An operator's pause is respected again soon after the start's result, or after a minute without one.
+  if (outcome === undefined) fleet.deliver(owner, { kind: "act-done", act, outcome: "done" });
+  fleet.advance(outcome === undefined ? 6_000 : 60_000);
+  fleet.observe(owner);
+  setDomainState(fleet, owner, "paused");
+  fleet.advance(3_000);
+  expect(notes("GUEST_PAUSED")).toHaveLength(1);
+});

@@ -8,12 +8,14 @@ import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
 import { abandonAction, endAction, forceRetryMs, timeForced, trackAction, trackForced } from "./state/action.ts";
-import { noteSuspended } from "./state/runs.ts";
+import { expectSuspend, noteSuspended } from "./state/runs.ts";
 import { noteStartResult } from "./state/start.ts";
 import { effectivePromise, type GuestState } from "./state.ts";
 
 /** Timeout of an action: ten times the duration of a slow start. */
 const actionTimeoutMs = 60_000;
+/** The agent reports a start as failed after this time, although the hypervisor may still complete it. */
+const startTimeoutMs = 55_000;
 const shutdownDefaultMs = 60_000;
 /** Latest start of a resume after its decision when no lease bounds it (gossip mode with `on_isolated: run`). */
 const resumeBeginMs = 5_000;
@@ -32,8 +34,10 @@ function timeoutMsOf(g: GuestState): number {
 }
 
 export function canBeginAction(context: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g) && abandonAction(g))
-    alarmStuck(context, g, `resume did not return within ${actionTimeoutMs / 1_000} s`);
+  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) {
+    if (g.action.kind === "start-paused") noteStartEnded(g, true, now);
+    if (abandonAction(g)) alarmStuck(context, g, `resume did not return within ${actionTimeoutMs / 1_000} s`);
+  }
   const retryAtMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
   if (now.bootMs < retryAtMs) context.wakeGuest(g, retryAtMs);
   return g.action === undefined && !g.awaitsObservation && now.bootMs >= retryAtMs && !isFrozen(context, g);
@@ -128,8 +132,19 @@ export function onActionDone(
   const { kind } = done.act;
   // The suspend may have hung for a long time while the guest kept running.
   if (kind === "suspend") noteSuspended(g.runs, now);
+  if (kind === "start-paused") {
+    const isLate = g.action?.id !== done.act.id || now.bootMs - g.actionSinceMs >= startTimeoutMs;
+    noteStartEnded(g, isLate && done.outcome !== "done", now);
+  }
   if (!endAction(g, done, hypervisorUp, now)) return;
-  // Some hypervisors start a guest running, and it is suspended right after.
-  if (kind === "start-paused") noteSuspended(g.runs, now);
   if (kind === "start-paused" || (kind === "fence-disk" && done.outcome !== "done")) noteStartResult(g, done);
+}
+
+/**
+ * Some hypervisors start a guest running, and it is suspended right after. A start that has timed out can still do
+ * that, and the guest would stay paused forever if the pause were taken for an operator's.
+ */
+function noteStartEnded({ runs }: GuestState, hasTimedOut: boolean, now: Now): void {
+  if (hasTimedOut) expectSuspend(runs, now.bootMs + actionTimeoutMs);
+  else noteSuspended(runs, now);
 }

@@ -89,6 +89,10 @@ export function noteSuspended(runs: Runs, now: Now): void {
   runs.suspendedMs = now.bootMs;
 }
 
+export function expectSuspend(runs: Runs, untilMs: number): void {
+  runs.suspendedMs = untilMs;
+}
+
 export function noteMigrationEnded(runs: Runs, now: Now): void {
   runs.migrationEndedMs = now.bootMs;
 }
