@@ -1,6 +1,7 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { laneSlots } from "../../packages/agent/src/guests/action-limiter.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
@@ -14,28 +15,34 @@ run=$(cat /proc/sys/kernel/random/uuid)
 while :; do echo "$run $(date +%s%3N)" >> /mnt/runs; sleep 0.05; done
 `;
 
-const policy = (storage: string) => `body common control { bundlesequence => { "fleet" }; }
+const policy = (
+  storage: string,
+  names = ["web1"],
+  hostClass = "any",
+) => `body common control { bundlesequence => { "fleet" }; }
 bundle agent fleet
 {
+vars:
+  "names" slist => { "${names.join('", "')}" };
 guest_environments:
   "lan"
     environment_host => "any",
     environment_type => "zone_net",
     environment_state => "running",
     environment_resources => lan;
-  "web1"
-    environment_host => "any",
+  "$(names)"
+    environment_host => "${hostClass}",
     environment_type => "zone",
     environment_state => "running",
-    environment_resources => container;
+    environment_resources => container("$(names)");
 }
 body environment_resources lan
 {
   env_spec => "<network><name>lan</name><bridge name='zones'/></network>";
 }
-body environment_resources container
+body environment_resources container(name)
 {
-  env_spec => "<domain type='lxc'><name>web1</name><uuid>6ba7b810-9dad-41d1-80b4-00c04fd430c8</uuid>
+  env_spec => "<domain type='lxc'><name>$(name)</name>
     <memory unit='MiB'>32</memory><vcpu>1</vcpu>
     <os><type>exe</type><init>/bin/sh</init><initarg>/mnt/program</initarg></os>
     <devices><filesystem type='mount'><source dir='/'/><target dir='/'/></filesystem>
@@ -117,5 +124,43 @@ describe("a container", () => {
     first.daemon("agent").signal("SIGCONT");
     expect((await owner()).name).not.toBe(first.name);
     expect(first.deadManLog()).toContain("DEADLINE_PASSED");
+  });
+});
+
+describe("a container whose start is queued", () => {
+  afterAll(() => fleet?.stop());
+
+  it("does not execute on a host that has lost its lease meanwhile", async () => {
+    const names = Array.from({ length: laneSlots.starts + 1 }, (_, index) => `job${index}`);
+    fleet = await Fleet.start({ guests: [], later: names, containers: true, berth: false });
+    const [slow, ...others] = fleet.hosts as [FleetHost, ...FleetHost[]];
+    const released = join(fleet.storage, "released");
+    // The first starts occupy every slot until they are released, and then fail.
+    const hook = `#!/bin/sh
+if [ "$2" != prepare ] || [ -e ${released} ]; then exit 0; fi
+until [ -e ${released} ]; do sleep 0.05; done
+exit 1
+`;
+    mkdirSync(slow.disk("/etc/libvirt/hooks/lxc.d"), { recursive: true });
+    writeFileSync(slow.disk("/etc/libvirt/hooks/lxc.d/slow"), hook, { mode: 0o755 });
+    writeFileSync(join(fleet.storage, "program"), program);
+    for (const host of fleet.hosts) host.writePolicy(policy(fleet.storage, names, slow.name));
+    await fleet.startBerth();
+    const starts = async () => (await slow.snapshot()).acts.filter(({ what }) => what.kind === "start-paused");
+    await expect.poll(starts, waitOptions).toHaveLength(names.length);
+
+    await fleet.partition(
+      [slow.name],
+      others.map(({ name }) => name),
+    );
+    for (const host of others) host.writePolicy(policy(fleet.storage, names));
+    fleet.reload();
+    await expect.poll(runs, waitOptions).toHaveLength(names.length);
+    writeFileSync(released, "");
+    await expect.poll(starts, waitOptions).toEqual([]);
+
+    expect(runs()).toHaveLength(names.length);
+    expect((await slow.libvirtd.run("virsh", "-q", "-c", "lxc:///system", "list", "--name")).stdout.trim()).toBe("");
+    await expect.poll(() => slow.daemon("agent").log(), waitOptions).toContain("failed: this host has no lease");
   });
 });

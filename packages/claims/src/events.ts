@@ -109,7 +109,10 @@ export type OperatorCommand =
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 
-/** `too-late`: a resume's `notAfter` passed before it began, so the hypervisor was not called and will not be. */
+/**
+ * `too-late`: a resume's `notAfter` passed before it began, or `Host.refusesExecution` refused a start. The hypervisor
+ * was not asked to execute the guest, and will not be.
+ */
 export type ActionOutcome = "done" | "failed" | "too-late";
 
 /** `disk`: another host holds the lock. `memory`: an operator saved the guest's memory and must restore it. */

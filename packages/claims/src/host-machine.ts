@@ -10,6 +10,7 @@ import { onGuestFault } from "./guests/faults.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
+import { refusesExecution } from "./guests/owned.ts";
 import { noteUndoneResumes } from "./guests/pauses.ts";
 import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "./guests/readiness.ts";
@@ -89,6 +90,10 @@ export class HostMachine implements Host {
 
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined {
     return refusesArrival(this.#started.guests.context, guest, from, now);
+  }
+
+  refusesExecution(guest: GuestId, now: Now): string | undefined {
+    return refusesExecution(this.#started.guests.context, guest, now);
   }
 
   get #started(): AgentRun {

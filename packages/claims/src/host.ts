@@ -48,6 +48,8 @@ export interface Host {
   placementSnapshot(now: Now): PlacementSnapshot;
   /** Returns why this host would refuse a live migration from the guest's owner, or undefined if it would accept. */
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
+  /** Returns why a start that was issued earlier must not execute the guest now, or undefined if it may. */
+  refusesExecution(guest: GuestId, now: Now): string | undefined;
   /** Returns a copy of the newest adverts of all hosts, including this one, for status output. Has no side effects. */
   gossipEntries(now: Now): readonly ReceivedEntry[];
   /** Returns what each host advertises about one guest. */

@@ -377,3 +377,25 @@ test.each([
   fleet.advance(3_000);
   expect(notes("GUEST_PAUSED")).toHaveLength(1);
 });
+
+test("a queued start may execute the guest only with the claim and a lease, and is repeated if it was refused", () => {
+  const { fleet, owner } = steady();
+  const others = hosts.filter((host) => host !== owner);
+  const refusal = (host: string) => fleet.machine(host).agent?.refusesExecution("g", fleet.now());
+  fleet.advance(60_000);
+  fleet.machine(owner).hanging.add("start-paused");
+  end(fleet, owner, "crashed");
+  const act = fleet.lastAction(owner);
+  if (act?.kind !== "start-paused") return expect.unreachable("the owner did not start the guest");
+  expect(refusal(owner)).toBeUndefined();
+  for (const host of others) expect(refusal(host)).toBe("this host no longer has its claim");
+
+  for (const host of others) fleet.powerOff(host);
+  fleet.advance(10_000);
+  expect(refusal(owner)).toBe("this host has no lease");
+  fleet.machine(owner).hanging.clear();
+  fleet.deliver(owner, { kind: "act-done", act, outcome: "too-late" });
+  fleet.observe(owner);
+  for (const host of others) fleet.powerOn(host);
+  fleet.advanceUntil(() => fleet.running("g").join() === owner, 20_000);
+});

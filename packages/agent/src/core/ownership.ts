@@ -40,6 +40,10 @@ export class Ownership {
     return this.#machine.placementSnapshot(this.#clock.now());
   }
 
+  refusesExecution(guest: GuestId): string | undefined {
+    return this.#machine.refusesExecution(guest, this.#clock.now());
+  }
+
   refusesArrival(guest: GuestId, from: HostId): string | undefined {
     return this.#machine.refusesArrival(guest, from, this.#clock.now());
   }

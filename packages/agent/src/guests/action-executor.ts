@@ -42,6 +42,7 @@ export interface ActionDependencies {
   readonly onStarted?: (guest: GuestId) => Promise<void>;
   /** Runs `start` with the guest listed as the agent's own start, so that libvirt's hook permits it. */
   readonly ownStart: (guest: GuestId, start: () => Promise<void>) => Promise<void>;
+  readonly refusesExecution: (guest: GuestId) => string | undefined;
   readonly stateOf: (guest: GuestId) => string | undefined;
   readonly shutdownTimeoutMs: number;
   /** Resolves with a description of how the host was fenced off from the guest's disks. */
@@ -184,7 +185,9 @@ export class ActionExecutor {
     await this.#deps.prepare(action.guest, action.requires, () =>
       this.#lanes.launch(() => {
         this.#requireInProgress(action);
-        return this.#deps.ownStart(action.guest, () => hypervisor.perform(step));
+        return this.#deps.ownStart(action.guest, () =>
+          hypervisor.perform(step, undefined, () => this.#requireEntitled(action)),
+        );
       }),
     );
     await this.#deps.onStarted?.(action.guest);
@@ -192,6 +195,11 @@ export class ActionExecutor {
 
   #requireInProgress(action: Action): void {
     if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "the action was already reported as failed");
+  }
+
+  #requireEntitled({ guest }: Action): void {
+    const refusal = this.#deps.refusesExecution(guest);
+    if (refusal !== undefined) throw new TooLate("ABORTED", refusal);
   }
 
   /** Call immediately before the hypervisor call, since any earlier step may have been slow. */
@@ -275,7 +283,7 @@ class SavedManually extends AgentError {}
 
 class ShutdownPending extends AgentError {}
 
-/** The resume was never issued. Unlike a failed resume, it cannot take effect later. */
+/** The start or resume was never issued. Unlike a failed one, it cannot take effect later. */
 class TooLate extends AgentError {}
 
 function forceKey({ kind, guest }: Action): string {

@@ -31,6 +31,7 @@ function createExecutor(change: Partial<ActionDependencies> = {}) {
     retire: () => {},
     prepare: (_guest, _required, start) => start(),
     ownStart: (_guest, start) => start(),
+    refusesExecution: () => undefined,
     stateOf: () => "shutoff",
     shutdownTimeoutMs: 1_000,
     fenceDisk: async () => "",
@@ -169,6 +170,19 @@ describe("ActionExecutor", () => {
     ends.get("resume-domain first")?.resolve();
     expect((await second).outcome).toBe("too-late");
     expect(begun).toEqual(["resume-domain first"]);
+  });
+
+  test("does not execute a guest whose host has lost the lease while its start was being prepared", async () => {
+    const prepared = Promise.withResolvers<void>();
+    let refusal: string | undefined;
+    const prepare = vi.fn((_guest, _required, start) => prepared.promise.then(start));
+    const { acts, begun } = createExecutor({ prepare, refusesExecution: () => refusal });
+    const end = acts.perform(action("start-paused", "web1"));
+    await expect.poll(() => prepare).toHaveBeenCalled();
+    refusal = "this host has no lease";
+    prepared.resolve();
+    expect(await end).toEqual({ outcome: "too-late", reason: refusal });
+    expect(begun).toEqual([]);
   });
 
   test("does not begin a resume that was reported as failed when its connection arrives late, even with a lease", async () => {

@@ -4,7 +4,7 @@ import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import { stopInPlace } from "../shutdown/stop-in-place.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../types.ts";
+import type { GuestId, PromisedGuest } from "../types.ts";
 import { beginAction, canBeginAction, force } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, freeSlots } from "./context.ts";
@@ -23,7 +23,7 @@ import { endCondition } from "./state/conditions.ts";
 import { explainDrainWait } from "./state/departure.ts";
 import { setPhase } from "./state/phase.ts";
 import { noteExecuted } from "./state/runs.ts";
-import { type GuestState, isActive, isUnknown } from "./state.ts";
+import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 import { claimedVersion, unblockResume } from "./state-record.ts";
 
 const ineligiblePollMs = 500;
@@ -89,6 +89,25 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
 /** Whether this host may execute the guest: it has a lease, or the guest is in gossip mode with `on_isolated: run`. */
 export function isEntitled(context: ControllerContext, promise: PromisedGuest, now: Now): boolean {
   return context.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
+}
+
+function hasCurrentClaim({ holder }: ControllerContext, g: GuestState): boolean {
+  const claim = ownedClaim(g);
+  return claim?.by === "gossip" || claim?.inc === holder.identity.inc;
+}
+
+/**
+ * Where a hypervisor cannot start a guest paused, the start itself executes the guest. It may have been queued for
+ * longer than a lease, so it needs the same check as a resume.
+ */
+export function refusesExecution(context: ControllerContext, guest: GuestId, now: Now): string | undefined {
+  const g = context.all.get(guest);
+  const promise = g && effectivePromise(g);
+  const owned = g !== undefined && hasCurrentClaim(context, g);
+  const leased = promise !== undefined && isEntitled(context, promise, now);
+  if (context.rules.mayResume({ leased, owned, deadManAlive: deadManAlive(context.here, now) })) return undefined;
+  if (!owned) return "this host no longer has its claim";
+  return leased ? "the dead-man is not responding" : "this host has no lease";
 }
 
 /** Destroys a local copy that must not be resumed. Returns true while the copy exists. */
@@ -214,7 +233,7 @@ const resumesMax = 30;
 function resume(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const leased = isEntitled(context, promise, now);
   const claim = ownedClaim(g);
-  const owned = claim?.by === "gossip" || claim?.inc === context.holder.identity.inc;
+  const owned = hasCurrentClaim(context, g);
   const alive = deadManAlive(context.here, now);
   if (!context.rules.mayResume({ leased, owned, deadManAlive: alive })) {
     context.wakeGuest(g, now.bootMs + 500);

@@ -55,7 +55,7 @@ export class DomainExecutor {
     if (isLiveStep(step)) return changeLive(this.#connection, domain, step);
     switch (step.kind) {
       case "start-domain":
-        return this.#start(domain, step.paused, step.discardSave);
+        return this.#start(domain, step.paused, step.discardSave, mayBegin);
       case "resume-domain":
         return this.#transition(domain, ["paused"], "running", async () => {
           mayBegin();
@@ -104,16 +104,17 @@ export class DomainExecutor {
     }
   }
 
-  async #start(domain: Domain, paused: boolean, discardSave: boolean): Promise<void> {
+  async #start(domain: Domain, paused: boolean, discardSave: boolean, mayBegin: () => void): Promise<void> {
     const { domains } = this.#connection;
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
     await listActivatedVolumes(this.#connection, definition);
     await this.#refuseUnfinishedCopy(definition);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
-    await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () =>
-      this.#create(domain, paused),
-    );
+    await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", async () => {
+      if (!paused) mayBegin();
+      await this.#create(domain, paused);
+    });
     // A managed save image records whether the guest was running or paused, and some drivers restore that state.
     const { state } = await domains.state(domain);
     if (!paused && state === "paused") await domains.resume(domain);

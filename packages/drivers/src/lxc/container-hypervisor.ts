@@ -74,7 +74,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
       await this.#destroy({ ...step, kind: "destroy-domain" });
     switch (step.kind) {
       case "start-domain":
-        return this.#start(step);
+        return this.#start(step, mayBegin);
       case "suspend-domain":
         return this.#suspend(step);
       case "resume-domain":
@@ -92,9 +92,10 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
   }
 
   /** The lxc driver cannot start a container paused, so it runs for a few milliseconds until it is frozen. */
-  async #start(step: StepOf<"start-domain">): Promise<void> {
+  async #start(step: StepOf<"start-domain">, mayBegin?: () => void): Promise<void> {
     const running = this.#groupOf(step.domain);
-    if (running === undefined) await this.libvirt.perform({ ...step, paused: false, discardSave: false });
+    if (running === undefined)
+      await this.libvirt.perform({ ...step, paused: false, discardSave: false }, undefined, mayBegin);
     else if (step.paused !== (freezerState(running) === "frozen"))
       throw new AgentError("OPERATION_INVALID", `'${step.domain}' is already running`);
     if (step.paused) await this.#suspend({ ...step, kind: "suspend-domain" });

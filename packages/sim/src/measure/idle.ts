@@ -104,6 +104,7 @@ function counted(core: Host, count: IdleCount): Host {
     summary: (now) => core.summary(now),
     placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
+    refusesExecution: (guest, now) => core.refusesExecution(guest, now),
     guest: (guest) => core.guest(guest),
     advertsOf: (guest) => core.advertsOf(guest),
     gossipEntries: (now) => core.gossipEntries(now),
