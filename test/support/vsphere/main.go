@@ -11,8 +11,10 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/vmware/govmomi/simulator"
@@ -58,8 +60,19 @@ func main() {
 	model.Service.TLS = &tls.Config{Certificates: []tls.Certificate{certificate(os.Args[1])}}
 	server := model.Service.NewServer()
 	defer server.Close()
+	server.Config.Handler = oneAtATime(server.Config.Handler)
 	fmt.Println("ready", server.URL.Host)
 	io.Copy(io.Discard, os.Stdin)
+}
+
+// oneAtATime serializes requests, because the simulator adds a new machine to the inventory before it has a name.
+func oneAtATime(handler http.Handler) http.Handler {
+	var lock sync.Mutex
+	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		lock.Lock()
+		defer lock.Unlock()
+		handler.ServeHTTP(response, request)
+	})
 }
 
 // certificate returns a self-signed certificate, like that of a new ESX host.
