@@ -1,6 +1,7 @@
 /** Tests holds, crashes and memory shortage. These tests take minutes; run them with `npm run placement`. */
 import { execFileSync } from "node:child_process";
 import { totalmem } from "node:os";
+import { profiles } from "@berth/claims";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { panicking, withAgent } from "../../support/fleet/action-roms.ts";
 import { makeDisk } from "../../support/fleet/disk-record.ts";
@@ -75,13 +76,17 @@ describe("real hosts", { timeout: 400_000 }, () => {
   });
 
   it("restart a panicking guest with backoff and then on another host, and preserve a crashed guest until `retry`", async () => {
-    const guests = ["app", "kept"].map((name) => ({ name, host: "h1|h2", devices: panicking.devices }));
-    const { berth, starts } = await start(guests, (policy) =>
+    const guests = ["app", "kept"].map((name) => ({ name, host: "store", devices: panicking.devices }));
+    const { fleet, berth, starts } = await start(guests, (policy) =>
       guests.reduce(
         (text, { name }) => withText(text, name, "loader", panicking.rom()),
         withText(policy, "kept", "on_crash", "preserve"),
       ),
     );
+    // An ending soon after a lease begins is not counted as a crash, because the dead-man may have caused it.
+    await fleet.pass(profiles.lan.fenceMs);
+    for (const name of ["h1", "h2"]) fleet.host(name).setClass("store", true);
+    fleet.reload();
     await expect.poll(() => berth("h3", "get guests"), waitOptions).toMatch(/app +h\d +crashing.*\nkept +h\d +crashed/);
     await expect.poll(() => berth("h3", "get promises"), waitOptions).toMatch(/app .*failed/);
     await expect.poll(() => berth("h3", "status"), waitOptions).toMatch(/app on h\d: it crashed soon after each/);
