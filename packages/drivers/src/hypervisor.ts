@@ -91,8 +91,8 @@ export interface Hypervisor {
    * Performs exactly this step, and resolves when it has taken effect. Steps are idempotent, so that a convergence run
    * can be repeated after a crash. Apart from `reboot` and `histories`, nothing else changes anything.
    *
-   * @param mayBegin - called immediately before a guest is resumed, woken or started unpaused, after everything that may
-   * take time; if it throws, the error propagates and the guest has not executed
+   * @param mayBegin - called immediately before a guest is resumed, woken or started unpaused, after everything that
+   * may take time; if it throws, the error propagates and the guest has not executed
    * @throws AgentError NOT_FOUND, OPERATION_INVALID, XML_INVALID, OPERATION_FAILED, HYPERVISOR_LOST, ABORTED
    */
   perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void>;
