@@ -152,6 +152,7 @@ export class HostMachine implements Host {
         return;
       case "members":
         startupBarrier.onMembers(event.hosts);
+        guests.context.reports.onMembers(event.hosts);
         here.claimPace.onFleetSize(event.hosts.length);
         agentRun.collection.onMembers(event.hosts);
         guests.touchAll();
@@ -272,7 +273,7 @@ export class HostMachine implements Host {
     if (this.#refusesFence(agentRun, host, "CONFIRM_DEAD_REFUSED", now)) return;
     const { guests, claimant } = agentRun;
     const inc = upToInc ?? guests.newestIncarnation(host);
-    guests.onConfirmedOff(host, inc);
+    guests.onConfirmedOff(host, now, inc);
     claimant.confirmDead(host, inc, now, operator);
   }
 

@@ -110,6 +110,8 @@ export interface GuestView {
   readonly trouble?: string;
   /** What the start of an owned guest waits for, such as another host's lock. */
   readonly startAwaits?: string;
+  /** For a guest that was never claimed: a host that may be running it, and whose report its first start awaits. */
+  readonly awaitedHost?: HostId;
   readonly isInGossipMode?: true;
   readonly stoppedBy?: string;
   /** The guests that start before this one. */

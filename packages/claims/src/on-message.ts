@@ -48,7 +48,7 @@ export function onMessage(
     if (message.kind === "fence" && message.confirmedBy !== undefined) {
       const { host, inc } = message;
       if (deps.rules.believesOperator(agentRun.extendedLeases.isExtended(host, inc, now)))
-        agentRun.guests.onConfirmedOff(host, inc);
+        agentRun.guests.onConfirmedOff(host, now, inc);
       else agentRun.extendedLeases.dispute(host);
     }
     if (message.kind === "renew") withdrawConfirmation(agentRun, from, message.inc);
@@ -92,7 +92,7 @@ export function onConfigChange(agentRun: AgentRun, now: Now): void {
   agentRun.extendedLeases.onConfigChange(now);
   agentRun.change.watch(now);
   agentRun.claimant.onConfigChange(now);
-  for (const host of agentRun.membership.config.reset?.deadHosts ?? []) agentRun.guests.onConfirmedOff(host);
+  for (const host of agentRun.membership.config.reset?.deadHosts ?? []) agentRun.guests.onConfirmedOff(host, now);
   agentRun.guests.onConfigChange(now);
 }
 

@@ -220,6 +220,10 @@ export const productionRules = Object.freeze({
   claimYieldsTo: (isRunning: boolean): boolean => isRunning,
   /** In gossip mode, a copy that has run yields only to a report that was confirmed after the conflict was seen. */
   yieldsToReport: (isConfirmed: boolean): boolean => isConfirmed,
+  /** A guest that was never claimed waits for a host that has not reported its domains. */
+  awaitsReport: (isMissing: boolean): boolean => isMissing,
+  /** A guest that was never claimed waits for a host that last reported a copy of it, however long ago. */
+  awaitsReportedCopy: (mayRun: boolean): boolean => mayRun,
 
   replicas: replicaRules,
 

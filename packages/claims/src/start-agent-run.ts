@@ -9,6 +9,7 @@ import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { ClaimPace } from "./guests/claim-pace.ts";
 import type { LocalState } from "./guests/context.ts";
+import { DomainReports } from "./guests/domain-reports.ts";
 import { storedDrain } from "./guests/drain-terms.ts";
 import { GuestController } from "./guests/guest-controller.ts";
 import { storedLastRuns } from "./guests/last-runs.ts";
@@ -91,6 +92,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     holder,
     claimant,
     gossip,
+    reports: new DomainReports({ self: host, gossip, outbox }, durable),
     startupBarrier,
     here,
     holds,
@@ -179,6 +181,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     deadManStoppedMs: undefined,
     observedOnce: !hypervisor,
     confirmedOff: new Map(),
+    awaitedHosts: new Map(),
     moving: new Set(),
     policySeen: false,
     samePolicySinceMs: undefined,

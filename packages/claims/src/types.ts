@@ -145,6 +145,8 @@ export interface PromisedGuest {
    * second copy starts, but never claims it. If this host already owns the guest, it stays here. @default false
    */
   readonly guarded?: boolean;
+  /** This fleet has created the guest, or it runs in a cloud. Its first start waits for no host's first report. */
+  readonly hasNoEarlierCopy?: true;
   readonly memoryKib: number;
   readonly wishes?: AffinityRules;
   /** The preferred placement keys of the affinity rules (`wishes.prefer`) that this host matches. */

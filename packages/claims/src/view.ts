@@ -25,6 +25,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
   const version = claimedVersion(g);
   const former = formerOwners(context, g);
   const stoppedBy = context.holds.stops.stoppedBy(guest);
+  const awaitedHost = context.here.awaitedHosts.get(guest);
   const view = {
     guest,
     phase,
@@ -36,6 +37,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...(isOwnerLate(context, g) && { isOwnerLate: true as const }),
     ...expected,
+    ...(awaitedHost !== undefined && { awaitedHost }),
     ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
     ...(stoppedBy !== undefined && { stoppedBy }),
     ...(g.promise?.after !== undefined && { after: g.promise.after }),

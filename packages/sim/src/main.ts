@@ -24,6 +24,7 @@ const usage = `usage: npm run sim -- [options]
   --maintenance                  add live migrations, holds and profile changes that overlap with faults
   --data                         add snapshots, disk moves, firmware writes, stale copies, missing prerequisites,
                                  and state records that are written slowly, not at all or behind a broken link
+  --adoption                     add a running guest whose host is late, stalled or isolated before it adopts the guest
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
   --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
@@ -76,6 +77,7 @@ function readArguments() {
         rare: { type: "boolean" },
         lasting: { type: "boolean" },
         people: { type: "boolean" },
+        adoption: { type: "boolean" },
         former: { type: "boolean" },
         blocked: { type: "boolean" },
         commands: { type: "boolean" },
@@ -117,6 +119,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.site === undefined ? {} : { site: values.site }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
     ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
+    ...(values.adoption === undefined ? {} : { adoption: values.adoption }),
     ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
     ...(values.people === undefined ? {} : { people: values.people }),
@@ -135,6 +138,7 @@ function replayFlags(): string {
     "maintenance",
     "data",
     "offline-changes",
+    "adoption",
     "former",
     "blocked",
     "replicas",

@@ -15,6 +15,8 @@ export interface NewGuest extends CloudLogin {
   readonly network?: string | undefined;
   /** The XML of further devices. */
   readonly devices?: readonly string[];
+  /** Further `meta` tags. */
+  readonly tags?: readonly string[];
 }
 
 export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
@@ -23,7 +25,11 @@ export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
     canonify(name) === name ? `guest_${name}` : `guest_${canonify(name)}_${shortDigest(name)}`,
     appending,
   );
-  const tags = [...(image === undefined ? [] : cloudTags(guest)), ...devices.map((xml) => `${deviceTag}=${xml}`)];
+  const tags = [
+    ...(image === undefined ? [] : cloudTags(guest)),
+    ...devices.map((xml) => `${deviceTag}=${xml}`),
+    ...(guest.tags ?? []),
+  ];
   const hasOnlyKeys = devices.length === 0 && (guest.password ?? guest.userData) === undefined;
   const nic =
     network === undefined ? "" : `body environment_interface ${label}\n{\n  env_network => ${quoted(network)};\n}\n`;

@@ -16,6 +16,7 @@ import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.ts";
 import { isMovable } from "../migration/context.ts";
 import { changedGuests } from "../policy/changed-guests.ts";
+import { creationTag } from "../policy/creation-tag.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
@@ -102,7 +103,7 @@ export class PolicyService implements Service {
   }
 
   submit(): void {
-    const { config, agent, policy, hypervisors, managed, protocol, events } = this.#deps;
+    const { config, agent, policy, hypervisors, managed, protocol, events, home } = this.#deps;
     const { promises, guarded, generation } = policy.inForce;
     if (generation === 0) return;
     this.#needsRetry = false;
@@ -113,7 +114,10 @@ export class PolicyService implements Service {
     void managed.prepare(types);
     const context = this.#context();
     const rules = { ...agent, shutdownTimeoutMs: config.shutdownTimeoutMs };
-    const { guests, diagnostics } = promisedGuests({ promises, guarded }, rules, (p) => startResources(p, context));
+    const { guests, diagnostics } = promisedGuests({ promises, guarded }, rules, (promise) => ({
+      ...startResources(promise, context),
+      isCreated: promise.meta.length > 0 && promise.meta.includes(creationTag(promise.name, home.members)),
+    }));
     this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises, context.disks)]);
     this.#persist(() => this.#writeNames(guests));
     const text = JSON.stringify(guests);

@@ -12,11 +12,13 @@
  * Every host stores and relays whatever a member publishes. So each origin is limited to {@link liveMax} guest adverts,
  * and every host keeps the same ones (`sorted-keys.ts`).
  */
+
 import { guestKey } from "../guests/state.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { SortedKeys } from "./sorted-keys.ts";
+import { UnclaimedDomains } from "./unclaimed-domains.ts";
 
 export const bucketCount = 64;
 /**
@@ -46,6 +48,7 @@ export interface GossipStoreInit {
 interface Origin {
   readonly life: number;
   guests: number;
+  readonly unclaimed: UnclaimedDomains;
   /** Present once the origin has exceeded the limit. */
   sortedKeys?: SortedKeys;
 }
@@ -134,6 +137,10 @@ export class GossipStore {
     return this.#byGuest.get(guest) ?? emptyAdverts;
   }
 
+  unclaimedOn(host: HostId): Pick<UnclaimedDomains, "names" | "digest"> {
+    return this.#origins.get(host)?.unclaimed ?? noDomains;
+  }
+
   uuid(uuid: string): readonly ReceivedAdvert[] {
     const adverts: ReceivedAdvert[] = [];
     for (const id of this.#byUuid.get(uuid) ?? []) {
@@ -168,7 +175,7 @@ export class GossipStore {
   }
 
   #beginRun({ origin, life }: GossipEntry): Origin {
-    const created: Origin = { life, guests: 0 };
+    const created: Origin = { life, guests: 0, unclaimed: new UnclaimedDomains() };
     const isKnown = this.#origins.delete(origin);
     if (isKnown) for (const [id, entry] of this.#entries) if (entry.origin === origin) this.#remove(id, entry);
     this.#origins.set(origin, created);
@@ -186,6 +193,7 @@ export class GossipStore {
     const known = this.#origins.get(origin);
     if (known !== undefined) known.guests -= 1;
     known?.sortedKeys?.delete(entry.key);
+    known?.unclaimed.toggle(origin, body);
     drop(this.#byGuest, body.guest, origin);
     drop(this.#byUuid, body.uuid, id);
   }
@@ -197,6 +205,7 @@ export class GossipStore {
     const known = this.#origins.get(origin);
     if (known !== undefined) known.guests += 1;
     known?.sortedKeys?.add(entry.key);
+    known?.unclaimed.toggle(origin, body);
     put(this.#byGuest, body.guest, () => new Map<HostId, GuestAdvert>()).set(origin, body);
     put(this.#byUuid, body.uuid, () => new Set<string>()).add(entryId(origin, entry.key));
   }
@@ -215,6 +224,7 @@ function hasMatchingKey({ key, body }: GossipEntry): boolean {
   return key === (body.kind === "host" ? "host" : guestKey(body.guest));
 }
 
+const noDomains = new UnclaimedDomains();
 const emptyAdverts: ReadonlyMap<HostId, GuestAdvert> = new Map();
 
 export function bucketOf(id: string): number {

@@ -11,6 +11,7 @@ import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts"
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "./context.ts";
 import { freshMs, runsElsewhere } from "./copies.ts";
 import { cordonBlocksClaim } from "./drain-terms.ts";
+import { awaitsReport } from "./first-claim.ts";
 import { lostStoreHost } from "./lost-store-note.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
@@ -37,7 +38,7 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     ? undefined
     : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
   const dueMs = silentMs ?? knownDueMs;
-  if (isOwnedElsewhere(context, g, promise, silentMs, now)) {
+  if (isOwnedElsewhere(context, g, promise, silentMs, now) || awaitsReport(context, g, promise, now)) {
     noteOccupied(context, g, now);
     return;
   }

@@ -15,6 +15,7 @@ export class Advertiser {
   readonly #policies = new Map<HostId, string | undefined>();
   readonly #duplicates: DuplicateWatch;
   readonly #answers: Answers;
+  #unclaimed = "";
 
   constructor(context: ControllerContext) {
     this.#context = context;
@@ -32,7 +33,7 @@ export class Advertiser {
   }
 
   publish(hostChanged: boolean, now: Now): void {
-    const { all, gossip, holds } = this.#context;
+    const { all, gossip, holds, self } = this.#context;
     for (const guest of holds.stops.takeChangedAdverts()) this.changed(guest);
     for (const guest of this.#toAdvertise) {
       const g = all.get(guest);
@@ -43,8 +44,10 @@ export class Advertiser {
     }
     // Clearing allocates a new table, even if the set is empty.
     if (this.#toAdvertise.size > 0) this.#toAdvertise.clear();
-    if (this.#answers.update(now) || hostChanged)
+    const { digest } = gossip.store.unclaimedOn(self);
+    if (this.#answers.update(now) || hostChanged || digest !== this.#unclaimed)
       gossip.advertise("host", hostAdvert(this.#context, now, this.#answers.current), now);
+    this.#unclaimed = digest;
   }
 
   receive(updates: readonly GossipEntry[], now: Now): void {

@@ -3,7 +3,14 @@ import type { StopOrder } from "../hold/hold-messages.ts";
 import { stopOf, withStop } from "../hold/stop-field.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
-import { answerTags, awaitsSlotTag, cordonTags, encodeTags, shutdownTag } from "../placement/host-tags.ts";
+import {
+  answerTags,
+  awaitsSlotTag,
+  cordonTags,
+  encodeTags,
+  shutdownTag,
+  unclaimedTag,
+} from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
@@ -86,7 +93,7 @@ function claimToAdvertise(context: ControllerContext, g: GuestState): ClaimValue
 }
 
 export function hostAdvert(context: ControllerContext, now: Now, answers: readonly string[] = []): HostAdvert {
-  const { here, holder } = context;
+  const { here, holder, gossip, self } = context;
   return {
     kind: "host",
     inc: holder.identity.inc,
@@ -99,6 +106,7 @@ export function hostAdvert(context: ControllerContext, now: Now, answers: readon
       ...(here.cordon === undefined ? [] : cordonTags(here.draining)),
       ...(here.shutdown === undefined ? [] : [shutdownTag(here.shutdown.stage)]),
       ...(here.awaitsSlot ? [awaitsSlotTag] : []),
+      unclaimedTag(gossip.store.unclaimedOn(self).digest),
       ...answerTags(answers),
       ...encodeTags(here.memoryForGuestsKib, here.policy, here.prefers),
       ...here.matches,

@@ -15,6 +15,7 @@ import type { StateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ClaimPace } from "./claim-pace.ts";
+import type { DomainReports } from "./domain-reports.ts";
 import type { BatchKind } from "./state/counters.ts";
 import type { StoreKnowledge } from "./state/store-loss.ts";
 import type { PlanRequests } from "./state/vacancy.ts";
@@ -29,6 +30,7 @@ export interface ControllerContext {
   readonly holds: HoldOrders;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
+  readonly reports: DomainReports;
   readonly startupBarrier: StartupBarrier;
   readonly all: Map<GuestId, GuestState>;
   readonly here: LocalState;
@@ -105,6 +107,8 @@ export interface LocalState {
   readonly homes: Map<GuestId, HostId>;
   /** The hosts that an operator confirmed dead, each with its newest incarnation at that time. */
   readonly confirmedOff: Map<HostId, number>;
+  /** For each guest whose first claim is withheld: a host that may be running it (`first-claim.ts`). */
+  readonly awaitedHosts: Map<GuestId, HostId>;
   /** The destinations of this host's migrations in progress. */
   readonly moving: Set<HostId>;
   policySeen: boolean;

@@ -22,6 +22,7 @@ import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
 export function evaluate(context: ControllerContext, g: GuestState, now: Now): void {
+  context.here.awaitedHosts.delete(g.guest);
   if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) endVacancy(g);
   if (!evaluateArrival(context, g, now)) evaluateClaim(context, g, now);
   if (g.claim.is === "owned") noteStage(context, g, now);

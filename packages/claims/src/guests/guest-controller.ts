@@ -149,6 +149,10 @@ export class GuestController {
 
   onAdverts(updates: readonly GossipEntry[], now: Now): void {
     this.#advertiser.receive(updates, now);
+    const { reports, here } = this.context;
+    for (const origin of new Set(updates.map((entry) => entry.origin)))
+      if (reports.onAdverts(origin, now))
+        for (const [guest, host] of here.awaitedHosts) if (host === origin) this.#queue.touch(guest);
   }
 
   onOutcomes(outcomes: readonly Outcome[], now: Now): void {
@@ -175,8 +179,9 @@ export class GuestController {
     this.context.touch(g);
   }
 
-  onConfirmedOff(host: HostId, inc = this.newestIncarnation(host)): void {
+  onConfirmedOff(host: HostId, now: Now, inc = this.newestIncarnation(host)): void {
     confirmOff(this.context, host, inc);
+    if (inc >= this.newestIncarnation(host)) this.context.reports.onConfirmedOff(host, now);
     this.touchAll();
   }
 
@@ -219,6 +224,7 @@ export class GuestController {
       here.claimPace.idle(now, membership.config.profile, here.starting > 0 || holder.isStrained(now));
     makePlan(this.context, now);
     autoBalance(this.context, now);
+    this.context.reports.tick(now);
   }
 
   advertise(now: Now): void {

@@ -3,6 +3,7 @@
  * remains from a lost claim. A copy that is not being adopted is suspended immediately. It is destroyed only if the
  * register itself names another owner, or if policy wants it down anyway.
  */
+
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
@@ -11,6 +12,7 @@ import { adopt } from "./adoption.ts";
 import { mayAdopt, mayClaim } from "./candidates.ts";
 import type { ControllerContext } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
+import { awaitsReport } from "./first-claim.ts";
 import { allowProposal, delayProposal } from "./state/candidacy.ts";
 import { setPhase } from "./state/phase.ts";
 import { type GuestState, ownerOf, whyDown } from "./state.ts";
@@ -32,7 +34,7 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
     return;
   }
   setPhase(g, "suspended", `present without a claim; ${context.claimant.conflictOf(g.guest) ?? "claim in progress"}`);
-  claimOrRead(context, g, promise, now);
+  if (runsElsewhere(context, g, now) || !awaitsReport(context, g, promise, now)) claimOrRead(context, g, promise, now);
 }
 
 /** Claims the guest if this host may have it, and otherwise only reads its register. */

@@ -53,6 +53,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "own" | "host" 
   holds: "none",
   cordon: "none",
   "last-runs": "none",
+  "domain-reports": "none",
   "returned-lease": "none",
   stops: "none",
   "voter-register": "none",

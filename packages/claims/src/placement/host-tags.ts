@@ -13,12 +13,21 @@ export interface HostTags {
   readonly policy: string | undefined;
   /** The host's answers about duplicate guests (`guests/confirmations.ts`); undefined if its release gives none. */
   readonly answers: ReadonlySet<string> | undefined;
+  /** The digest of the host's unclaimed domains. Releases up to 0.3.0 advertise none. */
+  readonly unclaimed: string | undefined;
 }
 
 const cache = new WeakMap<HostAdvert, HostTags>();
 
 export function encodeTags(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
+}
+
+/** The number is the format's version. */
+const unclaimedPrefix = "~unclaimed-1=";
+
+export function unclaimedTag(digest: string): string {
+  return unclaimedPrefix + digest;
 }
 
 const answersTag = "~answers";
@@ -71,6 +80,7 @@ export function hostTags(advert: HostAdvert): HostTags {
     prefers: new Set(values("~prefer=")),
     capacityKib: capacityKib >= 0 ? capacityKib : undefined,
     policy: values("~policy=")[0],
+    unclaimed: values(unclaimedPrefix)[0],
     answers: advert.matches.includes(answersTag) ? new Set(values("~answer=")) : undefined,
   };
   cache.set(advert, tags);

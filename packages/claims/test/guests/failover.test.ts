@@ -38,7 +38,8 @@ test.each([
 );
 
 test("the guests of an owner that dies soon after its first claim fail over, even if one voter never saw that owner", () => {
-  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)), off: ["h3"] });
+  const guests = names(6).map((g) => promised(g, { hasNoEarlierCopy: true }));
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests, off: ["h3"] });
   fleet.advanceUntil(() => names(6).some((g) => fleet.running(g).includes("h2")), 10_000);
   fleet.powerOff("h2");
   fleet.powerOn("h3");

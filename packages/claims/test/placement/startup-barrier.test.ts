@@ -20,6 +20,9 @@ function started(order: readonly HostId[], betweenMs: number, count = 100): Smal
   return fleet;
 }
 
+/** Other guests would wait for a missing member's first report, however long that takes. */
+const created = { hasNoEarlierCopy: true } as const;
+
 const loads = (fleet: SmallFleet) => five.map((host) => fleet.machine(host).domains.size);
 
 test.each([
@@ -48,7 +51,7 @@ test("after a fleet-wide power cut each guest starts on its former host, even if
 });
 
 test("a member that never comes up is waited for at most 5 s, and its share goes to the others", () => {
-  const guests = names(20).map((g) => promised(g));
+  const guests = names(20).map((g) => promised(g, created));
   const fleet = new SmallFleet({ hosts: five, off: ["h5"], guests });
   fleet.advance(8_000);
   expect(names(20).filter((g) => fleet.running(g).length === 0).length).toBeGreaterThan(0);
@@ -58,7 +61,7 @@ test("a member that never comes up is waited for at most 5 s, and its share goes
 
 test("a guest that only one host matches starts without waiting for missing members once another host advertises no match", () => {
   const mine = (host: HostId) => [
-    promised("pinned", { placementKey: "h1_class", classMatch: host === "h1", eligible: host === "h1" }),
+    promised("pinned", { ...created, placementKey: "h1_class", classMatch: host === "h1", eligible: host === "h1" }),
     promised("any"),
   ];
   const fleet = new SmallFleet({ hosts: five, off: ["h4", "h5"] });
@@ -68,7 +71,7 @@ test("a guest that only one host matches starts without waiting for missing memb
 
 test("a guest whose class is a host's own name waits for no other host", () => {
   const own = (host: HostId) => [`${host}_example_com`];
-  const guests = names(10).map((g) => promised(g, { placementKey: "h1_example_com" }));
+  const guests = names(10).map((g) => promised(g, { ...created, placementKey: "h1_example_com" }));
   const hosts = ["h1", "h2"];
   const fleet = new SmallFleet({ hosts, off: ["h2"], voters: ["h1"], guests, members: listed(hosts, own) });
   expect(fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);

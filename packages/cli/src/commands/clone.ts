@@ -1,13 +1,16 @@
 import { randomUUID } from "node:crypto";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
+import { creationTagName } from "@berth/agent/policy/creation-tag";
 import { deviceTag } from "@berth/policy";
 import type { Command } from "commander";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
+import { creationTags } from "../guests/creation-tags.ts";
 import { requireGuestName, requireHostClass } from "../guests/guest-options.ts";
 import { refuseExisting, refusePromised } from "../guests/push-guest.ts";
 import { RemoteGuest } from "../guests/remote-guest.ts";
+import { stateDirOf } from "../membership/fleet-options.ts";
 import { changePolicy, type PolicyChange } from "../policy/change-policy.ts";
 import type { SignOptions } from "../policy/sign.ts";
 
@@ -35,14 +38,16 @@ async function clone(original: string, name: string, options: Options, session: 
   const task = { kind: "clone", name, uuid: randomUUID() } as const;
   const plan = await guest.plan(task);
   const state = options.down ? "down" : "create";
+  const created = await creationTags(name, await stateDirOf(options, session));
   let isCopied = false;
   const change: PolicyChange = {
     command: `clone ${original} ${name}`,
     edit(draft) {
       refusePromised(name, draft.guests);
       const { type, hostClass, meta: tags } = draft.promiseOf(original);
-      // The definition already has what these tags describe.
-      const meta = tags.filter((tag) => !["cloud_", deviceTag].some((prefix) => tag.trim().startsWith(prefix)));
+      // The definition already has what the first two describe.
+      const dropped = ["cloud_", deviceTag, creationTagName];
+      const meta = [...tags.filter((tag) => !dropped.some((prefix) => tag.trim().startsWith(prefix))), ...created];
       const existing = [{ name, type, state, meta, xml: plan.xml ?? "" } as const];
       return draft.append([name], (appending) =>
         importedPolicy({ existing, environmentHost: options.host ?? hostClass }, appending),

@@ -10,6 +10,7 @@ import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
+import { creationTags } from "../guests/creation-tags.ts";
 import { type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
 import { requireOnHosts } from "../guests/remote-guest.ts";
 import { wantsData } from "../output/outcomes.ts";
@@ -38,8 +39,9 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
-  const guest = await readNewGuest(name, options);
+  const described = await readNewGuest(name, options);
   const { config } = await readDaemonConfig(options, session);
+  const guest = { ...described, tags: await creationTags(name, config.stateDir) };
   const announce = async () => {
     checkStorage(guest, config, session);
     if (options.push === true) await checkHosts(name, options, session);

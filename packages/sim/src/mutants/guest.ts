@@ -16,6 +16,24 @@ export const guestMutants: readonly Mutant[] = [
     { builds: buildsWith({ mayResume: () => true, mustSuspend: () => false }), loop: { ignoresNotAfter: true } },
   ),
   withRules(
+    {
+      name: "unreported-is-off",
+      weakens: "a guest that was never claimed starts although a host has not reported its domains",
+      seeds: 100,
+      generatorOptions: { adoption: true },
+    },
+    { awaitsReport: () => false },
+  ),
+  withRules(
+    {
+      name: "silent-copy-is-off",
+      weakens: "a guest that was never claimed starts once the host that reported it has fallen silent",
+      seeds: 100,
+      generatorOptions: { adoption: true },
+    },
+    { awaitsReportedCopy: () => false },
+  ),
+  withRules(
     { name: "released-while-alive", weakens: "a release is proposed before the process is confirmed gone", seeds: 200 },
     { confirmedGone: () => true },
   ),

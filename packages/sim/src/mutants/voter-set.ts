@@ -89,7 +89,8 @@ const changedByLaggard: FleetSpec = {
     { atMs: 22_000, kind: "class", guest: 0, hosts: [0] },
   ]),
   voters: [0, 1, 2],
-  guests: [guest("web1", [3])],
+  // An adoption does not wait for the report of the partitioned host, as a first start would.
+  guests: [guest("web1", [3], { runsAlreadyOn: [3] })],
 };
 
 /**

@@ -9,7 +9,8 @@ import type { ViolationCode } from "./violation.ts";
  *
  * Four kinds of copies are not caused by the protocol, and are counted separately instead of as a violation:
  * - `hand`: an operator started or resumed the copy with virsh.
- * - `before-the-fleet`: the copy ran before the fleet existed.
+ * - `before-the-fleet`: the copy ran before the fleet existed. That excuses a second copy only if the guest had two
+ *   that the protocol did not start, because the fleet may then adopt the other one and fail it over.
  * - `wake-up`: its host has just woken, and it runs until the dead-man's first poll. The exemption ends after
  *   `wakeGraceMs` (one poll and K).
  * - `gossip`: the copy started in gossip mode, and policy has changed since. It counts once its host has claimed it,
@@ -36,6 +37,8 @@ interface Running {
   readonly copies: Copy[];
   readonly isGossip: () => boolean;
   overlapSinceMs: number;
+  /** Whether an exempt copy has begun beside one that predates the fleet. */
+  hadForeignDuplicate?: true;
 }
 
 export class ExecutionOracle {
@@ -67,6 +70,8 @@ export class ExecutionOracle {
   began(node: number, process: GuestProcess, exemption: Exemption | undefined): Copy {
     const running = this.#running(process.guest);
     const copy: Copy = { node, process, sinceMs: this.#queue.nowMs, exemption };
+    const isForeign = exemption !== undefined && exemption !== "wake-up";
+    if (isForeign && running.copies.some(predatesFleet)) running.hadForeignDuplicate = true;
     running.copies.push(copy);
     if (running.copies.length === 2) running.overlapSinceMs = this.#queue.nowMs;
     this.#check(process.guest);
@@ -98,7 +103,9 @@ export class ExecutionOracle {
   #check(guest: string): void {
     const running = this.#running(guest);
     if (running.isGossip() || running.copies.length < 2) return;
-    const counted = running.copies.filter((copy) => copy.exemption === undefined);
+    const counted = running.copies.filter(
+      (copy) => copy.exemption === undefined || (predatesFleet(copy) && !running.hadForeignDuplicate),
+    );
     if (counted.length < 2) return;
     const where = counted.map((copy) => this.#nodeName(copy.node)).join(" and ");
     this.#report("TWO_COPIES", `${guest} executes on ${where} at the same time`);
@@ -109,4 +116,8 @@ export class ExecutionOracle {
     const exempt = running.copies.find((copy) => copy.exemption !== undefined);
     this.overlaps.push({ guest, cause: running.isGossip() ? "gossip" : (exempt?.exemption ?? "protocol"), forMs });
   }
+}
+
+function predatesFleet({ exemption }: Copy): boolean {
+  return exemption === "before-the-fleet";
 }

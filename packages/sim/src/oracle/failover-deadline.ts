@@ -2,7 +2,14 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { aliasOf, hasQuorum, isLockedByManualCopy, isPausedManually, responsiveVoters } from "./liveness.ts";
+import {
+  aliasOf,
+  awaitsLostHost,
+  hasQuorum,
+  isLockedByManualCopy,
+  isPausedManually,
+  responsiveVoters,
+} from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**
@@ -61,7 +68,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;
   if (desired.mode === "gossip") return undefined;
   const { stops, cordons } = fleet.oracle;
-  if (stops.mayBeStopped(guest.name)) return undefined;
+  if (stops.mayBeStopped(guest.name) || awaitsLostHost(fleet, guest.name)) return undefined;
   const eligible = good
     .filter(({ node }) => desired.eligible.includes(node) && !fleet.draining.has(node))
     .filter((machine) => !cordons.keepsFrom(machine, guest.name));

@@ -56,6 +56,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   if (stops.isStopped(guest.name))
     return holders.length === 0 || stuck ? undefined : `${guest.name} is stopped but exists on ${names}`;
   if (holders.length === 0 && stops.mayBeStopped(guest.name)) return undefined;
+  if (executing.length === 0 && awaitsLostHost(fleet, guest.name)) return undefined;
   const eligible = fleet.machines.filter(
     (machine) =>
       desired.eligible.includes(machine.node) && isHealthy(fleet, machine) && !cordons.keepsFrom(machine, guest.name),
@@ -78,6 +79,15 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
     return `${guest.name} ${where}${names === "" ? "" : ` (exists on ${names})`}; ${could} could run it`;
   }
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
+}
+
+/** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */
+export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
+  if ((fleet.oracle.claims.owner(guest)?.value.epoch ?? 0) > 0) return false;
+  return fleet.members().some(({ agent }) => {
+    const awaited = fleet.machineNamed(agent?.core.guest(guest)?.awaitedHost ?? "");
+    return awaited !== undefined && !awaited.isResponsive;
+  });
 }
 
 function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: number): string | undefined {

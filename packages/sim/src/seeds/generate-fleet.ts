@@ -1,4 +1,5 @@
 import { grantMs, profiles } from "@berth/claims";
+import { withTroubledAdoption } from "../faults/adoption.ts";
 import { withBlockedProtocols } from "../faults/blocked-protocols.ts";
 import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
@@ -62,6 +63,8 @@ export interface GeneratorOptions {
   readonly replicas?: boolean;
   /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
+  /** Adds a running guest whose host is late, stalled or isolated before it has adopted the guest. */
+  readonly adoption?: boolean;
   /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
   readonly blocked?: boolean;
   /** Adds stops, starts, cordons and mistaken fences, and in a few fleets hundreds of stops or holds. */
@@ -127,7 +130,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
   const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;
   const commanded = options.commands === true ? withCommands(blocked, window) : blocked;
-  const fleet = { ...commanded, faults: withoutCollisions(commanded.faults) };
+  const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
+  const fleet = { ...adopting, faults: withoutCollisions(adopting.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   return options.site === true ? withSiteShutdown(whole, window) : whole;
 }
@@ -145,6 +149,7 @@ function randomOptions(seed: number): GeneratorOptions {
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
+    adoption: Prng.stream(seed, "mix adoption").chance(0.15),
     stores: Prng.stream(seed, "mix stores").chance(0.1),
     replicas: Prng.stream(seed, "mix replicas").chance(0.15),
   };

@@ -10,14 +10,13 @@ const descriptions = {
   data: "with snapshots, disk moves, stale copies and missing prerequisites",
   former: "with the registers of former guests deleted",
   commands: "with stops, cordons and mistaken fences",
+  adoption: "with a late, stalled or isolated host during an adoption",
   replicas: "with replicated disks",
 };
 
 /** A failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, options: GeneratorOptions = {}): void {
-  const chosen = (["lasting", "people", "maintenance", "data", "former", "commands", "replicas"] as const).filter(
-    (name) => options[name] === true,
-  );
+  const chosen = (Object.keys(descriptions) as (keyof typeof descriptions)[]).filter((name) => options[name] === true);
   const option = chosen.map((name) => ` --${name}`).join("");
   const suffix = chosen.map((name) => `, ${descriptions[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {

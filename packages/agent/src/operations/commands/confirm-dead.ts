@@ -15,7 +15,8 @@ export const confirmDead = operation({
     const previous_boot = upToInc !== undefined;
     if (!previous_boot) requireUnreachable(host, context);
     if (strict) requireQuorum(snapshot);
-    const guests = guestsClaimedBy(host, snapshot).map(({ guest }) => guest);
+    const waiting = snapshot.claims.guests.filter(({ awaitedHost }) => awaitedHost === host && !previous_boot);
+    const guests = [...guestsClaimedBy(host, snapshot), ...waiting].map(({ guest }) => guest);
     return { steps: [{ kind, host, operator, ...(previous_boot && { upToInc }) }], guests, previous_boot };
   },
 });

@@ -159,6 +159,8 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
   const unsure = unexplained(input).filter((guest) => !isNowhere(guest));
   if (unsure.length === 0) return undefined;
   const names = unsure.map(({ name }) => name);
+  const waiting = awaitsFirstReport(input, unsure);
+  if (waiting !== undefined) return waiting;
   const { free_after_seconds: freeS = 5 } = input.status.lease;
   const staysOff = input.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
   const leased = new Set(input.status.hosts.flatMap((host) => (host.lease_extended && !host.self ? host.name : [])));
@@ -182,6 +184,26 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
           what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(freeS)} s after it became unreachable.`,
         }
       : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
+  };
+}
+
+/** A guest that was never claimed does not fail over, because no lease stops it on the silent host. */
+function awaitsFirstReport({ status, guests }: FindingInput, unsure: readonly NotRunning[]): FindingResult | undefined {
+  const awaited = new Map(guests.map(({ name, here }) => [name, here?.awaited_host]));
+  const host = unsure.map(({ name }) => awaited.get(name)).find((each) => each !== undefined);
+  if (host === undefined) return undefined;
+  const names = unsure.flatMap(({ name }) => (awaited.get(name) === host ? name : []));
+  const isAlive = status.hosts.some((each) => each.name === host && (each.state === "up" || each.lease_extended));
+  return {
+    headline: `${listed(names)} ${verb(names, "is", "are")} not started, because ${host} may be running ${verb(names, "it", "them")}`,
+    lines: atMost(unsure.map(notRunningText)),
+    guests: unsure.map(({ name }) => name),
+    ...(isAlive
+      ? { what_to_do: `Check why ${host} cannot report its domains.`, on: host, command: "berth doctor" }
+      : {
+          what_to_do: `Start the agent of ${host}, or restore its network. Only if ${host} is powered off, confirm that.`,
+          command: `berth confirm-dead ${host} --i-have-fenced ${host}`,
+        }),
   };
 }
 

@@ -43,6 +43,8 @@ export interface GuestItem {
     readonly reason: string;
     /** Why the host's drain has not moved the guest yet. */
     readonly drain_waits?: string;
+    /** The guest was never claimed, and is not started while this host may be running it. */
+    readonly awaited_host?: string;
   } | null;
   /** Absent if the responding host's policy does not want the guest to run. */
   readonly failover?: Failover;

@@ -316,6 +316,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
             owned: view.owned,
             reason: view.reason,
             ...(view.drainWaits !== undefined && { drain_waits: view.drainWaits }),
+            ...(view.awaitedHost !== undefined && { awaited_host: view.awaitedHost }),
           },
     age_seconds: seconds(copy.ageMs),
   };
