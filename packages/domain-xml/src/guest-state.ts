@@ -40,6 +40,16 @@ export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
   });
 }
 
+/** Returns the host directories that a guest writes to: virtiofs and 9p shares, and a container's mounts. */
+export function writtenShares(domain: XmlElement): readonly WrittenDisk[] {
+  return devicesOf(domain, "filesystem").flatMap((share) => {
+    const [place, target = ""] = ["source", "target"].map((name) => childNamed(share, name)?.attributes.get("dir"));
+    const isOfHost = (attributeOf(share, "type") ?? "mount") === "mount";
+    if (place === undefined || !isOfHost || childNamed(share, "readonly") !== undefined) return [];
+    return [{ target, source: { type: "dir", place, servers: [] }, backing: [] }];
+  });
+}
+
 function backingOf(element: XmlElement): string[] {
   const store = childNamed(element, "backingStore");
   const image = store && readDisk(store);

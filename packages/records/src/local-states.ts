@@ -3,7 +3,7 @@
  * state of such guests even before policy names them, so that no other host starts one of them blank.
  */
 import type { GuestId, HostId } from "@berth/claims";
-import { firmwareLocations, parseXml, writtenDisks } from "@berth/domain-xml";
+import { firmwareLocations, parseXml, writtenDisks, writtenShares } from "@berth/domain-xml";
 import { type FoundDisk, fingerprintOf, isFound, isSameDisk } from "./disks.ts";
 import type { BasePorts, DiskPorts, HistoryPorts, PolicyPorts } from "./ports.ts";
 import { isSameValue } from "./same-value.ts";
@@ -15,7 +15,7 @@ import { uuidIn } from "./written-disks.ts";
 export interface LocalState {
   readonly guest: GuestId;
   readonly uuid: string;
-  /** The disks on local storage. */
+  /** The disks and shared directories on local storage. */
   readonly disks: readonly RecordedDisk[];
   /** A digest of the local firmware state, snapshots and checkpoints. Absent if there are none. */
   readonly digest?: string;
@@ -107,7 +107,9 @@ export class LocalStates {
     for (const { host, guest, disks, digest } of reports) {
       const [disk, own] = [disks.find((each) => foreign.has(each)), this.#own.get(guest)];
       if (obstacles.has(guest) || (disk === undefined && (digest === undefined || digest === own?.digest))) continue;
-      const what = disk === undefined ? "its UEFI variables, TPM state or snapshots" : `its disk ${disk.source.place}`;
+      const kind = disk?.source.type === "dir" ? "shared directory" : "disk";
+      const what =
+        disk === undefined ? "its UEFI variables, TPM state or snapshots" : `its ${kind} ${disk.source.place}`;
       const held = own === undefined ? what : `another version of ${what}; undefine it where it is outdated`;
       obstacles.set(guest, `Berth has not run it yet, and ${host} has ${held}`);
     }
@@ -146,7 +148,7 @@ export class LocalStates {
     const xml = ports.hasRecord(guest) ? undefined : yield* ports.definitionOf(guest);
     const parse = xml === undefined ? undefined : parseXml(xml);
     if (xml === undefined || parse?.ok !== true) return undefined;
-    const written = writtenDisks(parse.root);
+    const written = [...writtenDisks(parse.root), ...writtenShares(parse.root)];
     const inspected = yield* ports.inspectDisks(written.map(({ source }) => source));
     const disks = written.flatMap((disk, index) => {
       const here = inspected[index] as FoundDisk;

@@ -10,6 +10,12 @@ export interface RecordedBase extends DiskFingerprint {
   readonly digest?: string;
 }
 
+/** A directory of its host that the guest writes to. `ids` is empty if the owner could not inspect it. */
+export interface RecordedShare extends DiskFingerprint {
+  readonly path: string;
+  readonly mount?: string;
+}
+
 /** libvirt's metadata of a guest's snapshots and backup checkpoints. */
 export interface GuestHistory {
   /** In the driver's encoding. Empty if the guest has neither. */
@@ -30,6 +36,8 @@ export interface RecordExtension {
   readonly mounts?: Readonly<Record<string, string>>;
   /** The backing images of all disks. */
   readonly bases?: readonly RecordedBase[];
+  /** Releases up to 0.3.0 record none, but keep those of an earlier record. */
+  readonly shares?: readonly RecordedShare[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /** Overlays that the guest has left by a commit or a revert, and when each was last written. */

@@ -54,3 +54,8 @@ export interface StoredRecord extends StateRecord {
 export function isComplete({ firmware }: StateRecord): boolean {
   return firmware.every(({ shared, files }) => shared || files !== undefined);
 }
+
+/** Returns the disks and the shared directories that the guest writes to. */
+export function storageOf({ disks, extension }: Pick<StateRecord, "disks" | "extension">): readonly DiskFingerprint[] {
+  return [...disks, ...(extension?.shares ?? [])];
+}

@@ -22,7 +22,7 @@ export interface MigrationDependencies
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh" | "request">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "leftovers" | "baseObstacles">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "leftovers" | "baseObstacles" | "shareObstacle">;
   readonly recorder: { readonly machine: Pick<Recorder, "detachHistory" | "reattachHistory"> };
   readonly metadata: Pick<GuestMetadata, "installHistory" | "removeDefinition">;
   readonly diskAccess: Pick<DiskAccess, "use">;

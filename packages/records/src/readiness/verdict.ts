@@ -36,7 +36,8 @@ export function obstacleOf({ guest, record, data, shortfalls }: Findings): Start
     each.disk !== undefined && record?.disks.find(({ target }) => target === each.disk)?.shared !== true;
   const hasLocalData = [...(record?.disks ?? []), ...(record?.firmware ?? [])].some(({ shared }) => !shared);
   const isCopyable =
-    (data === undefined || hasLocalData) && shortfalls.every((each) => isCopied(each) && !each.lacksPool);
+    (data === undefined || (hasLocalData && !data.isShare)) &&
+    shortfalls.every((each) => isCopied(each) && !each.lacksPool);
   return isCopyable ? { guest, why, kind: "local-data" } : { guest, why };
 }
 

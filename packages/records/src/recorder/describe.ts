@@ -20,6 +20,7 @@ import { extended, rememberedMax } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
+import { describeShares } from "../shares.ts";
 import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { disksOf, uuidIn } from "../written-disks.ts";
@@ -100,6 +101,9 @@ export function* describe(
   const inspection = live === undefined ? late : yield* inspect(ports, live, writtenDisks(live), held, identify);
   const disks = inspection?.disks ?? held?.disks ?? [];
   const images = inspection && (yield* describeImages(ports, { ...inspection, held, occasion, jobs }));
+  const isRunning = live !== undefined && occasion !== "at home";
+  const shares = isRunning ? yield* describeShares(ports, live, held, isSameRun) : held?.extension?.shares;
+  const lacksShare = isRunning && shares?.some(({ ids }) => ids.length === 0) === true;
 
   const before = held?.firmware ?? [];
   const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
@@ -118,10 +122,10 @@ export function* describe(
   return {
     content: extended(
       { ...base, disks, firmware, ...addresses },
-      { ...images?.change, unchecked: uncheckedElements(defined) },
+      { ...images?.change, shares, unchecked: uncheckedElements(defined) },
     ),
     changing: live === undefined ? [] : read,
-    isIncomplete: inspection?.isIncomplete === true || images?.isIncomplete === true,
+    isIncomplete: inspection?.isIncomplete === true || images?.isIncomplete === true || lacksShare,
   };
 }
 

@@ -14,7 +14,7 @@ import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { type ReplicaSources, replicasOf } from "../replicas-of.ts";
 import { isSameValue } from "../same-value.ts";
-import type { StateRecord, StoredRecord } from "../state-record.ts";
+import { type StateRecord, type StoredRecord, storageOf } from "../state-record.ts";
 import { attempt, type Task } from "../task.ts";
 import { type Content, type DescribePorts, describe } from "./describe.ts";
 
@@ -71,12 +71,12 @@ export class RecordWriter {
     const record = isCurrent ? held : { ...content, ...next, applied: true };
     if (!isStart && !isSameValue(placesOf(held), placesOf(content))) ports.handle({ kind: "recording-disks", guest });
     if (!isCurrent) yield* this.#store(record);
-    const hasState = content.disks.length + content.firmware.length > 0;
+    const hasState = storageOf(content).length + content.firmware.length > 0;
     const isOtherData =
       held?.host !== next.host ||
       (held.extension?.off !== undefined && view.record?.isPending === true) ||
       held.serial !== view.record?.version.serial ||
-      !isSameValue(held.disks, content.disks);
+      !isSameValue(storageOf(held), storageOf(content));
     this.#announce(record, isStart && hasState && isOtherData);
   }
 

@@ -6,6 +6,7 @@ import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
+import { type ShareObstacle, shareObstacle } from "../shares.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
@@ -46,6 +47,8 @@ export interface DataObstacle {
   readonly why: string;
   /** Whether the storage did not respond, so that the data may still be there. */
   readonly isUnknown: boolean;
+  /** Set if the data is in a shared directory, which a live migration does not copy. */
+  readonly isShare?: true;
 }
 
 export interface StartVerdict {
@@ -112,6 +115,12 @@ export class StartCheck {
   *baseObstacles(guest: GuestId): Task<readonly BaseObstacle[]> {
     const record = this.recordOf(guest);
     return record?.extension?.bases === undefined ? [] : ((yield* this.#gather([{ record }]))[0]?.bases ?? []);
+  }
+
+  /** Serves the readiness check and live migrations. */
+  *shareObstacle(guest: GuestId): Task<ShareObstacle | undefined> {
+    const record = this.waiver(guest) === undefined ? this.recordOf(guest) : undefined;
+    return record && (yield* shareObstacle(this.#ports, record));
   }
 
   accept(guest: GuestId, operator: string, usesOverlay: boolean): void {
@@ -189,6 +198,10 @@ export class StartCheck {
         return why === undefined ? [] : [[guest, { why, isUnknown }]];
       }),
     );
+    for (const { guest } of records) {
+      const share = yield* this.shareObstacle(guest);
+      if (share !== undefined && !(share.isUnknown && obstacles.has(guest))) obstacles.set(guest, share);
+    }
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
     // An owner may be activating the disks just now, and its start has made this check.
@@ -251,7 +264,8 @@ export class StartCheck {
     const recorded = yield* attempt(this.#inspect({ record }, starting, acquire));
     const isMoved = moves !== undefined && (!recorded.ok || dataObstacle(recorded.value) !== undefined);
     const facts = isMoved ? yield* this.#inspect({ record, moves }, starting, acquire) : unwrap(recorded);
-    return { obstacle: stale ?? dataObstacle(facts), facts };
+    const obstacle = stale ?? dataObstacle(facts) ?? (yield* shareObstacle(this.#ports, record, starting))?.why;
+    return { obstacle, facts };
   }
 
   checkChain(guest: GuestId, xml: string): Task<StartVerdict> {

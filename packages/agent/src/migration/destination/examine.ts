@@ -19,6 +19,11 @@ export async function examine(
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   // The readiness result reaches the source before this response, and decides whether the guest may boot here.
   if (xml !== undefined) await promiseOf(context.readiness.refresh(guest));
+  const share = await promiseOf(context.startCheck.shareObstacle(guest));
+  if (share !== undefined) {
+    const remedy = share.isUnknown ? "try again later" : "put that directory on shared storage";
+    return { obstacle: { why: share.why, remedy }, copied: [], lacksDisk: true, hasImages: false };
+  }
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
   for (const disk of disks)

@@ -1,5 +1,6 @@
 import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle, versionHost } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
+import { storageOf } from "@berth/records/state-record";
 import { stoppedOf } from "../../membership/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -66,7 +67,7 @@ export function soleDataHost({ guest, promise, claim }: Subject, snapshot: Agent
   const record =
     typeof claim?.claim.owner === "string" || promise?.state === "delete" ? undefined : snapshot.recordOf?.(guest);
   if (record === undefined) return undefined;
-  const images = [...record.disks, ...(record.extension?.bases ?? []).filter(({ isWritten }) => isWritten)];
+  const images = [...storageOf(record), ...(record.extension?.bases ?? []).filter(({ isWritten }) => isWritten)];
   if (images.every(({ shared }) => shared)) return undefined;
   const home = snapshot.members.members.find(({ hostId }) => versionHost(hostId) === record.host)?.hostId;
   // A directory that the home exports looks local there. Hosts check only the guests that policy wants to run.

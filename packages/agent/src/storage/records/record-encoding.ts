@@ -12,11 +12,8 @@ const [opening, closing] = ["<!--berth-state 1 ", "-->"];
 const text = z.string();
 const texts = z.array(text);
 const flag = z.literal(true).exactOptional();
-const base = z.object({
-  path: text,
-  shared: z.boolean(),
-  ids: texts,
-  inode: text.exactOptional(),
+const identified = z.object({ path: text, shared: z.boolean(), ids: texts, inode: text.exactOptional() });
+const base = identified.extend({
   stamp: z.object({ bytes: z.number(), modifiedMs: z.number() }).exactOptional(),
   isWritten: flag,
   digest: text.exactOptional(),
@@ -24,6 +21,7 @@ const base = z.object({
 const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
+  shares: z.array(identified.extend({ mount: text.exactOptional() })).exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
   backupFiles: texts.exactOptional(),
