@@ -219,6 +219,14 @@ groups:
           summary: "Promises not kept (fleet {{ $labels.fleet }})"
           description: "Run `berth plan` to see the pending changes and their errors. `berth status` has the details."
           runbook: "docs/troubleshooting.md#promise_not_kept"
+      - alert: BerthDiskUnencrypted
+        expr: 'max by (fleet) (berth_finding{code="DISK_UNENCRYPTED",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Unencrypted overlay on an encrypted disk (fleet {{ $labels.fleet }})"
+          description: "Delete the snapshot that began the overlay. That merges its data into the encrypted image. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#disk_unencrypted"
       - alert: BerthGuestMisplaced
         expr: 'max by (fleet) (berth_finding{code="GUEST_MISPLACED",level!="itself"}) > 0'
         for: 15m

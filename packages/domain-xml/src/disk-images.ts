@@ -43,6 +43,21 @@ export function backingChain(disk: XmlElement): readonly XmlElement[] {
   return store === undefined || readDisk(store) === undefined ? [] : [store, ...backingChain(store)];
 }
 
+/** Whether libvirt encrypts this one image: the top of a `<disk>`, or a `<backingStore>`. */
+export function isEncrypted(image: XmlElement): boolean {
+  return [image, childNamed(image, "source")].some((parent) => parent && childNamed(parent, "encryption"));
+}
+
+export function hasEncryptedImage(disk: XmlElement): boolean {
+  return [disk, ...backingChain(disk)].some(isEncrypted);
+}
+
+/** Returns the images that are not encrypted, although an image below them is. */
+export function plainOverlays(disk: XmlElement): readonly string[] {
+  const chain = [disk, ...backingChain(disk)];
+  return chain.filter((image) => !isEncrypted(image) && hasEncryptedImage(image)).map(describeSource);
+}
+
 /** Describes a disk's source as a path, `pool/volume` or `protocol://server/name`. */
 export function describeSource(disk: XmlElement): string {
   const { place = "no image", protocol, servers = [] } = readDisk(disk) ?? {};

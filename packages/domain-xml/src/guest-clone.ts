@@ -1,5 +1,5 @@
 import { isSeedPath, seedDisk } from "./cloud-seed.ts";
-import { describeSource, withImageOf } from "./disk-images.ts";
+import { describeSource, hasEncryptedImage, withImageOf } from "./disk-images.ts";
 import { exclusiveResources } from "./exclusive-resources.ts";
 import { diskDevice } from "./guest-changes.ts";
 import { deviceKey, devicesIn } from "./guest-hardware.ts";
@@ -84,8 +84,7 @@ export function cloneObstacle(original: XmlElement, clone: XmlElement): string |
     if (childNamed(disk, "shareable")) return `${subject} is shared with other guests`;
     if (childNamed(disk, "transient") || disk.attributes.get("device") === "lun")
       return `${subject} is transient or passed through`;
-    if (childNamed(disk, "encryption") ?? childNamed(childNamed(disk, "source") ?? disk, "encryption"))
-      return `${subject} is encrypted, and the copy would not be`;
+    if (hasEncryptedImage(disk)) return `${subject} is encrypted, and the copy would not be`;
   }
   const taken = new Set(exclusiveResources(original).map(({ what }) => what));
   const shared = exclusiveResources(clone).find(({ what }) => taken.has(what));

@@ -224,6 +224,13 @@ export const findingRules = {
     whatToDo: "Run `berth plan` to see the pending changes and their errors.",
     find: policy.notKept,
   },
+  DISK_UNENCRYPTED: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Unencrypted overlay on an encrypted disk",
+    whatToDo: "Delete the snapshot that began the overlay. That merges its data into the encrypted image.",
+    find: guests.writesPlainText,
+  },
   GUEST_MISPLACED: {
     level: "today",
     alert: { of: "fleet", after: "15m" },

@@ -269,6 +269,18 @@ export function guestsWithoutStore({ guests }: FindingInput): FindingResult | un
   };
 }
 
+export function writesPlainText({ guests }: FindingInput): FindingResult | undefined {
+  const found = new Map(guests.flatMap(({ name, plain_overlays: paths }) => (paths ? [[name, paths]] : [])));
+  const names = [...found.keys()];
+  if (names[0] === undefined) return undefined;
+  return {
+    headline: `${listed(names)} ${verb(names, "keeps", "keep")} unencrypted data above an encrypted disk`,
+    lines: atMost([...found].map(([name, paths]) => `${name}: not encrypted: ${paths.join(", ")}`)),
+    guests: names,
+    command: `berth snapshot list ${shellWord(`guest/${names[0]}`)}`,
+  };
+}
+
 export function unreachedStores({ status }: FindingInput): FindingResult | undefined {
   const failing = status.hosts.flatMap(({ name: host, stores = [] }) =>
     stores.flatMap((store) => (store.state === "hangs" || store.state === "lacks" ? { host, ...store } : [])),

@@ -50,6 +50,8 @@ export interface GuestItem {
   readonly failover?: Failover;
   /** Set for a guest without an owner whose disks are on this host only. */
   readonly data_only_on?: string;
+  /** The unencrypted overlays above encrypted images. Absent if there are none. */
+  readonly plain_overlays?: readonly string[];
   /** Age of the information in this item. */
   readonly age_seconds: number;
 }

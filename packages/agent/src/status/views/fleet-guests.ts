@@ -30,6 +30,7 @@ import type { GuestItem } from "../items/status-items.ts";
 import { failoverOf, soleDataHost } from "./failover.ts";
 import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
+import { plainOverlaysOf } from "./plain-overlays.ts";
 import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
 
 export interface KnownClaim {
@@ -334,6 +335,8 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   if (failover !== undefined) result.failover = failover;
   const dataHost = soleDataHost(known, snapshot);
   if (dataHost !== undefined) result.data_only_on = dataHost;
+  const plain = plainOverlaysOf(snapshot.recordOf?.(guest));
+  if (plain.length > 0) result.plain_overlays = plain;
   const stopped = stoppedOf(snapshot, guest);
   if (stopped !== undefined) result.stopped = stopped;
   const condition = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);

@@ -1,7 +1,7 @@
 import {
   childNamed,
   childrenNamed,
-  descend,
+  hasEncryptedImage,
   isWritableDisk,
   parseXml,
   withChild,
@@ -42,7 +42,7 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
       backing: backingOf(disk),
       format: childAttribute(disk, "driver", "type") ?? "raw",
       access: childNamed(disk, "readonly") ? "read" : childNamed(disk, "shareable") ? "shared" : "write",
-      encrypted: (descend(disk, "source", "encryption") ?? childNamed(disk, "encryption")) !== undefined,
+      encrypted: hasEncryptedImage(disk),
     });
   }
   return disks;
