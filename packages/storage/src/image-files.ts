@@ -14,15 +14,31 @@ function qemuImg(args: readonly string[], options: ToolOptions = slow): Promise<
   return runTool(["qemu-img", ...args], { package: "qemu-utils", ...options });
 }
 
-/** Works while a guest has the image open. `usedBytes` is what the top image occupies, and `chainBytes` all of them. */
+/** As QEMU lists an internal snapshot. */
+export interface ImageSnapshot {
+  readonly id: string;
+  readonly name: string;
+  readonly "vm-state-size": number;
+}
+
+/** Works while a guest has the image open. `usedBytes` is what the top image occupies. */
 export async function sizes({ path, format }: ImageFile) {
   const text = await qemuImg(["info", "--force-share", "--backing-chain", "--output=json", "-f", format, path], {});
-  const chain: { "virtual-size": number; "actual-size"?: number }[] = JSON.parse(text);
-  const used = chain.map((image) => image["actual-size"] ?? image["virtual-size"]);
-  const bytes = chain[0]?.["virtual-size"] ?? 0;
+  const [top]: { "virtual-size": number; "actual-size"?: number }[] = JSON.parse(text);
+  const bytes = top?.["virtual-size"] ?? 0;
   // A block device reports that it occupies nothing.
-  if (path.startsWith("/dev/")) return { bytes, usedBytes: bytes, chainBytes: bytes };
-  return { bytes, usedBytes: used[0] ?? 0, chainBytes: used.reduce((sum, each) => sum + each, 0) };
+  return { bytes, usedBytes: path.startsWith("/dev/") ? bytes : (top?.["actual-size"] ?? bytes) };
+}
+
+/** Returns the size of an uncompressed qcow2 copy. Holes count as data if the file system does not report them. */
+export async function copyBytes({ path, format }: ImageFile): Promise<number> {
+  const args = ["measure", "--force-share", "--output=json", "-f", format, "-O", "qcow2", path];
+  return JSON.parse(await qemuImg(args)).required;
+}
+
+/** Lists the internal snapshots of a qcow2 image, also while a guest has it open. */
+export async function snapshotsIn(path: string): Promise<readonly ImageSnapshot[]> {
+  return JSON.parse(await qemuImg(["info", "--force-share", "--output=json", "-f", "qcow2", path], {})).snapshots ?? [];
 }
 
 export async function freeBytes(directory: string): Promise<number> {
@@ -46,8 +62,7 @@ export async function removeBitmaps(path: string): Promise<void> {
 
 /** Uses the snapshot's ID, because qemu-img would take a name such as `2` for the ID of another one. */
 export async function applySnapshot(path: string, name: string): Promise<void> {
-  const { snapshots = [] } = JSON.parse(await qemuImg(["info", "--output=json", "-f", "qcow2", path]));
-  const id = snapshots.find((each: { name: string }) => each.name === name)?.id;
+  const id = (await snapshotsIn(path)).find((each) => each.name === name)?.id;
   if (id === undefined) throw new AgentError("OPERATION_FAILED", `${path} has no snapshot ${name}`);
   await qemuImg(["snapshot", "-a", id, path]);
 }

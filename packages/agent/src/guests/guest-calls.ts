@@ -51,6 +51,9 @@ const snapshot = z.object({
   current: z.boolean(),
   memory: z.boolean(),
   external: z.boolean(),
+  /** `complete`, `incomplete`, `partly-merged`, `changed` or `unknown`. Hosts of release 0.3.0 send none. */
+  state: text.optional(),
+  state_reason: text.optional(),
 });
 
 const task = z.discriminatedUnion("kind", [

@@ -108,6 +108,7 @@ const snapshotView: ListView<SnapshotItem> = {
     { title: "KIND", cell: ({ external }) => (external ? "external" : "internal") },
     { title: "PARENT", cell: ({ parent }) => parent ?? "-" },
     { title: "CURRENT", cell: ({ current }) => (current ? "yes" : "no") },
+    { title: "STATE", cell: ({ state = "unknown" }) => state },
   ],
   name: ({ name }) => name,
   json: (item) => item,

@@ -9,12 +9,15 @@ import {
   imageFormat,
   newElement,
   textOf,
+  withChild,
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { imageFiles } from "@berth/storage";
 import { type Connection, connect, type Domain } from "node-libvirt";
 import { rootOf } from "./migration/running-disks.ts";
+import { notesIn, type SnapshotNotes, withNotes } from "./snapshot-notes.ts";
 
 export interface GuestSnapshot {
   readonly name: string;
@@ -26,6 +29,9 @@ export interface GuestSnapshot {
   readonly hasAddedCpus: boolean;
   /** The disks and media that the guest had then. */
   readonly disks: readonly GuestDisk[];
+  /** The disks whose images contain the snapshot itself. */
+  readonly internalDisks: readonly GuestDisk[];
+  readonly notes: SnapshotNotes | undefined;
   /** For an external snapshot: the overlays that it began, and the images that hold its data. */
   readonly overlays: readonly {
     readonly target: string;
@@ -38,6 +44,7 @@ export interface GuestSnapshot {
 interface QemuDrive {
   readonly inserted?: {
     readonly ro: boolean;
+    readonly image: { readonly filename: string; readonly snapshots?: readonly imageFiles.ImageSnapshot[] };
     readonly "node-name": string;
     readonly "dirty-bitmaps"?: readonly { readonly name: string }[];
   };
@@ -114,8 +121,7 @@ export class GuestImages {
         job = await domains.jobStats(this.#domain)
       ) {
         onProgress(Number(job.params.get("disk_processed")) / Number(job.params.get("disk_total")) || 0);
-        signal.throwIfAborted();
-        await delay(progressMs);
+        await delay(progressMs, undefined, { signal }).catch(() => signal.throwIfAborted());
       }
     } catch (error) {
       await domains.abortJob(this.#domain).catch(() => {});
@@ -135,7 +141,7 @@ export class GuestImages {
     const found: GuestSnapshot[] = [];
     for (const each of await snapshots.list(this.#domain))
       found.push({
-        ...snapshotIn(rootOf(await snapshots.xml(each))),
+        ...snapshotIn(await snapshots.xml(each)),
         name: each.name,
         isCurrent: (await snapshots.isCurrent(each)) === 1,
       });
@@ -183,17 +189,39 @@ export class GuestImages {
     await snapshots.create(this.#domain, xml, { redefine: true, current: true });
   }
 
+  async annotate(name: string, notes: SnapshotNotes | undefined): Promise<void> {
+    const { snapshots } = this.#libvirt;
+    const snapshot = { name, domain: this.#domain };
+    const root = rootOf(await snapshots.xml(snapshot, { secure: true }));
+    const text = withNotes(textOf(descend(root, "description") ?? newElement("")), notes);
+    const current = (await snapshots.isCurrent(snapshot)) === 1;
+    const xml = writeXml(withChild(root, newElement("description", {}, [text])));
+    await snapshots.create(this.#domain, xml, { redefine: true, current });
+  }
+
+  /** Asks the running guest's QEMU for an image's internal snapshots. Undefined if that is not one of its disks. */
+  async snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[] | undefined> {
+    const drives = (await this.#libvirt.monitor.execute(this.#domain, "query-block")) as readonly QemuDrive[];
+    // QEMU describes an image by JSON options if a file name cannot express them.
+    const isNamed = (name = "") => name === path || name.endsWith(`"filename": ${JSON.stringify(path)}}}`);
+    const image = drives.find(({ inserted }) => isNamed(inserted?.image.filename))?.inserted?.image;
+    return image && (image.snapshots ?? []);
+  }
+
   deleteSnapshot({ name }: GuestSnapshot): Promise<void> {
     return this.#libvirt.snapshots.delete({ name, domain: this.#domain }, {}, noDeadline);
   }
 }
 
-function snapshotIn(root: XmlElement): Omit<GuestSnapshot, "name" | "isCurrent"> {
+export function snapshotIn(xml: string): Omit<GuestSnapshot, "name" | "isCurrent"> {
+  const root = rootOf(xml);
   const text = (...path: string[]) => textOf(descend(root, ...path) ?? newElement(""));
   const before = disksByTarget(descend(root, "domain") ?? root);
-  const external = childrenNamed(descend(root, "disks") ?? root, "disk").filter(
-    ({ attributes }) => attributes.get("snapshot") === "external",
-  );
+  const disksOfKind = (kind: string) =>
+    childrenNamed(descend(root, "disks") ?? root, "disk").filter(
+      ({ attributes }) => attributes.get("snapshot") === kind,
+    );
+  const internal = disksOfKind("internal").map(({ attributes }) => before.get(attributes.get("name") ?? ""));
   return {
     createdMs: Number(text("creationTime")) * 1000,
     parent: text("parent", "name") || undefined,
@@ -202,7 +230,9 @@ function snapshotIn(root: XmlElement): Omit<GuestSnapshot, "name" | "isCurrent">
       ({ attributes }) => attributes.get("enabled") === "yes" && attributes.get("hotpluggable") === "yes",
     ),
     disks: guestDisks(descend(root, "domain") ?? root),
-    overlays: external.map((disk) => {
+    internalDisks: guestDisks(newElement("domain", {}, [newElement("devices", {}, internal)])),
+    notes: notesIn(text("description")),
+    overlays: disksOfKind("external").map((disk) => {
       const target = disk.attributes.get("name") ?? "";
       const base = before.get(target) ?? newElement("disk");
       return { target, path: describeSource(disk), base: describeSource(base), baseFormat: imageFormat(base) ?? "raw" };

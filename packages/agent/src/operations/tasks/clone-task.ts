@@ -4,19 +4,21 @@ import {
   cloneObstacle,
   cloudSeedOf,
   firmwareLocations,
+  hasEncryptedImage,
   parseXml,
   writeXml,
   writtenDisks,
+  writtenShares,
 } from "@berth/domain-xml";
 import { formatBytes } from "@berth/model";
 import { imageFiles, runTool } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
+import { requireSpace, withinReserve } from "./free-space.ts";
 import {
   freePath,
   inspect,
   type PlannedTask,
   refusal,
-  requireSpace,
   type TaskDisk,
   type TaskGuest,
   type TaskOf,
@@ -63,6 +65,7 @@ export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clo
     sentences: [
       ...copies.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
       ...(isActive ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
+      ...writtenShares(original).map(({ source }) => `${source.place} is not copied, so both guests write to it.`),
       ...(firmware.some(({ kind }) => kind === "tpm")
         ? [`${name} gets a new TPM, so a disk that the old one unlocks will ask for its key.`]
         : []),
@@ -76,7 +79,9 @@ export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clo
       await imageFiles.remove(paths.map(draftOf));
       try {
         if (variables !== undefined) await runTool(["cp", variables, draftOf(nvram)]);
-        if (copies.length > 0) await copyDisks(subject, copies, onProgress, signal);
+        const directories = new Set(copies.map(({ to }) => dirname(to)));
+        if (copies.length > 0)
+          await withinReserve(directories, signal, (abort) => copyDisks(subject, copies, onProgress, abort));
         signal.throwIfAborted();
         for (const path of paths) await imageFiles.publish(draftOf(path), path);
       } finally {
@@ -97,14 +102,14 @@ async function planCopies(
     if (disk === undefined)
       throw refusal(`${guest} gets its disk ${target} only at its next start; stop or restart it first`);
     const { file, format } = disk;
+    if (hasEncryptedImage(disk.element))
+      throw refusal(`${guest} cannot be cloned: its disk ${target} is encrypted, and the copy would not be`);
     if (file === undefined && !isActive)
       throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
     const directory = file === undefined ? deps.config.volumeDir : dirname(file);
     const to = await freePath(deps, `${directory}/${name}${copies.length === 0 ? "" : `-${target}`}`);
     const bytes =
-      file === undefined
-        ? await images.capacityBytes(target)
-        : (await imageFiles.sizes({ path: file, format })).chainBytes;
+      file === undefined ? await images.capacityBytes(target) : await estimate({ path: file, format }, isActive);
     copies.push({ ...disk, to, bytes });
   }
   for (const [directory, there] of Map.groupBy(copies, ({ to }) => dirname(to)))
@@ -113,6 +118,12 @@ async function planCopies(
       there.reduce((sum, { bytes }) => sum + bytes, 0),
     );
   return copies;
+}
+
+/** Only the copy of a stopped guest skips the zeros of a raw image whose file system does not report its holes. */
+async function estimate(image: imageFiles.ImageFile, isActive: boolean): Promise<number> {
+  const bytes = await imageFiles.copyBytes(image);
+  return isActive || image.format !== "raw" ? bytes : Math.min(bytes, (await imageFiles.sizes(image)).usedBytes);
 }
 
 async function copyDisks(

@@ -3,14 +3,15 @@ import { hostname } from "node:os";
 import type { GuestId, HostId } from "@berth/claims";
 import { canonify } from "@berth/policy";
 import { isFound } from "@berth/records/disks";
-import { AgentError } from "@berth/runtime/agent-error";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../../converge/import-guests.ts";
 import type { Service } from "../../core/service.ts";
-import type { GuestCall } from "../../guests/guest-calls.ts";
+import type { GuestCall, SnapshotItem } from "../../guests/guest-calls.ts";
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { localImageUsers } from "./image-users.ts";
+import { SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
 import { TaskRunner, taskText } from "./task-runner.ts";
 
@@ -86,17 +87,22 @@ export class GuestTasks implements Service {
 
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
     await using images = await this.#runner.open(guest);
-    const items = (await images.snapshots()).map(
-      ({ name, createdMs, parent = null, isCurrent, hasMemory, overlays }) => ({
+    const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
+    const items = (await images.snapshots()).map(async (snapshot): Promise<SnapshotItem> => {
+      const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;
+      const defect = await check.defectOf(snapshot).catch((error) => ({ state: "unknown", why: reasonOf(error) }));
+      return {
         name,
         created_at: new Date(createdMs).toISOString(),
         parent,
         current: isCurrent,
         memory: hasMemory,
         external: overlays.length > 0,
-      }),
-    );
-    return { items };
+        state: defect?.state ?? "complete",
+        ...(defect && { state_reason: defect.why }),
+      };
+    });
+    return { items: await Promise.all(items) };
   }
 
   async #export(guest: GuestId): Promise<CallResponse<"exportGuest">> {

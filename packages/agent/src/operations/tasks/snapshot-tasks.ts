@@ -1,19 +1,22 @@
 import { dirname } from "node:path";
-import { domainSize, firmwareLocations } from "@berth/domain-xml";
+import { isDeepStrictEqual } from "node:util";
+import {
+  backingChain,
+  describeSource,
+  domainSize,
+  firmwareLocations,
+  hasEncryptedImage,
+  isEncrypted,
+  writtenShares,
+} from "@berth/domain-xml";
 import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
-import { backingChain, diskHost, imageFiles } from "@berth/storage";
+import { imageFiles } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
+import { requireSpace } from "./free-space.ts";
 import { fleetImageUsers } from "./image-users.ts";
-import {
-  freePath,
-  inspect,
-  type PlannedTask,
-  refusal,
-  requireSpace,
-  type TaskGuest,
-  type TaskOf,
-} from "./task-context.ts";
+import { markMerging, modificationTimes, SnapshotCheck, seal } from "./snapshot-integrity.ts";
+import { freePath, inspect, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
 export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"create-snapshot">): Promise<PlannedTask> {
@@ -27,19 +30,26 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
     throw refusal(
       `the disk ${foreign.target} of ${guest} is not a file; take the snapshot with the tools of its storage`,
     );
-  const local = disks.some(({ shared }) => !shared)
-    ? ["While it has snapshots, a live migration does not copy its local disks."]
-    : [];
+  const limits = writtenShares(definition).map(
+    ({ source }) => `The snapshot does not include the files in ${source.place}.`,
+  );
+  if (disks.some(({ shared }) => !shared))
+    limits.push("While it has snapshots, a live migration does not copy its local disks.");
   const isInternal =
     disks.every(({ format }) => format === "qcow2") &&
     !firmwareLocations(definition).some(({ kind }) => kind === "nvram") &&
     existing.every(({ overlays }) => overlays.length === 0);
+  if (!isInternal) refuseEncrypted(subject, "its later writes would go to an unencrypted overlay");
   if (isInternal) {
+    if (!isActive) refuseEncrypted(subject, "its image can be opened only while it runs");
+    // QEMU saves the memory, with the guest's cache of all disks, in one of the images.
+    if (!disks.every(({ element }) => isEncrypted(element)))
+      refuseEncrypted(subject, "its memory could be saved in an unencrypted image");
     if (isActive) await requireSpace(imageDirectory(subject), domainSize(definition).memoryKib * 1024);
     const what = isActive
       ? `the disks and memory of ${guest}, which pauses while its memory is saved`
       : `the disks of ${guest}`;
-    return { sentences: [`The snapshot ${name} keeps ${what}.`, ...local], run: () => images.createSnapshot(name) };
+    return { sentences: [`The snapshot ${name} keeps ${what}.`, ...limits], run: () => images.createSnapshot(name) };
   }
   const overlays = new Map<string, string>();
   for (const { target, file = "" } of disks)
@@ -48,10 +58,13 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
   return {
     sentences: [
       `The snapshot ${name} keeps the disks of ${guest}, without memory or firmware state. New writes go to ${paths.join(", ")}.`,
-      ...local,
+      ...limits,
     ],
     paths,
-    run: () => images.createSnapshot(name, overlays),
+    async run() {
+      await images.createSnapshot(name, overlays);
+      await seal(subject, await find(subject, name));
+    },
   };
 }
 
@@ -60,6 +73,9 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
   const snapshot = await find(subject, name);
   const { hasMemory, hasAddedCpus, overlays, createdMs } = snapshot;
   const resumes = isActive && hasMemory && !hasAddedCpus && overlays.length === 0;
+  const defect = await new SnapshotCheck(subject).defectOf(snapshot);
+  if (defect !== undefined) throw refusal(`the snapshot ${name} cannot be restored: ${defect.why}`);
+  if (!resumes) refuseEncrypted(subject, "Berth can revert such a disk only together with the running guest's memory");
   const revert = await (overlays.length > 0
     ? externalRevert(subject, snapshot)
     : internalRevert(subject, snapshot, resumes));
@@ -94,12 +110,6 @@ async function externalRevert(subject: TaskGuest, { name, overlays }: GuestSnaps
     subject,
     overlays.map(({ path }) => path),
   );
-  for (const { target, path, base } of overlays) {
-    // A merge that bypassed the snapshot's metadata has taken the base out of the chain, or written to it.
-    const [below] = (await backingChain(path, diskHost())) ?? [];
-    if (below !== base)
-      throw refusal(`the disk ${target} of ${guest} no longer rests on ${base}, so ${name} is not intact`);
-  }
   return async () => {
     for (const { path, base, baseFormat } of overlays)
       await imageFiles.create(path, { path: base, format: baseFormat });
@@ -145,13 +155,54 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
     subject,
     overlays.flatMap(({ path, base }) => [path, base]),
   );
+  const chains = subject.disks.flatMap(({ element }) => [element, ...backingChain(element)]);
+  const encrypted = new Set(chains.filter(isEncrypted).map(describeSource));
+  const exposed = overlays.find(({ path, base }) => encrypted.has(path) && !encrypted.has(base));
+  if (exposed !== undefined)
+    throw refusal(`this would merge the encrypted image ${exposed.path} into ${exposed.base}, which is not encrypted`);
   return {
     sentences: [
       `The snapshot ${name} is deleted, and ${guest} keeps its current data.`,
       ...overlays.map(({ path, base }) => `${path} is merged into ${base}.`),
     ],
-    run: () => images.deleteSnapshot(snapshot),
+    run: (_, signal) => (overlays.length > 0 ? merge(subject, snapshot, signal) : images.deleteSnapshot(snapshot)),
   };
+}
+
+/** Deletes an external snapshot. The merge overwrites its images, which then hold the data of the next snapshot. */
+async function merge(subject: TaskGuest, snapshot: GuestSnapshot, signal: AbortSignal): Promise<void> {
+  const { deps, guest, images } = subject;
+  const check = new SnapshotCheck(subject);
+  const children = (await images.snapshots()).filter(
+    (each) => each.parent === snapshot.name && each.overlays.length > 0,
+  );
+  const intact: GuestSnapshot[] = [];
+  for (const child of children) {
+    const defect = await check.defectOf(child);
+    // A child's note would not apply to the image that it moves to, so its change would be forgotten.
+    if (defect?.state === "changed") throw refusal(`delete the later snapshot ${child.name} first: ${defect.why}`);
+    if (defect === undefined) intact.push(child);
+  }
+  const before = await modificationTimes(subject, snapshot);
+  const unmarkIfUntouched = async () => {
+    const isIdle = (await deps.hypervisors.of(guest)).histories?.jobs(guest)?.isCommitting === false;
+    if (isIdle && isDeepStrictEqual(before, await modificationTimes(subject, snapshot)))
+      await images.annotate(snapshot.name, snapshot.notes);
+  };
+  try {
+    await markMerging(subject, snapshot, signal);
+    await images.deleteSnapshot(snapshot);
+  } catch (error) {
+    await unmarkIfUntouched().catch(() => {});
+    throw error;
+  }
+  for (const { name } of intact) await seal(subject, await find(subject, name));
+}
+
+function refuseEncrypted({ guest, disks }: TaskGuest, why: string): void {
+  const disk = disks.find(({ element }) => hasEncryptedImage(element));
+  if (disk !== undefined)
+    throw refusal(`the disk ${disk.target} of ${guest} is encrypted, and ${why}; use the snapshots of its storage`);
 }
 
 async function find({ guest, images }: TaskGuest, name: string): Promise<GuestSnapshot> {

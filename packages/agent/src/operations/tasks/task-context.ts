@@ -1,10 +1,9 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
-import { formatBytes } from "@berth/model";
 import { sourceAt } from "@berth/records/disks";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type DiskSource, diskHost, type InspectedDisk, imageFiles, inspectDisks } from "@berth/storage";
+import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
@@ -31,6 +30,8 @@ export interface PlannedTask extends TaskPlan {
 export interface TaskDisk extends InspectedDisk {
   readonly target: string;
   readonly format: string;
+  /** The `<disk>` element, with its backing images. */
+  readonly element: XmlElement;
   /** Undefined for a block device or a network disk. */
   readonly file: string | undefined;
 }
@@ -77,10 +78,12 @@ export async function readTaskGuest(deps: TaskDependencies, guest: GuestId, imag
   );
   const disks = written.map(({ target }, index) => {
     const here = found[index] as InspectedDisk;
+    const element = elements.get(target) ?? definition;
     return {
       ...here,
       target,
-      format: imageFormat(elements.get(target) ?? definition) ?? "raw",
+      element,
+      format: imageFormat(element) ?? "raw",
       file: here.stamp && here.path,
     };
   });
@@ -94,15 +97,4 @@ export async function freePath(deps: TaskDependencies, stem: string, extension =
   const path = paths.find((_, index) => found[index]?.status.is === "missing");
   if (path === undefined) throw refusal(`${paths[0]} exists or cannot be inspected, and so do its numbered variants`);
   return path;
-}
-
-/** Left free, because a full file system pauses every guest on it. */
-const reserveBytes = 256 * 2 ** 20;
-
-export async function requireSpace(directory: string, bytes: number): Promise<void> {
-  const free = await imageFiles.freeBytes(directory);
-  if (free < bytes + reserveBytes)
-    throw refusal(
-      `${directory} has ${formatBytes(free)} free, and needs ${formatBytes(bytes + reserveBytes)}; free some space there`,
-    );
 }

@@ -1,0 +1,37 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { formatBytes } from "@berth/model";
+import { imageFiles } from "@berth/storage";
+import { refusal } from "./task-context.ts";
+
+/** Left free, because a full file system pauses every guest on it. */
+const reserveBytes = 256 * 2 ** 20;
+
+export async function requireSpace(directory: string, bytes: number): Promise<void> {
+  const free = await imageFiles.freeBytes(directory);
+  if (free < bytes + reserveBytes)
+    throw refusal(
+      `${directory} has ${formatBytes(free)} free, and needs ${formatBytes(bytes + reserveBytes)}; free some space there`,
+    );
+}
+
+const pollMs = 100;
+
+/** Aborts `work` once it reaches the reserve of a directory. Estimates can be too low, and guests write meanwhile. */
+export async function withinReserve(
+  directories: ReadonlySet<string>,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const watch = new AbortController();
+  const poll = async (directory: string) => {
+    for (; !watch.signal.aborted; await delay(pollMs)) {
+      const free = await imageFiles.freeBytes(directory);
+      if (free < reserveBytes)
+        throw refusal(
+          `the copy was ended, because ${directory} has only ${formatBytes(free)} left; free some space there`,
+        );
+    }
+  };
+  for (const directory of directories) poll(directory).catch((error: unknown) => watch.abort(error));
+  await work(AbortSignal.any([signal, watch.signal])).finally(() => watch.abort());
+}

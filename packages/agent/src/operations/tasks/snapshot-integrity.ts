@@ -1,0 +1,120 @@
+/**
+ * Checks snapshots against their images. libvirt lists a snapshot before its data is written, during its deletion, and
+ * after its image was replaced. It ends a running guest before it notices any of that.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { isRecordCurrent } from "@berth/claims";
+import { type GuestSnapshot, snapshotIn } from "@berth/drivers/libvirt/guest-images";
+import { shellWord } from "@berth/model";
+import { backingChain, diskHost, imageFiles } from "@berth/storage";
+import { inspect, refusal, type TaskGuest } from "./task-context.ts";
+
+type Subject = Pick<TaskGuest, "deps" | "guest" | "images" | "isActive">;
+
+export interface SnapshotDefect {
+  readonly state: "incomplete" | "partly-merged" | "changed";
+  readonly why: string;
+}
+
+/** For a snapshot without notes: how long after its creation time the last writes may have reached its image. */
+const flushMs = 10_000;
+const recordTimeoutMs = 30_000;
+const recordPollMs = 50;
+
+/** Reads each image once, however many snapshots it has. */
+export class SnapshotCheck {
+  readonly #subject: Subject;
+  readonly #contents = new Map<string, Promise<readonly imageFiles.ImageSnapshot[]>>();
+
+  constructor(subject: Subject) {
+    this.#subject = subject;
+  }
+
+  /** @throws AgentError if an image cannot be read */
+  async defectOf(snapshot: GuestSnapshot): Promise<SnapshotDefect | undefined> {
+    return (await this.#externalDefect(snapshot)) ?? (await this.#internalDefect(snapshot));
+  }
+
+  async #externalDefect(snapshot: GuestSnapshot): Promise<SnapshotDefect | undefined> {
+    const { overlays, notes, createdMs } = snapshot;
+    if (notes?.isMerging)
+      return { state: "partly-merged", why: "its deletion has begun to merge later writes into it; delete it again" };
+    const modified = await modificationTimes(this.#subject, snapshot);
+    for (const { path, base } of overlays) {
+      const [below] = (await backingChain(path, diskHost())) ?? [];
+      if (below !== base) return { state: "incomplete", why: `${path} is unreadable or no longer rests on ${base}` };
+      // A merge by virsh or by release 0.3.0 leaves no other trace than the time of its last write.
+      const limitMs = notes === undefined ? createdMs + flushMs : notes.modifiedMs?.[base];
+      if (limitMs === undefined || (modified[base] ?? 0) <= limitMs) continue;
+      const override = `if you know that its data is unchanged, run \`touch -d @${Math.floor(limitMs / 1_000)} ${shellWord(base)}\``;
+      return { state: "changed", why: `${base} was written since, as by an interrupted merge; ${override}` };
+    }
+    return undefined;
+  }
+
+  async #internalDefect({ name, internalDisks, hasMemory }: GuestSnapshot): Promise<SnapshotDefect | undefined> {
+    const disks = internalDisks.filter(({ exclusive }) => exclusive);
+    let memoryBytes = 0;
+    for (const [index, found] of (await inspect(this.#subject.deps, disks)).entries()) {
+      const path = found.path ?? disks[index]?.place ?? "";
+      if (found.status.is === "missing") return { state: "incomplete", why: `${path} is missing; restore it first` };
+      const entry = (await this.#snapshotsIn(path)).find((each) => each.name === name);
+      if (entry === undefined)
+        return { state: "incomplete", why: `${path} lacks it, as after an interrupted command or a restore` };
+      memoryBytes += entry["vm-state-size"];
+    }
+    return hasMemory && memoryBytes === 0 ? { state: "incomplete", why: "no image has its memory" } : undefined;
+  }
+
+  #snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[]> {
+    const { images, isActive } = this.#subject;
+    const contents =
+      this.#contents.get(path) ??
+      imageFiles.snapshotsIn(path).catch(async (error: unknown) => {
+        // Under NFS `root_squash`, only QEMU's user can read the image.
+        const listed = isActive ? await images.snapshotsIn(path) : undefined;
+        if (listed === undefined) throw error;
+        return listed;
+      });
+    this.#contents.set(path, contents);
+    return contents;
+  }
+}
+
+export async function modificationTimes(
+  { deps }: Subject,
+  { overlays }: Pick<GuestSnapshot, "overlays">,
+): Promise<Record<string, number>> {
+  const bases = overlays.map(({ base }) => base);
+  const found = await inspect(deps, bases);
+  return Object.fromEntries(found.flatMap(({ stamp }, index) => (stamp ? [[bases[index], stamp.modifiedMs]] : [])));
+}
+
+/** Notes when the images of an intact external snapshot were last written, so that a later write is noticed. */
+export async function seal(subject: Subject, { name, overlays }: GuestSnapshot): Promise<void> {
+  // Deleting a backup's checkpoint removes a bitmap from a qcow2 image, which changes the file but not its data.
+  const hasBitmaps = await subject.images.hasCheckpoints();
+  const constant = overlays.filter(({ baseFormat }) => !hasBitmaps || baseFormat !== "qcow2");
+  await subject.images.annotate(name, { modifiedMs: await modificationTimes(subject, { overlays: constant }) });
+}
+
+/** Marks the snapshot as unusable, and waits until no host can start the guest from a record without that mark. */
+export async function markMerging({ deps, guest, images }: Subject, snapshot: GuestSnapshot, signal: AbortSignal) {
+  const { records, ownership, recorder, hypervisors } = deps;
+  const { histories } = await hypervisors.of(guest);
+  await images.annotate(snapshot.name, { ...snapshot.notes, isMerging: true });
+  recorder.machine.request(guest);
+  const isRecorded = () => {
+    const [record, view] = [records.get(guest), ownership.guest(guest)];
+    const documents = histories?.documents(record?.extension?.history?.packed ?? "");
+    const xml = documents?.get(`snapshot ${snapshot.name}`);
+    const isMarked = xml !== undefined && snapshotIn(xml).notes?.isMerging === true;
+    const isConfirmed = view?.record?.isPending === false && isRecordCurrent(view.record.version, record);
+    return isMarked && (isConfirmed || view?.isInGossipMode === true);
+  };
+  for (const endMs = performance.now() + recordTimeoutMs; !isRecorded(); await delay(recordPollMs)) {
+    signal.throwIfAborted();
+    if (performance.now() > endMs)
+      throw refusal("no quorum has recorded the deletion, so nothing was merged; see `berth status`");
+  }
+}
