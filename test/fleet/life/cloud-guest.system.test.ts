@@ -166,7 +166,7 @@ it("restores the backup that was made after the failover", async () => {
   site.berth("stop web2");
   site.on(
     home,
-    "virtnbdrestore -i /srv/backup/web2/current/ -d vda -o /srv/guests/restored && mv /srv/guests/restored/web2.qcow2 /srv/guests/",
+    "virtnbdrestore -i /srv/backup/web2/current/ -d vda -o /srv/guests/restored && mv --backup=numbered /srv/guests/restored/web2.qcow2 /srv/guests/",
   );
   site.berth("start web2");
   expect(await inGuest("web2", "cat note")).toBe("second");
