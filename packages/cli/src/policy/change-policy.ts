@@ -92,7 +92,10 @@ async function editNewest(
     number: newest?.number ?? 0,
     isUnchanged: changes.length === 0,
     isFirstEdit: (await commandEditsOf(base)).edits.length === 0,
-    push: { ...(await withCommandEdits(content, base, changes, command)), after: newest?.signature ?? "" },
+    push: {
+      ...(await withCommandEdits(content, base, changes, { command, parent: newest?.number })),
+      after: newest?.signature ?? "",
+    },
   };
 }
 

@@ -2,14 +2,15 @@ import { existsSync } from "node:fs";
 import { loadPolicy } from "@berth/agent/policy/policy-load";
 import { commandEditsOf, replaces } from "@berth/agent/policy/rollout/command-edits";
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
-import { changedFiles } from "@berth/agent/policy/rollout/policy-bundle";
-import { intactDocument } from "@berth/agent/policy/rollout/policy-history";
+import { changedFiles, fileTexts } from "@berth/agent/policy/rollout/policy-bundle";
+import { intactDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
 import { type PromiseChange, promiseChanges } from "@berth/agent/policy/rollout/promise-changes";
 import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { abbreviateList } from "../core/confirm.ts";
 import type { Session } from "../core/session.ts";
+import { lacksChange } from "./lacks-change.ts";
 import type { PolicyBase } from "./policy-base.ts";
 
 export function evaluatePolicy(content: PolicyContent, config: BerthConfig) {
@@ -36,25 +37,51 @@ export interface LostUpdates {
   readonly undone: readonly PromiseChange[];
 }
 
+interface Lineage extends Pick<PolicyBase, "number" | "digest"> {
+  readonly source: string | undefined;
+}
+
 /** Finds what a push of `content` would take back. Without a base, only the changes of commands are known to be lost. */
 export async function lostUpdates(
   content: PolicyContent,
-  base: Pick<PolicyBase, "number" | "digest"> | undefined,
+  base: Lineage | undefined,
   newest: PolicyDocument | undefined,
   config: BerthConfig,
 ): Promise<LostUpdates | undefined> {
   if (newest === undefined || base?.digest === newest.digest) return undefined;
   if (base === undefined) return lostCommands(content, newest, config);
-  const stored = intactDocument(config.stateDir, base.number);
+  const ancestor = await newestAncestor(base, config.stateDir);
+  if (ancestor?.digest === newest.digest) return undefined;
   // If the base is no longer stored, any difference may be somebody else's change.
-  const origin = stored?.digest === base.digest ? stored : content;
+  const origin = ancestor ?? content;
   const since = await policyChanges(origin, newest, config);
   const undone = (await policyChanges(newest, content, config)).filter((change) =>
-    since.some((later) => replaces(change, later)),
+    since.some((later) => replaces(change, later) || replaces(later, change)),
   );
-  const files = abbreviateList(await changedFiles(origin, newest));
+  // A change may affect no promise on this host, as when it defines a class for another one.
+  const [before, theirs, ours] = await Promise.all([fileTexts(origin), fileTexts(newest), fileTexts(content)]);
+  const changed = await changedFiles(origin, newest);
+  const losesText = changed.some((name) => lacksChange(ours.get(name), before.get(name), theirs.get(name)));
+  if (undone.length === 0 && !losesText) return undefined;
+  const files = abbreviateList(changed);
   const later = `${newest.by} has pushed policy ${newest.number} since${files === "" ? "" : `, with changes in ${files}`}`;
-  return { why: `these files are based on policy ${base.number}, and ${later}`, undone };
+  return { why: `these files are based on policy ${(ancestor ?? base).number}, and ${later}`, undone };
+}
+
+/** Returns the newest policy that the files descend from: their base, their own push, or a rollback to an older one. */
+async function newestAncestor(base: Lineage, stateDir: string): Promise<PolicyDocument | undefined> {
+  const history = storedNumbers(stateDir).flatMap((number) => intactDocument(stateDir, number) ?? []);
+  const isSame = (a: PolicyContent, b: PolicyContent) => a.digest === b.digest && a.bundle === b.bundle;
+  for (const [index, document] of history.entries()) {
+    // A rollback repeats the source of an earlier push, but the files have not had the policies in between.
+    const isOwn =
+      base.source !== undefined &&
+      (await commandEditsOf(document)).source === base.source &&
+      !history.slice(index + 1).some((earlier) => isSame(earlier, document));
+    if (isOwn || (document.number === base.number && document.digest === base.digest))
+      return history.find((each) => each.entry === null || history.slice(index).some((known) => isSame(known, each)));
+  }
+  return undefined;
 }
 
 async function lostCommands(
@@ -73,6 +100,6 @@ async function lostCommands(
   };
 }
 
-export function noteUndone({ undone }: LostUpdates, session: Session): void {
+export function noteUndone({ undone }: Pick<LostUpdates, "undone">, session: Session): void {
   for (const { kind, name, text } of undone) session.note(`undo ${kind} ${name}: ${text}`);
 }

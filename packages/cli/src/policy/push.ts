@@ -6,11 +6,12 @@ import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
+import { requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { stateDirOf } from "../membership/fleet-options.ts";
 import { lostUpdates, noteUndone, policyChanges } from "./lost-updates.ts";
 import { loadAndPack } from "./pack.ts";
-import { readBase, writeBase } from "./policy-base.ts";
+import { readBase, sourceOf, writeBase } from "./policy-base.ts";
 import { showPush } from "./push-preview.ts";
 import { findSigner, type Invocation, reportPush, type SignOptions, sign } from "./sign.ts";
 
@@ -47,9 +48,9 @@ export async function pushFiles(
   const base = found?.fleet === newest?.fleet ? found : undefined;
   const moveBase = (document: PolicyDocument) => {
     try {
-      if (base !== undefined && options.dryRun !== true) writeBase(dirname(entry), document);
+      if (base !== undefined && options.dryRun !== true) writeBase(dirname(entry), { ...document, copy: base.copy });
     } catch (error) {
-      session.note(`warning: the next push of these files will count as outdated: ${reasonOf(error)}`, "yellow");
+      session.note(`warning: the next push of these files may count as outdated: ${reasonOf(error)}`, "yellow");
     }
   };
   if (newest?.digest === content.digest && newest.first === options.first) {
@@ -58,7 +59,8 @@ export async function pushFiles(
   }
   await findSigner(options, session);
   await requireSame(stateDir);
-  const lost = await lostUpdates(content, base, newest, config);
+  const source = sourceOf(base, options.operator ?? requesterName(session));
+  const lost = await lostUpdates(content, base && { ...base, source }, newest, config);
   if (lost !== undefined && options.dryRun !== true) noteUndone(lost, session);
   if (lost !== undefined && options.force !== true) {
     if (options.dryRun !== true)
@@ -70,12 +72,11 @@ export async function pushFiles(
   }
   const wanted = { ...content, first: options.first, undone: lost?.undone };
   if (base === undefined || newest === undefined) return sign(invocation, wanted, session);
-  const marked = await withCommandEdits(
-    content,
-    newest,
-    await policyChanges(newest, content, config),
-    act === "policy edit" ? act : undefined,
-  );
+  const marked = await withCommandEdits(content, newest, await policyChanges(newest, content, config), {
+    command: act === "policy edit" ? act : undefined,
+    source,
+    parent: newest.number,
+  });
   await sign(invocation, { ...wanted, ...marked, after: newest.signature }, session, moveBase);
 }
 
@@ -94,8 +95,8 @@ export async function rollBack(options: SignOptions & { readonly to?: number }, 
     );
   }
   // A rollback must work even if the newest policy cannot be evaluated.
-  await lostUpdates(content, { number, digest }, newestDocument(stateDir), config).then(
-    (lost) => lost && noteUndone(lost, session),
+  await policyChanges(newestDocument(stateDir) ?? content, content, config).then(
+    (undone) => noteUndone({ undone }, session),
     (error: unknown) => session.note(`What this undoes is unknown: ${reasonOf(error)}`),
   );
   await sign({ act: "policy rollback", options }, { ...content, isWithdrawn: withdrawal !== undefined }, session);

@@ -26,7 +26,7 @@ async function copyNewest(directory: string, options: FleetOptions, session: Ses
   const work = mkdtempSync(`${directory}-`);
   try {
     await unpackPolicy({ ...newest, entry: newest.entry }, join(work, "files"));
-    writeBase(join(work, "files"), newest);
+    writeBase(join(work, "files"), { ...newest, copy: randomBytes(8).toString("hex") });
     renameSync(join(work, "files"), directory);
   } finally {
     rmSync(work, { recursive: true, force: true });

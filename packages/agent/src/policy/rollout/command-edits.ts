@@ -10,6 +10,10 @@ const schema = z.object({
   version: z.literal(1),
   /** The command that made this very policy. */
   command: z.string().optional(),
+  /** Identifies the pulled copy and the operator that this very policy came from. */
+  source: z.string().optional(),
+  /** The number of the policy that this one replaced. It leaves only a rollback with the bundle of an earlier policy. */
+  parent: z.number().optional(),
   edits: z.array(
     z.object({ kind: z.enum(["guest", "network"]), name: z.string(), part: z.string(), command: z.string() }),
   ),
@@ -27,17 +31,18 @@ export function replaces(change: PromiseChange, edit: Pick<PromiseChange, "kind"
 }
 
 /**
- * Carries the list over to a policy that was made from `base` by `changes`.
- * @param command the command that made the changes; undefined for a push of pulled files
+ * Carries the list over to a policy that was made from `base` by `changes`. A push of pulled files has no `command`.
  */
 export async function withCommandEdits(
   content: PolicyContent,
   base: PolicyContent,
   changes: readonly PromiseChange[],
-  command: string | undefined,
+  { command, source, parent }: Pick<CommandEdits, "command" | "source" | "parent">,
 ): Promise<PolicyContent> {
   const kept = (await commandEditsOf(base)).edits.filter((edit) => !changes.some((change) => replaces(change, edit)));
   const added = command === undefined ? [] : changes.map(({ kind, name, part }) => ({ kind, name, part, command }));
-  const list: CommandEdits = { version: 1, command, edits: [...kept, ...added] };
-  return command === undefined && kept.length === 0 ? content : withEditsText(content, JSON.stringify(list));
+  const list: CommandEdits = { version: 1, command, source, parent, edits: [...kept, ...added] };
+  return (command ?? source) === undefined && kept.length === 0
+    ? content
+    : withEditsText(content, JSON.stringify(list));
 }

@@ -70,17 +70,16 @@ export async function withEditsText(content: PolicyContent, text: string): Promi
 }
 
 /** Returns the names of the files that only one policy has, or that differ. */
-export async function changedFiles(...policies: readonly [PolicyContent, PolicyContent]): Promise<string[]> {
-  const [a, b] = await Promise.all(
-    policies.map(({ entry, bundle }) => (entry === null ? undefined : readBundle(bundle))),
-  );
-  const names = [...new Set([...(a?.keys() ?? []), ...(b?.keys() ?? [])])].sort();
-  return names.filter(
-    (name) =>
-      name !== editsEntry &&
-      name !== executablesEntry &&
-      a?.get(name)?.toString("latin1") !== b?.get(name)?.toString("latin1"),
-  );
+export async function changedFiles(from: PolicyContent, to: PolicyContent): Promise<string[]> {
+  const [a, b] = await Promise.all([fileTexts(from), fileTexts(to)]);
+  return [...new Set([...a.keys(), ...b.keys()])].sort().filter((name) => a.get(name) !== b.get(name));
+}
+
+/** Returns the operator's files by name, with one character for each byte. */
+export async function fileTexts({ entry, bundle }: PolicyContent): Promise<ReadonlyMap<string, string>> {
+  const files = entry === null ? [] : [...(await readBundle(bundle))];
+  const own = files.filter(([name]) => name !== editsEntry && name !== executablesEntry);
+  return new Map(own.map(([name, bytes]) => [name, bytes.toString("latin1")]));
 }
 
 function rebuild(entry: string, files: ReadonlyMap<string, Buffer>): PolicyContent {
