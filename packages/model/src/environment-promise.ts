@@ -94,6 +94,8 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly login?: CloudLogin;
   /** The XML of further devices of a guest that is built from resources, from the tag `libvirt_device`. */
   readonly devices?: readonly string[];
+  /** Names an invalid tag that keeps the guest from being built. An existing guest still runs and fails over. */
+  readonly buildProblem?: string;
 }
 
 /** An evaluated promise for a virtual network. Networks are local to a host and need no claim. */

@@ -125,7 +125,9 @@ function compare(
   const complete = promise.resources.spec !== undefined;
   const devices = taggedDevices(promise);
   if ("code" in devices) return { ok: false, failure: devices };
-  const tagged = withDeviceChanges(devices, complete ? undefined : applied?.stated, observed);
+  // A tag that is ignored because of a typing error must not remove its device.
+  const statedBefore = complete || promise.buildProblem !== undefined ? undefined : applied?.stated;
+  const tagged = withDeviceChanges(devices, statedBefore, observed);
   const wanted = complete ? specRoot(promise) : partialDefinition(promise, observed, tagged.devices);
   if ("code" in wanted) return { ok: false, failure: wanted };
   const conflict = complete ? uuidFailure(wanted, promise.name, domain.uuid) : undefined;

@@ -227,6 +227,10 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
     promise,
     promise: { resources },
   } = intent;
+  if (promise.buildProblem !== undefined) {
+    const message = `${promise.name} is not built, because its tag ${promise.buildProblem}. Correct or rename that tag.`;
+    return { steps: [], pending: [], warnings: [], failure: { code: "SPEC_INVALID", message } };
+  }
   const capabilities = context.capabilities();
   if (capabilities === undefined) {
     const message = "The host's capabilities are not known, so no guest can be built.";

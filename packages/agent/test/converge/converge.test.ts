@@ -270,3 +270,19 @@ test("malformed XML fails only its own guest, with file and line", async () => {
   expect(outcomes(report)).toEqual({ bad: "failed", good: "repaired" });
   expect(reasonOf(report, "bad")).toContain(`${file}:3:`);
 });
+
+test.each(["cloud_user_data=web.yaml", "cloud_password=see the vault", "libvirt_device=gpu"])(
+  "a site's own tag %s only keeps a missing guest from being built",
+  async (tag) => {
+    const built = (name: string, extra = {}) => ({
+      ...guest(name, "create", extra),
+      resources: { env_memory: "65536" },
+    });
+    const tagged = { meta: tag };
+    await converge([built("old")]);
+    const guests = [built("old", tagged), built("new", tagged), guest("stated", "create", tagged), built("other")];
+    const report = await converge(fleetPolicy(guests).replaceAll(`"${tag}"`, "{ $& }"));
+    expect(outcomes(report)).toEqual({ old: "kept", new: "failed", stated: "repaired", other: "repaired" });
+    expect(reasonOf(report, "new")).toContain(tag.split("=")[0]);
+  },
+);

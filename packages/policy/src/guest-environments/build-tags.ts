@@ -27,21 +27,48 @@ export function tagValues(meta: readonly string[], tag: string): readonly string
   });
 }
 
-/**
- * Reads the tags from which a guest is built. An invalid one is an error, because cloud-init acts only at first boot.
- */
+/** A site may have used these names before release 0.3.0 gave them a meaning, so an invalid value is only a warning. */
+const lenientTags: readonly (readonly [tag: string, pattern: RegExp, expected: string])[] = [
+  ["cloud_password", /^\$\w+\$[\w$./=]{20,}$/, "a hash, as `openssl passwd -6` prints it"],
+  ["cloud_user_data", /^[A-Za-z0-9+/]+={0,2}$/, "in base64, on one line"],
+  [deviceTag, /^<.*>$/s, "libvirt's XML of one device"],
+];
+
+/** Reads the tags from which a guest is built. An invalid one prevents that, as cloud-init acts only at first boot. */
 export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,
   guest: Guest,
-): Pick<GuestPromise, "login" | "devices"> {
+): Pick<GuestPromise, "login" | "devices" | "buildProblem"> {
   if (guest.meta.length === 0) return {};
-  const [login, devices] = [loginOf(guest.meta), tagValues(guest.meta, deviceTag)];
-  const problem = (login && loginProblem(guest, login)) ?? deviceProblem(guest, devices);
-  if (problem === undefined) return { ...(login && { login }), ...(devices.length > 0 && { devices }) };
   const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
-  reader.fail("GUEST_META_INVALID", position, `meta: ${problem}`);
-  return {};
+  const problems = guest.meta.map((entry) => lenientProblem(guest, entry));
+  const meta = guest.meta.filter((_, index) => problems[index] === undefined);
+  for (const { why, blocksBuild } of problems.filter((each) => each !== undefined)) {
+    const message = `meta: ${why}; the tag is ignored${blocksBuild ? ", and the guest is not built if it is missing" : ""}`;
+    iteration.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
+  }
+  const [login, devices] = [loginOf(meta), tagValues(meta, deviceTag)];
+  const error = login && loginProblem(guest, login);
+  if (error !== undefined) {
+    reader.fail("GUEST_META_INVALID", position, `meta: ${error}`);
+    return {};
+  }
+  const buildProblem = problems.find((each) => each?.blocksBuild)?.why;
+  return { ...(login && { login }), ...(devices.length > 0 && { devices }), ...(buildProblem && { buildProblem }) };
+}
+
+function lenientProblem({ type, resources }: Guest, entry: string): { why: string; blocksBuild: boolean } | undefined {
+  for (const [tag, pattern, expected] of lenientTags) {
+    const [value] = tagValues([entry], tag);
+    if (value === undefined) continue;
+    if (type !== "kvm" || resources.spec !== undefined || (tag === deviceTag && Object.keys(resources).length === 0)) {
+      const why = `${tag} applies only to a guest of type kvm that is built from resources such as env_memory`;
+      return { why, blocksBuild: false };
+    }
+    if (!pattern.test(value)) return { why: `${tag} must be ${expected}`, blocksBuild: true };
+  }
+  return undefined;
 }
 
 function loginOf(meta: readonly string[]): CloudLogin | undefined {
@@ -57,28 +84,14 @@ function loginOf(meta: readonly string[]): CloudLogin | undefined {
   };
 }
 
-function loginProblem(
-  { type, resources, meta }: Guest,
-  { user, keys, password, userData }: CloudLogin,
-): string | undefined {
+function loginProblem({ type, resources, meta }: Guest, { user, keys }: CloudLogin): string | undefined {
   if (type !== "kvm" || resources.spec !== undefined)
     return "cloud_user and cloud_key apply only to a guest of type kvm without env_spec, as do the other cloud_ tags";
   const users = tagValues(meta, "cloud_user");
-  if (users.length > 0 && keys.length === 0 && password === undefined)
+  if (users.length > 0 && keys.length === 0 && tagValues(meta, "cloud_password").length === 0)
     return "cloud_user needs a cloud_key to log in with, or a cloud_password";
   if (!keys.every(isPublicKey)) return "cloud_key must be one SSH public key, as in a .pub file";
   if (users.length > 1 || !isUserName(user))
     return "cloud_user must be one name of lower-case letters, digits, _ and -";
-  if (password !== undefined && !/^\$\w+\$[\w$./=]{20,}$/.test(password))
-    return "cloud_password must be a hash, as `openssl passwd -6` prints it";
-  if (userData !== undefined && !/^[A-Za-z0-9+/]+={0,2}$/.test(userData))
-    return "cloud_user_data must be in base64, on one line";
   return undefined;
-}
-
-function deviceProblem({ type, resources }: Guest, devices: readonly string[]): string | undefined {
-  if (devices.length === 0) return undefined;
-  if (type !== "kvm" || resources.spec !== undefined || Object.keys(resources).length === 0)
-    return `${deviceTag} applies only to a guest of type kvm that is built from resources such as env_memory`;
-  return devices.every((xml) => /^<.*>$/s.test(xml)) ? undefined : `${deviceTag} must be libvirt's XML of one device`;
 }
