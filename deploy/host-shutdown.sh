@@ -25,7 +25,8 @@ leave() {
   status=$?
   kill $!
   [ "$status" = 0 ] && return 0
-  # The agent does not respond, or has no lease. Power off the remaining guests, which are paused or soon will be.
+  # The agent does not respond or has no lease, or BERTH_DRAIN_TIMEOUT has passed. Power off the remaining guests, which
+  # are paused or soon will be.
   power_off_at qemu:///system --graceful
   power_off_at xen:///system
   power_off_at lxc:///system

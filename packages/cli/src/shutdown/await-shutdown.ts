@@ -12,6 +12,7 @@ export async function awaitShutdown(
   client: AgentClient,
   session: Session,
   isSending = async () => false,
+  timeoutSeconds = Number.POSITIVE_INFINITY,
 ): Promise<ShutdownItem | undefined> {
   let shutdown: ShutdownItem | undefined;
   let respondedMs = performance.now();
@@ -28,6 +29,6 @@ export async function awaitShutdown(
     const awaited = [...shutdown.guests, ...shutdown.hosts.map((host) => `host ${host}`)];
     return { done: false, left: `Waiting for ${abbreviateList(awaited) || "the hypervisor"}.` };
   };
-  await waitUntil({ poll, timeoutSeconds: Number.POSITIVE_INFINITY, what: "the shutdown" }, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the shutdown" }, session);
   return shutdown;
 }
