@@ -38,7 +38,7 @@ export function fakeAgent(initial: () => AgentSnapshot = oneHost, stateDir = "/d
     },
     hook: (guest) =>
       guest === "web1" ? { kind: "allowed" } : { kind: "refused", sentence: `${guest} belongs to h2; start it there` },
-    leave: () => {},
+    leave: async () => [],
     leaves: false,
     stop: async () => {},
     ended: new Promise(() => {}),

@@ -183,11 +183,11 @@ export const routes: readonly Route[] = [
     "/v1/leave",
     "the last host leaves its fleet with its guests running; 202 once the agent is stopping",
     z.strictObject({ operator: text }),
-    ({ agent, log, response }, { operator }) => {
-      agent.leave(operator);
+    async ({ agent, log, response }, { operator }) => {
+      const notes = await agent.leave(operator);
       log.warn("OPERATOR_COMMAND", "operator command on the local socket: leave", { audit: true, operator });
       response.statusCode = 202;
-      return { taken: "leave" };
+      return { taken: "leave", notes };
     },
   ),
   {

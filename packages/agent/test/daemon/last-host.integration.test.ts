@@ -11,7 +11,7 @@ describe("a host that leaves its fleet with its guests running", () => {
     await fleet.until(() => fleet.snapshot("h1").acts.length, 0);
     const seen = await fleet.watch("h1", "web1");
     const agent = fleet.agent("h1");
-    agent.leave("anna");
+    await agent.leave("anna");
     await agent.ended;
     expect(agent.leaves).toBe(true);
     const feed = readTmpfsFile(deadManPaths(fleet.host("h1").agentConfig.runDir).feed);
@@ -22,7 +22,7 @@ describe("a host that leaves its fleet with its guests running", () => {
   test("is refused while another host could start its guests", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     await fleet.settled(["web1"]);
-    expect(() => fleet.agent("h1").leave("anna")).toThrow(/h2, h3 are also members of the fleet/);
+    await expect(fleet.agent("h1").leave("anna")).rejects.toThrow(/h2, h3 are also members of the fleet/);
     expect(fleet.agent("h1").leaves).toBe(false);
   });
 });

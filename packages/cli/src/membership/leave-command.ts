@@ -101,9 +101,19 @@ async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session
       remedy: `Run \`berth fleet remove ${self}\` on a host with the fleet key, while the agent here is running.`,
     });
   }
-  if (!isLast && leaving.isHypervisor) await undefineGuests(leaving, options, session);
+  if (isLast) await defineGuests(leaving, options, session);
+  else if (leaving.isHypervisor) await undefineGuests(leaving, options, session);
   if (options.force !== true) await recordDone(`leave ${fleet}`, options, options, session);
   return await leaveFleet(stateDir, session.terminal.nowMs());
+}
+
+function configOf(stateDir: string, { config }: LeaveOptions, session: Session) {
+  return readHostConfig({ stateDir, ...(config !== undefined && { config }) }, session);
+}
+
+async function defineGuests({ stateDir, self }: LeavingHost, options: LeaveOptions, session: Session): Promise<void> {
+  const { defineRecordedGuests } = await import("@berth/agent/storage/records/leave-definitions");
+  for (const note of await defineRecordedGuests(await configOf(stateDir, options, session), self)) session.note(note);
 }
 
 async function undefineGuests(
@@ -112,10 +122,7 @@ async function undefineGuests(
   session: Session,
 ): Promise<void> {
   const { removeFleetDefinitions } = await import("@berth/agent/storage/records/leave-definitions");
-  const config = await readHostConfig(
-    { stateDir, ...(options.config !== undefined && { config: options.config }) },
-    session,
-  );
+  const config = await configOf(stateDir, options, session);
   try {
     const names = await removeFleetDefinitions(config, self, !isListed);
     if (names.length > 0)
@@ -137,7 +144,8 @@ async function undefineGuests(
 async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
   const { stateDir, self, fleet } = leaving;
   if (options.force === true) await recordForced(`leave ${fleet}`, options, options, session);
-  await (await connect(options, session)).leave(operatorName(options.operator, session));
+  const { notes = [] } = await (await connect(options, session)).leave(operatorName(options.operator, session));
+  for (const note of notes) session.note(note);
   session.note(`${self} is the last host of ${fleet}: its agent will stop, and its guests keep running.`);
   const poll = async () =>
     fleetPresence(stateDir) === "absent"
@@ -157,5 +165,5 @@ function isLocked(error: unknown): boolean {
 
 const leaveHelp = `
 The last host of a fleet leaves with its agent running: the agent stops, and its guests keep running under libvirt
-alone.
+alone. It first defines the stopped guests that last ran on other hosts, if their disks are shared.
 `;

@@ -25,17 +25,7 @@ export class GuestMetadata {
   }
 
   async installHistory(guest: GuestId, packed: string, how: "add" | "replace"): Promise<void> {
-    const { histories } = await this.#deps.hypervisors.of(guest);
-    const current = await histories?.read(guest);
-    if (histories === undefined || current === undefined || current.packed === packed) return;
-    // Earlier releases left snapshots behind, so this host may have the only metadata of one.
-    const kept = histories.documents(packed);
-    const dropped = [...histories.documents(current.packed)].filter(
-      ([name]) => name.startsWith("snapshot") && !kept.has(name),
-    );
-    if (how === "replace" && dropped[0] !== undefined)
-      await saveCopies(this.#deps.config.stateDir, uuidIn(dropped[0][1]), dropped);
-    await histories.install(guest, packed, how);
+    await installHistory(await this.#deps.hypervisors.of(guest), guest, packed, how, this.#deps.config.stateDir);
   }
 
   async removeDefinition(domain: DefinedDomain): Promise<void> {
@@ -44,6 +34,24 @@ export class GuestMetadata {
     const text = `the superseded definition of ${domain.name} was removed from this host; a copy is in ${directory}`;
     if (directory !== undefined) eventLog.write({ level: "info", code: "DEFINITION", guest: domain.name, text });
   }
+}
+
+export async function installHistory(
+  { histories }: Hypervisor,
+  guest: GuestId,
+  packed: string,
+  how: "add" | "replace",
+  stateDir: string,
+): Promise<void> {
+  const current = await histories?.read(guest);
+  if (histories === undefined || current === undefined || current.packed === packed) return;
+  // Earlier releases left snapshots behind, so this host may have the only metadata of one.
+  const kept = histories.documents(packed);
+  const dropped = [...histories.documents(current.packed)].filter(
+    ([name]) => name.startsWith("snapshot") && !kept.has(name),
+  );
+  if (how === "replace" && dropped[0] !== undefined) await saveCopies(stateDir, uuidIn(dropped[0][1]), dropped);
+  await histories.install(guest, packed, how);
 }
 
 /** @returns the directory of the copy, or undefined if the domain is gone, runs, or has another UUID by now */
@@ -61,7 +69,7 @@ export async function undefineWithCopy(
   return directory;
 }
 
-async function saveCopies(
+export async function saveCopies(
   stateDir: string,
   uuid: string,
   documents: readonly (readonly [string, string])[],

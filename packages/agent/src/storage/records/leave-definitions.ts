@@ -1,12 +1,21 @@
-/** A former member has no hook that refuses a start, so it must keep no definition that opens the fleet's disks. */
+/**
+ * Prepares the definitions of a host that leaves its fleet. A former member has no hook that refuses a start, so it
+ * keeps no definition that opens the fleet's disks. The last host, in turn, defines the guests that the others gave up.
+ */
 
 import { existsSync } from "node:fs";
-import { versionHost } from "@berth/claims";
+import { join } from "node:path";
+import { isRecordCurrent, versionHost } from "@berth/claims";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { isComplete } from "@berth/records/state-record";
+import { canInstall, hasOriginal } from "@berth/records/start/firmware";
+import { isComplete, type StoredRecord, storageOf } from "@berth/records/state-record";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { diskHost } from "@berth/storage";
 import { definitionsPath } from "../../store/definitions-path.ts";
-import { undefineWithCopy } from "./guest-metadata.ts";
+import { inspectFirmware, installFirmware } from "./firmware-state.ts";
+import { installHistory, saveCopies, undefineWithCopy } from "./guest-metadata.ts";
 import { StateRecordStore } from "./state-record-store.ts";
 
 /**
@@ -24,28 +33,96 @@ export async function removeFleetDefinitions(
   const store = new StateRecordStore(config);
   const superseded = store.guests.flatMap((guest) => {
     const record = store.get(guest);
-    if (record === undefined || record.disks.length === 0) return [];
-    const isUsableElsewhere =
-      isRemoved &&
-      record.extension?.off !== "removed" &&
-      isComplete(record) &&
-      record.disks.every(({ shared }) => shared);
-    return record.host !== versionHost(self) || isUsableElsewhere ? record : [];
+    if (record === undefined || storageOf(record).length === 0) return [];
+    return record.host !== versionHost(self) || (isRemoved && isUsableElsewhere(record)) ? record : [];
   });
   const connections = new HypervisorConnections({ config });
   const removed: string[] = [];
   try {
-    for (const { guest, uuid, xml, extension } of superseded) {
-      const type = /^<domain type=.xen/.test(xml) ? "xen" : /^<domain type=.lxc/.test(xml) ? "zone" : "kvm";
-      const hypervisor = await connections.get(connections.uriOf(type));
-      for (const name of [guest, ...(extension?.formerNames ?? [])])
-        for (const each of [uuid, ...(extension?.formerUuids ?? [])])
-          if (await undefineWithCopy(hypervisor, { name, uuid: each }, config.stateDir)) removed.push(name);
+    for (const record of superseded) {
+      const hypervisor = await hypervisorOf(record, connections);
+      for (const domain of identitiesOf(record))
+        if (await undefineWithCopy(hypervisor, domain, config.stateDir)) removed.push(domain.name);
     }
   } finally {
     await connections.close();
   }
   return removed;
+}
+
+/**
+ * Defines each guest whose newest state this host has only as a record, with its firmware state and snapshots. If that
+ * is impossible, the definition and firmware state are saved as files instead.
+ * @returns a sentence about each of these guests
+ */
+export async function defineRecordedGuests(config: BerthConfig, self: string): Promise<readonly string[]> {
+  if (!existsSync(definitionsPath(config.stateDir))) return [];
+  const store = new StateRecordStore(config);
+  const records = store.guests.flatMap((guest) => store.get(guest) ?? []);
+  const connections = new HypervisorConnections({ config });
+  const notes: string[] = [];
+  try {
+    for (const record of records) {
+      const { guest, host, applied, extension } = record;
+      const isFormer = extension?.off === "removed" || extension?.off === "deleted";
+      if (applied || isFormer || records.some((other) => isLaterName(other, record))) continue;
+      const problem = isUsableElsewhere(record)
+        ? await define(record, connections, config.stateDir, self).catch(reasonOf)
+        : `some of its data is only on ${host}`;
+      notes.push(
+        problem === undefined
+          ? `${guest} is now defined here, as ${host} last recorded it.`
+          : `warning: ${guest} was not defined here: ${problem}. Its last state is in ${await save(record, config.stateDir)}.`,
+      );
+    }
+  } finally {
+    await connections.close();
+  }
+  return notes;
+}
+
+/** Returns why the guest was left as it is, or undefined if it was defined. */
+async function define(record: StoredRecord, connections: HypervisorConnections, stateDir: string, self: string) {
+  const { guest, uuid, xml, firmware, extension } = record;
+  const hypervisor = await hypervisorOf(record, connections);
+  const { texts } = await hypervisor.domainXml([guest], "active", { fresh: new Set([guest]) });
+  if (/^<domain\b[^>]*\sid=/.test(texts.get(guest) ?? "")) return "a domain of that name is running";
+  for (const former of identitiesOf(record))
+    if (former.name !== guest || former.uuid !== uuid) await undefineWithCopy(hypervisor, former, stateDir);
+  const found = await inspectFirmware(firmware, diskHost(), self);
+  const missing = firmware.filter((each, index) => !hasOriginal(each, found[index]));
+  const lost = missing.find((each) => !canInstall(each, found[firmware.indexOf(each)]));
+  if (lost !== undefined) return `${lost.path} cannot be restored`;
+  // This fails if another guest has the name, whose firmware state must not be replaced.
+  await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason: "the fleet ends" });
+  for (const each of missing) await installFirmware(each);
+  if (extension?.history) await installHistory(hypervisor, guest, extension.history.packed, "replace", stateDir);
+  return undefined;
+}
+
+async function save({ uuid, xml, firmware }: StoredRecord, stateDir: string): Promise<string> {
+  const directory = await saveCopies(stateDir, uuid, [["recorded-domain", xml]]);
+  for (const each of firmware) if (each.files) await installFirmware({ ...each, path: join(directory, each.kind) });
+  return directory;
+}
+
+function isUsableElsewhere(record: StoredRecord): boolean {
+  return record.extension?.off !== "removed" && isComplete(record) && storageOf(record).every(({ shared }) => shared);
+}
+
+function isLaterName(later: StoredRecord, earlier: StoredRecord): boolean {
+  const isRenamed = later.uuid === earlier.uuid && later.extension?.formerNames?.includes(earlier.guest) === true;
+  return isRenamed && later.guest !== earlier.guest && isRecordCurrent(later, earlier);
+}
+
+function identitiesOf({ guest, uuid, extension }: StoredRecord) {
+  const uuids = [uuid, ...(extension?.formerUuids ?? [])];
+  return [guest, ...(extension?.formerNames ?? [])].flatMap((name) => uuids.map((each) => ({ name, uuid: each })));
+}
+
+function hypervisorOf({ xml }: StoredRecord, connections: HypervisorConnections): Promise<Hypervisor> {
+  const type = /^<domain type=.xen/.test(xml) ? "xen" : /^<domain type=.lxc/.test(xml) ? "zone" : "kvm";
+  return connections.get(connections.uriOf(type));
 }
 
 export { drbdLeaveWarning } from "@berth/storage";
