@@ -1,6 +1,7 @@
 import { parseXml, parseXmlWithOffsets, writeXml, type XmlElement, xmlDepthMax, xmlLengthMax } from "@berth/domain-xml";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { XMLParser } from "fast-xml-parser";
+import { describe, expect, test, vi } from "vitest";
 import { definitionPairs, root } from "./support/definition-pairs.ts";
 
 describe("the reader rejects, with line and column,", () => {
@@ -180,19 +181,17 @@ describe("the shape cache", () => {
     expect(bare(root("<a><!-- x='1' --><b><![CDATA[='1']]></b></a>"))).toEqual(["a", [], [["b", [], ["='1'"]]]]);
   });
 
-  test("parses definitions from one template several times as fast as direct parsing", () => {
+  test("calls the parser only for the first of many definitions from one template", () => {
     const [pair] = definitionPairs("qemu").filter((one) => one.name === "rich");
     const texts = Array.from({ length: 100 }, (_, index) =>
       (pair?.inactive ?? "").replace("<name>rich<", `<name>g${index}<`),
     );
-    const time = (read: (text: string) => unknown) => {
-      const start = performance.now();
-      for (const text of texts) read(text);
-      return performance.now() - start;
-    };
-    // A single run may include compilation or a garbage collection.
-    const best = (read: (text: string) => unknown) => Math.min(time(read), time(read), time(read));
-    expect(best(parseXmlWithOffsets) / best(parseXml)).toBeGreaterThan(3);
+    parseXml(texts[0] ?? "");
+    using parse = vi.spyOn(XMLParser.prototype, "parse");
+    expect(texts.every((text) => parseXml(text).ok)).toBe(true);
+    expect(parse).not.toHaveBeenCalled();
+    parseXmlWithOffsets(texts[0] ?? "");
+    expect(parse).toHaveBeenCalled();
   });
 });
 

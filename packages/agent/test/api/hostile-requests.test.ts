@@ -71,7 +71,10 @@ describe("hostile requests", () => {
     const agent = fakeAgent();
     const broken = { ...agent, reload: () => Promise.reject(new TypeError("the disk is on fire")) };
     const { client, lines } = await fixture.serve({ agent: broken });
-    await expect(client.reload()).rejects.toMatchObject({ code: "OPERATION_FAILED", message: /disk is on fire/ });
+    await expect(client.reload()).rejects.toMatchObject({
+      code: "OPERATION_FAILED",
+      message: expect.stringMatching(/disk is on fire/),
+    });
     expect(lines).toContainEqual(expect.objectContaining({ code: "API_FAILED", level: "error" }));
     expect((await client.status()).asSeenBy).toBe("h1");
   });

@@ -95,7 +95,7 @@ describe("the client", () => {
     const client = agentClient({ socketPath: fixture.socketPath });
     await expect(client.status()).rejects.toMatchObject({
       code: "AGENT_UNREACHABLE",
-      message: /the socket does not exist/,
+      message: expect.stringMatching(/the socket does not exist/),
     });
     await fixture.foreign((socket) => socket.end("SSH-2.0-OpenSSH\r\n"));
     await expect(client.status()).rejects.toMatchObject({ code: "AGENT_UNREACHABLE" });
