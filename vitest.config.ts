@@ -2,11 +2,14 @@ import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { LongestFirst } from "./test/repo/setup/longest-first.ts";
 import { taggedPrerequisites, unmet } from "./test/repo/setup/prerequisites.ts";
-import { excludedFrom, suites } from "./test/repo/setup/suites.ts";
+import { ProgressReporter } from "./test/repo/setup/progress-reporter.ts";
+import { excludedFrom, slowFiles, suites } from "./test/repo/setup/suites.ts";
 import { SummaryReporter } from "./test/repo/setup/summary-reporter.ts";
 
 const unmetBySuite = new Map(Object.entries(suites).map(([name, { needs }]) => [name, unmet(needs)]));
 const unmetByTag = new Map(taggedPrerequisites.map((name) => [name, unmet([name])]));
+/** `run.ts` names the tiers that run without their slow files. */
+const quickTiers = process.env.TEST_QUICK_TIERS?.split(" ").filter(Boolean) ?? [];
 
 /** Unit tests leave no state in modules, and reloading modules for each file would take a third of their time. */
 const unit = { isolate: false, maxWorkers: "100%", testTimeout: 30_000 };
@@ -25,7 +28,8 @@ const projects = Object.entries(suites).map(
     test: {
       name,
       include: [...files],
-      exclude: ["**/node_modules/**", ...excludedFrom(name)],
+      setupFiles: ["test/repo/setup/strict-matchers.ts"],
+      exclude: ["**/node_modules/**", ...excludedFrom(name), ...(quickTiers.includes(name) ? slowFiles : [])],
       sequence: { groupOrder: groupOrder(name, serial) },
       tags: [...unmetByTag].map(([tag, problem]) => ({ name: tag, ...(problem !== undefined && { skip: true }) })),
       expect: { poll: { timeout: 20_000 } },
@@ -38,6 +42,19 @@ const projects = Object.entries(suites).map(
 
 export default defineConfig(({ mode }) => {
   const durationsFile = process.env.TEST_DURATIONS || undefined;
-  const summary = new SummaryReporter({ strict: mode === "strict", unmetBySuite, unmetByTag, durationsFile });
-  return { test: { projects, reporters: ["default", summary], sequence: { sequencer: LongestFirst } } };
+  const summary = new SummaryReporter({
+    strict: mode === "strict",
+    unmetBySuite,
+    unmetByTag,
+    durationsFile,
+    quickTiers,
+  });
+  return {
+    test: {
+      projects,
+      reporters: [new ProgressReporter(), summary],
+      silent: "passed-only" as const,
+      sequence: { sequencer: LongestFirst },
+    },
+  };
 });

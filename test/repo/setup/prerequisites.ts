@@ -118,7 +118,6 @@ const table = {
       dbus: "/usr/bin/dbus-daemon",
       "ipxe-qemu": "/usr/lib/ipxe/qemu",
       openssl: "/usr/bin/openssl",
-      virtnbdbackup: "/usr/bin/virtnbdbackup",
     },
   },
   "site-packages": {
@@ -141,6 +140,7 @@ const table = {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },
   },
+  virtnbdbackup: { packages: { virtnbdbackup: "/usr/bin/virtnbdbackup" } },
   strace: { packages: { strace: "/usr/bin/strace" } },
   gcc: { packages: { gcc: "/usr/bin/gcc" } },
   libvirt: {

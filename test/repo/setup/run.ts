@@ -1,14 +1,19 @@
-/** `run.ts NAME... [--strict] [VITEST ARGUMENTS]` runs suites. With `--strict` a skipped test fails the run. */
+/**
+ * `run.ts NAME... [--strict] [VITEST ARGUMENTS]` runs suites. With `--strict` a skipped test fails the run. The first
+ * name may be `quick`, which adds the tiers that are not named, without their slow files.
+ */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { inLoopbackNamespace } from "../../support/loopback-namespace.ts";
 import { unmet } from "./prerequisites.ts";
-import { requireSuites, suites } from "./suites.ts";
+import { requireSuites, suites, tiers } from "./suites.ts";
 
 const args = process.argv.slice(2);
 // The first argument must name a suite. Options and file filters follow the suite names.
 const end = args.findIndex((arg, index) => arg.startsWith("-") || (index > 0 && !Object.hasOwn(suites, arg)));
-const names = end < 0 ? args : args.slice(0, end);
+const given = end < 0 ? args : args.slice(0, end);
+const names = given[0] === "quick" ? [...new Set([...Object.keys(tiers), ...given.slice(1)])] : given;
+process.env.TEST_QUICK_TIERS = names.filter((name) => name !== "unit" && !given.includes(name)).join(" ");
 requireSuites(names, "test:extended");
 
 const vitest = [
@@ -16,7 +21,7 @@ const vitest = [
   fileURLToPath(new URL("../../../node_modules/vitest/vitest.mjs", import.meta.url)),
   "run",
   ...names.map((name) => `--project=${name}`),
-  ...args.slice(names.length).map((arg) => (arg === "--strict" ? "--mode=strict" : arg)),
+  ...args.slice(given.length).map((arg) => (arg === "--strict" ? "--mode=strict" : arg)),
 ];
 // Run under tini as a subreaper. Tests kill whole hosts, which would never disappear if pid 1 did not reap orphans, as
 // in many containers.

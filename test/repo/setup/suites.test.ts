@@ -3,7 +3,7 @@ import { matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { listFiles } from "../tidy/source-file.ts";
-import { excludedFrom, extendedSuites, suites } from "./suites.ts";
+import { excludedFrom, extendedSuites, slowFiles, suites } from "./suites.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const testFiles = listFiles(root).filter((path) => /\.(test|spec)\.[a-z]+$/.test(path));
@@ -32,7 +32,7 @@ it("has no test file with a misspelled tier suffix", () => {
 });
 
 it("has no glob that matches nothing", () => {
-  const globs = Object.values(suites).flatMap(({ files }) => files);
+  const globs = [...Object.values(suites).flatMap(({ files }) => files), ...slowFiles];
   expect(globs.filter((glob) => !testFiles.some((path) => matchesGlob(path, glob)))).toEqual([]);
 });
 
@@ -43,4 +43,8 @@ it.each([[[]], [["nonsense"]]])("prints the list of extended suites for the argu
   });
   expect(status).toBe(2);
   for (const name of Object.keys(extendedSuites)) expect(stderr).toContain(`\n  ${name} `);
+});
+
+it("rejects a bare regular expression in an expected object", () => {
+  expect(() => expect({ text: "a" }).toMatchObject({ text: /b/ })).toThrow("Use expect.stringMatching");
 });

@@ -1,4 +1,4 @@
-/** A file's suffix puts it into one of the three tiers that `npm test` runs, unless an extended suite lists it. */
+/** A file's suffix puts it into one of the three tiers, unless an extended suite lists it. */
 import type { PrerequisiteName } from "./prerequisites.ts";
 
 export interface Suite {
@@ -22,6 +22,54 @@ export const tiers = {
   },
   system: { description: "real libvirt and QEMU", files: ["**/*.system.test.ts"], needs: ["libvirt"] },
 } as const satisfies Record<string, Suite>;
+
+/** Files of the integration and system tiers that `npm test` leaves out. They run when their tier is named. */
+export const slowFiles: readonly string[] = [
+  "packages/agent/test/converge/dry-run-wire.system.test.ts",
+  "packages/agent/test/converge/masterfiles.system.test.ts",
+  "packages/agent/test/converge/resources.system.test.ts",
+  "packages/agent/test/converge/seed-policies.system.test.ts",
+  "packages/agent/test/daemon/failover.integration.test.ts",
+  "packages/agent/test/daemon/last-host.integration.test.ts",
+  "packages/agent/test/daemon/remote-commands.integration.test.ts",
+  "packages/agent/test/daemon/run-daemon.integration.test.ts",
+  "packages/agent/test/drivers/qemu-contract.system.test.ts",
+  "packages/agent/test/drivers/qemu-endings.system.test.ts",
+  "packages/agent/test/drivers/qemu-states.system.test.ts",
+  "packages/agent/test/drivers/test-driver-states.system.test.ts",
+  "packages/agent/test/guests/definitions/definitions.system.test.ts",
+  "packages/agent/test/guests/definitions/guest-kinds.system.test.ts",
+  "packages/agent/test/membership/joining.integration.test.ts",
+  "packages/agent/test/membership/membership-manager.integration.test.ts",
+  "packages/cli/test/commands/import-networks.system.test.ts",
+  "packages/cli/test/guests/guest-power.integration.test.ts",
+  "packages/cli/test/membership/three-commands.integration.test.ts",
+  "packages/cli/test/membership/witness.integration.test.ts",
+  "packages/cli/test/real-fleet.integration.test.ts",
+  "packages/cli/test/simulation/profile-change.integration.test.ts",
+  "packages/node-libvirt/test/daemon.system.test.ts",
+  "packages/node-libvirt/test/qemu.system.test.ts",
+  "packages/p2p/test/discovery/lan-discovery.integration.test.ts",
+  "packages/p2p/test/failure-detection/liveness.integration.test.ts",
+  "packages/p2p/test/gossip/mesh-width.integration.test.ts",
+  "packages/policy/test/differential.integration.test.ts",
+  "packages/sim/test/seeds/growth.integration.test.ts",
+  "packages/sim/test/seeds/seeds-commands.integration.test.ts",
+  "packages/sim/test/seeds/seeds-regressions.integration.test.ts",
+  "packages/sim/test/seeds/seeds.integration.test.ts",
+  "packages/sim/test/seeds/shrunk-fleets.integration.test.ts",
+  "test/chaos/profiles.system.test.ts",
+  "test/differential/differential.system.test.ts",
+  "test/fleet/failures/stops.integration.test.ts",
+  "test/fleet/host-needs.system.test.ts",
+  "test/fleet/operations/outdated-push.integration.test.ts",
+  "test/fleet/pool-volumes.system.test.ts",
+  "test/fleet/site/commands.integration.test.ts",
+  "test/platform/deploy/bundle.integration.test.ts",
+  "test/platform/deploy/packages.integration.test.ts",
+  "test/platform/deploy/set-up.integration.test.ts",
+  "test/support/libvirtd.system.test.ts",
+];
 
 /** Suites that are too slow for `npm test` or need large packages. Run one with `npm run test:extended -- NAME`. */
 export const extendedSuites: Readonly<Record<string, Suite>> = {
@@ -58,6 +106,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "virtinst", "stop-table-release"],
     serial: true,
   },
+  disks: {
+    description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
+    files: ["test/fleet/disks/*.test.ts"],
+    needs: ["libvirt", "fuse", "virtnbdbackup"],
+  },
   editor: {
     description: "the language server in Emacs",
     files: ["packages/cli/test/editor/emacs.integration.test.ts"],
@@ -86,7 +139,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
-      "packages/sim/test/seeds/seeds-{blocked,data,former,maintenance,replicas,site,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{adoption,blocked,data,former,maintenance,replicas,site,stores}.integration.test.ts",
     ],
     needs: ["libvirt"],
   },
@@ -103,7 +156,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   life: {
     description: "a guest's whole life by command and in Cockpit, with installation by PXE and backups",
     files: ["test/fleet/life/*.test.ts"],
-    needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages"],
+    needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages", "virtnbdbackup"],
     serial: true,
   },
   manual: {

@@ -4,6 +4,8 @@ import { extendedSuites } from "./suites.ts";
 
 export interface SummaryOptions {
   readonly strict: boolean;
+  /** The tiers that ran without their slow files. */
+  readonly quickTiers: readonly string[];
   /** The missing prerequisite of each suite. `unmetByTag` has the same for each tag. */
   readonly unmetBySuite: ReadonlyMap<string, string | undefined>;
   readonly unmetByTag: ReadonlyMap<string, string | undefined>;
@@ -19,7 +21,7 @@ export class SummaryReporter implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
-    const { strict, durationsFile } = this.#options;
+    const { strict, durationsFile, quickTiers } = this.#options;
     if (durationsFile !== undefined) writeFileSync(durationsFile, durations(modules));
     const tests = (state: "passed" | "failed" | "skipped") =>
       modules.flatMap((module) => [...module.children.allTests(state)]);
@@ -31,6 +33,7 @@ export class SummaryReporter implements Reporter {
     });
     const ran = new Set(modules.map(({ project }) => project.name));
     const others = Object.keys(extendedSuites).filter((name) => !ran.has(name));
+    if (quickTiers.length > 0) lines.push(`Slow files were left out. To run them: npm test -- ${quickTiers.join(" ")}`);
     if (ran.has("unit") && ran.has("system"))
       lines.push(`Not run (npm run test:extended -- NAME): ${others.join(", ")}`);
     if (strict && skipped.length > 0) {

@@ -12,7 +12,7 @@ import { type Profile, profiles } from "@berth/claims";
 import { until } from "../until.ts";
 import { type DiskRecord, makeDisk, readDisk } from "./disk-record.ts";
 import { between, type Cut, Fabric } from "./fabric.ts";
-import { addressOf, FleetHost, watchdogPath } from "./fleet-host.ts";
+import { addressOf, FleetHost, type FleetHostParts, watchdogPath } from "./fleet-host.ts";
 import {
   diskPath,
   fleetConfig,
@@ -40,6 +40,8 @@ export interface FleetInit {
   readonly address?: string;
   /** Overrides of libvirt's stock `qemu.conf` on every host. @default none */
   readonly qemuSettings?: readonly string[];
+  /** Mounts the storage at `nasPath` on every host, which needs the prerequisite `fuse`. @default no mount */
+  readonly nas?: FleetHostParts["nas"];
   /** Installs libvirt's hook. @default true */
   readonly hook?: boolean;
   /** Called before the hosts are powered on, for example to set classes. */
@@ -96,6 +98,7 @@ export class Fleet {
         containers,
         qemuSettings,
         checkout: init.checkout,
+        nas: init.nas,
         watchdogMs: profile.watchdogMs,
       });
     });

@@ -1,0 +1,75 @@
+/** Runs the manual's backup script, and restores its result after each change. The tests depend on their order. */
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { diskSite, diskXml } from "./site.ts";
+
+const script = `${fileURLToPath(new URL("../../../deploy/examples/backup/backup-guests", import.meta.url))} /run/backup 0`;
+const { sh, run, write, contents, contentsOf, runs } = diskSite(
+  1,
+  [{ name: "web", devices: diskXml("web.qcow2") }],
+  "qemu-img create -f qcow2 web.qcow2 4M; mkdir /run/backup /run/bin",
+);
+
+const chain = () => sh("readlink /run/backup/web/current");
+const backUp = () => sh(`rm -f /run/backup/web/last; ${script}`);
+
+async function restored(): Promise<string> {
+  await sh("rm -rf restored; virtnbdrestore -i /run/backup/web/current/ -d vda -o $PWD/restored");
+  return contentsOf("restored/web.qcow2");
+}
+
+test("an incremental backup continues the chain", async () => {
+  await write("web", 1);
+  await backUp();
+  const first = await chain();
+  await write("web", 2, "1M 1M");
+  await backUp();
+  expect([await chain(), await restored()]).toEqual([first, "01 02 00"]);
+});
+
+test("a backup after the disk has grown has the writes beyond the old size", async () => {
+  await run("set web --disk 8M");
+  await write("web", 3, "7M 1M");
+  await backUp();
+  expect(await restored()).toBe("01 02 00 03");
+});
+
+test("a backup after a revert has the reverted data", async () => {
+  await run("snapshot create web before");
+  await write("web", 4);
+  await backUp();
+  expect(await restored()).toBe("04 02 00 03");
+  await run("snapshot revert web before --yes");
+  await runs("web");
+  await backUp();
+  expect(await restored()).toBe("01 02 00 03");
+});
+
+test.each([
+  ["TERM", 5, /None/],
+  ["KILL", 6, /Backup/],
+])("a run that SIG%s ends leaves the last backup, and the next run succeeds", async (signal, byte, job) => {
+  const before = await restored();
+  await write("web", byte);
+  // This wrapper signals the script's process group at a fixed point: once libvirt's job has begun.
+  await sh(`printf '#!/bin/sh\\n/usr/bin/virtnbdbackup --startonly "$@"; kill -${signal} 0\\n' > /run/bin/virtnbdbackup
+    chmod +x /run/bin/virtnbdbackup; rm -f /run/backup/web/last; ! PATH=/run/bin:$PATH setsid -w ${script}`);
+  expect(await sh("virsh domjobinfo web")).toMatch(job);
+  expect(await restored()).toBe(before);
+  await backUp();
+  expect(await restored()).toBe(await contents("web"));
+});
+
+test("the manual's restore keeps the old disk, and the lost snapshot is refused", async () => {
+  const saved = await restored();
+  await write("web", 7, "0 8M");
+  await run("stop web");
+  await sh("mv --backup=numbered restored/web.qcow2 .");
+  await run("start web");
+  await runs("web");
+  await run("snapshot revert web before --yes", 6);
+  expect([await contents("web"), await contentsOf("web.qcow2.~1~")]).toEqual([saved, "07"]);
+  await write("web", 8);
+  await backUp();
+  expect(await restored()).toBe("08 02 00 03");
+});
