@@ -24,6 +24,7 @@ export const fleetCases: readonly FleetCase[] = [
 
   failoverCase("lan"),
   failoverCase("fast"),
+  failoverCase("lan-watchdog"),
   { name: "failover-release", limitSeconds: 600, measure: (init) => releaseCase(init, releases.latest) },
   { name: "failover-records", limitSeconds: 600, measure: (init) => releaseCase(init, releases.stopTable, "locked") },
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
@@ -80,9 +81,9 @@ async function* isolationCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
  * minus half a renewal period, plus fencing and claiming. The start itself is excluded, because it depends on the
  * hypervisor and the machine.
  */
-const targetSeconds = { lan: 5.1, fast: 3 } as const;
+const targetSeconds = { lan: 5.1, fast: 3, "lan-watchdog": 10.1 } as const;
 
-function failoverCase(profile: "lan" | "fast"): FleetCase {
+function failoverCase(profile: keyof typeof targetSeconds): FleetCase {
   return {
     name: `failover-${profile}`,
     limitSeconds: 240,
@@ -132,7 +133,7 @@ async function* releaseCase({ size }: CaseInit, commit: string, disk?: GuestDisk
 function peerCase(peer: Peer): FleetCase {
   return {
     name: peer.name,
-    limitSeconds: peer.name === "pacemaker" ? 360 : 150,
+    limitSeconds: peer.name === "pacemaker" ? 480 : 150,
     async *measure({ directory: folder, size }) {
       install(peer);
       for await (const figures of peer.measure(folder, bySize(size, 1, 1, 3))) yield { figures };

@@ -4,7 +4,7 @@
  */
 
 import { writeFileSync } from "node:fs";
-import { Fleet } from "../support/fleet/fleet.ts";
+import { Fleet, type ProfileName } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { GuestDisk } from "../support/fleet/fleet-policy.ts";
 import { executingOn, overlapsOf, type RunRecord, timeToExactlyOne } from "../support/fleet/run-record.ts";
@@ -20,7 +20,7 @@ export interface FailoverTimes {
 const guests = ["web1", "web2", "db1"];
 
 /** Cuts the power of a guest's host `runs` times, and reboots the host each time. Yields after each run. */
-export async function* measureFailover(profile: "fast" | "lan", runs: number): AsyncGenerator<FailoverTimes> {
+export async function* measureFailover(profile: ProfileName, runs: number): AsyncGenerator<FailoverTimes> {
   await using fleet = await Fleet.start({ profile, guests: guests.map((name) => ({ name })) });
   await fleet.settled(guests, { withinMs: 60_000 });
   const startsAlone = await timeStarts(await fleet.ownerOf("web1"), "web1");

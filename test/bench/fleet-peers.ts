@@ -25,6 +25,7 @@ const pacemakerCases: readonly PacemakerCase[] = [
   { name: "pacemaker + corosync", tokenMs: debianTokenMs, stonith: false },
   { name: "pacemaker + corosync, token 1 s", tokenMs: 1000, stonith: false },
   { name: "pacemaker + corosync, stonith", tokenMs: debianTokenMs, stonith: true },
+  { name: "pacemaker + corosync, token 1 s, stonith", tokenMs: 1000, stonith: true },
 ];
 
 export const peers: readonly Peer[] = [

@@ -152,7 +152,7 @@ async function benchPart(what: string, measurePart: typeof measureInstalled): Pr
 
 async function benchHost(): Promise<void> {
   requireTools();
-  for (const count of size === "full" ? [10, 100, large] : [10, large]) {
+  for (const count of size === "full" ? [10, 50, 100, large] : [10, large]) {
     for (const condition of ["down", "running"] as const) await compareOnFleet(count, condition);
   }
   await benchPolicyChecks();
