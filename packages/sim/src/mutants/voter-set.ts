@@ -167,7 +167,8 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "copy-from-one",
       weakens: "the copy for a new voter set is taken from one sealed voter, not from a majority",
       seeds: 0,
-      directed: withVariedTimings(changedByLaggard),
+      // The seed chooses the host that performs the change, which must be the one that has missed the claim.
+      directed: Array.from({ length: 16 }, (_, index) => ({ ...changedByLaggard, seed: index + 1 })),
     },
     { copiesFrom: (_voters, complete) => complete.length > 0 },
   ),
