@@ -145,6 +145,9 @@ export async function inspectDisks(
   const resolved = sources.map((source) => (source.type === "volume" ? host.resolveVolume?.(source.place) : source));
   const pathOf = (source: DiskSource | undefined) =>
     source && ["file", "dir", "block"].includes(source.type) ? source.place : undefined;
+  // An automount is triggered by a lookup inside its directory, but not by one of the directory itself.
+  const directories = resolved.flatMap((source) => (source?.type === "dir" ? `${source.place}/.` : []));
+  if (directories.length > 0 && host.mounts.some(({ type }) => type === "autofs")) await statPaths(directories, host);
   const statuses = await statPaths(resolved.map(pathOf).filter(isDefined), host);
   // Inspecting a path may have triggered an automount.
   const mounted = host.mounts.some(({ type }) => type === "autofs") ? { ...host, mounts: readMounts() } : host;
