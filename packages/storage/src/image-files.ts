@@ -42,7 +42,9 @@ export async function snapshotsIn(path: string): Promise<readonly ImageSnapshot[
 }
 
 export async function freeBytes(directory: string): Promise<number> {
-  const [blocks, size] = (await runTool(["stat", "--file-system", "--format=%a %S", directory])).split(" ");
+  // A share can be slow to respond while a copy saturates it.
+  const text = await runTool(["stat", "--file-system", "--format=%a %S", directory], { timeoutMs: 60_000 });
+  const [blocks, size] = text.split(" ");
   return Number(blocks) * Number(size);
 }
 

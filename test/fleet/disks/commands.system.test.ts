@@ -4,17 +4,22 @@ import { diskSite, diskXml, soon } from "./site.ts";
 
 const secret = "5ec2e700-0000-4000-8000-000000000001";
 const luks = `<encryption format='luks'><secret type='passphrase' uuid='${secret}'/></encryption>`;
+const volumeXml = (name: string, driver = "") =>
+  `<disk type='volume'>${driver}<source pool='nas' volume='${name}'/><target dev='vda'/></disk>`;
 
 const { fleet, sh, run, write, contents, contentsOf, pidOf, runs } = diskSite(
   1,
   [
     { name: "web", devices: diskXml("web.qcow2") },
     { name: "db", devices: diskXml("db.raw") },
+    { name: "pooled", devices: volumeXml("pooled.raw", "<driver type='raw'/>") },
+    { name: "vague", devices: volumeXml("vague.raw") },
     { name: "vault", devices: diskXml("vault.raw", luks) },
     { name: "packed", devices: diskXml("/run/small/packed.qcow2") },
   ],
   `qemu-img create -f qcow2 template.qcow2 4M; qemu-io -c 'write -P 9 3M 1M' template.qcow2
-  qemu-img create -f qcow2 -F qcow2 -b $PWD/template.qcow2 web.qcow2; truncate -s 4M db.raw
+  qemu-img create -f qcow2 -F qcow2 -b $PWD/template.qcow2 web.qcow2; truncate -s 4M db.raw pooled.raw vague.raw
+  virsh pool-define-as nas dir --target $PWD; virsh pool-start nas
   printf open > key; echo '<secret><uuid>${secret}</uuid></secret>' > secret.xml
   virsh secret-define secret.xml; virsh secret-set-value ${secret} --file key --plain
   # QEMU times its key derivation, and fails if the kernel has accounted no CPU time for the first round.
@@ -49,6 +54,16 @@ test.each([
   await write(guest, 3, "1M 1M");
   await run(`snapshot delete ${guest} second --yes`);
   expect(await contents(guest)).toBe(`01 03 ${rest}`);
+});
+
+test("the external snapshot of a pool's volume is restored, and is refused if no format is stated", async () => {
+  expect(await run("snapshot create vague", 6)).toContain("states no format for vda");
+  await write("pooled", 1);
+  await run("snapshot create pooled first");
+  await write("pooled", 2);
+  await run("snapshot revert pooled first --yes");
+  await runs("pooled");
+  expect(await contents("pooled")).toBe("01 00");
 });
 
 test("a snapshot that libvirt lists but the image lacks is not restored, and can be deleted", async () => {

@@ -81,9 +81,9 @@ export class GuestImages {
     return this.#libvirt.domains.isActive(this.#domain);
   }
 
-  /** The live definition, or the persistent one of a guest that is off. */
-  async definition(): Promise<XmlElement> {
-    return rootOf(await this.#libvirt.domains.xml(this.#domain));
+  /** The live definition, or the persistent one if the guest is off or `inactive` is set. */
+  async definition(flags: { readonly inactive?: boolean } = {}): Promise<XmlElement> {
+    return rootOf(await this.#libvirt.domains.xml(this.#domain, flags));
   }
 
   async capacityBytes(target: string): Promise<number> {

@@ -11,7 +11,7 @@ import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { localImageUsers } from "./image-users.ts";
-import { SnapshotCheck } from "./snapshot-integrity.ts";
+import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
 import { TaskRunner, taskText } from "./task-runner.ts";
 
@@ -88,7 +88,7 @@ export class GuestTasks implements Service {
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
     await using images = await this.#runner.open(guest);
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
-    const items = (await images.snapshots()).map(async (snapshot): Promise<SnapshotItem> => {
+    const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
       const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;
       const defect = await check.defectOf(snapshot).catch((error) => ({ state: "unknown", why: reasonOf(error) }));
       return {

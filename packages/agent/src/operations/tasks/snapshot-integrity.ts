@@ -21,6 +21,15 @@ const flushMs = 10_000;
 const recordTimeoutMs = 30_000;
 const recordPollMs = 50;
 
+/** Lists the guest's snapshots, with the path of each image that libvirt names as a pool's volume. */
+export async function listSnapshots({ deps, images }: Pick<Subject, "deps" | "images">): Promise<GuestSnapshot[]> {
+  const pathOf = (base: string) => (base.startsWith("/") ? base : (deps.policy.resolveVolume?.(base)?.place ?? base));
+  return (await images.snapshots()).map((snapshot) => ({
+    ...snapshot,
+    overlays: snapshot.overlays.map((overlay) => ({ ...overlay, base: pathOf(overlay.base) })),
+  }));
+}
+
 /** Reads each image once, however many snapshots it has. */
 export class SnapshotCheck {
   readonly #subject: Subject;
@@ -40,14 +49,18 @@ export class SnapshotCheck {
     if (notes?.isMerging)
       return { state: "partly-merged", why: "its deletion has begun to merge later writes into it; delete it again" };
     const modified = await modificationTimes(this.#subject, snapshot);
-    for (const { path, base } of overlays) {
-      const [below] = (await backingChain(path, diskHost())) ?? [];
-      if (below !== base) return { state: "incomplete", why: `${path} is unreadable or no longer rests on ${base}` };
+    for (const { base } of overlays) {
       // A merge by virsh or by release 0.3.0 leaves no other trace than the time of its last write.
       const limitMs = notes === undefined ? createdMs + flushMs : notes.modifiedMs?.[base];
       if (limitMs === undefined || (modified[base] ?? 0) <= limitMs) continue;
       const override = `if you know that its data is unchanged, run \`touch -d @${Math.floor(limitMs / 1_000)} ${shellWord(base)}\``;
       return { state: "changed", why: `${base} was written since, as by an interrupted merge; ${override}` };
+    }
+    for (const { path, base } of overlays) {
+      const [found] = await inspect(this.#subject.deps, [path]);
+      const chain = found?.status.is === "missing" ? [] : await backingChain(path, diskHost());
+      if (chain === undefined) throw refusal(`${path} cannot be read`);
+      if (chain[0] !== base) return { state: "incomplete", why: `${path} is missing or no longer rests on ${base}` };
     }
     return undefined;
   }

@@ -3,9 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import {
   backingChain,
   describeSource,
+  disksByTarget,
   domainSize,
   firmwareLocations,
   hasEncryptedImage,
+  imageFormat,
   isEncrypted,
   writtenShares,
 } from "@berth/domain-xml";
@@ -15,7 +17,7 @@ import { imageFiles } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace } from "./free-space.ts";
 import { fleetImageUsers } from "./image-users.ts";
-import { markMerging, modificationTimes, SnapshotCheck, seal } from "./snapshot-integrity.ts";
+import { listSnapshots, markMerging, modificationTimes, SnapshotCheck, seal } from "./snapshot-integrity.ts";
 import { freePath, inspect, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
@@ -39,7 +41,6 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
     disks.every(({ format }) => format === "qcow2") &&
     !firmwareLocations(definition).some(({ kind }) => kind === "nvram") &&
     existing.every(({ overlays }) => overlays.length === 0);
-  if (!isInternal) refuseEncrypted(subject, "its later writes would go to an unencrypted overlay");
   if (isInternal) {
     if (!isActive) refuseEncrypted(subject, "its image can be opened only while it runs");
     // QEMU saves the memory, with the guest's cache of all disks, in one of the images.
@@ -51,6 +52,11 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
       : `the disks of ${guest}`;
     return { sentences: [`The snapshot ${name} keeps ${what}.`, ...limits], run: () => images.createSnapshot(name) };
   }
+  refuseEncrypted(subject, "its later writes would go to an unencrypted overlay");
+  // libvirt 9 would switch such a volume to the overlay, and then be unable to save or show the guest's definition.
+  for (const [target, disk] of disksByTarget(await images.definition({ inactive: true })))
+    if (imageFormat(disk) === undefined && disks.some((each) => each.target === target))
+      throw refusal(`the definition of ${guest} states no format for ${target}; add <driver type='raw'/> to that disk`);
   const overlays = new Map<string, string>();
   for (const { target, file = "" } of disks)
     overlays.set(target, await freePath(deps, `${dirname(file)}/${guest}-${target}.${name}`));
@@ -173,12 +179,13 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
 async function merge(subject: TaskGuest, snapshot: GuestSnapshot, signal: AbortSignal): Promise<void> {
   const { deps, guest, images } = subject;
   const check = new SnapshotCheck(subject);
-  const children = (await images.snapshots()).filter(
+  const children = (await listSnapshots(subject)).filter(
     (each) => each.parent === snapshot.name && each.overlays.length > 0,
   );
   const intact: GuestSnapshot[] = [];
   for (const child of children) {
-    const defect = await check.defectOf(child);
+    // An overlay that the agent may not read does not hinder the merge, which QEMU performs.
+    const defect = await check.defectOf(child).catch(() => undefined);
     // A child's note would not apply to the image that it moves to, so its change would be forgotten.
     if (defect?.state === "changed") throw refusal(`delete the later snapshot ${child.name} first: ${defect.why}`);
     if (defect === undefined) intact.push(child);
@@ -205,8 +212,8 @@ function refuseEncrypted({ guest, disks }: TaskGuest, why: string): void {
     throw refusal(`the disk ${disk.target} of ${guest} is encrypted, and ${why}; use the snapshots of its storage`);
 }
 
-async function find({ guest, images }: TaskGuest, name: string): Promise<GuestSnapshot> {
-  const snapshot = (await images.snapshots()).find((each) => each.name === name);
+async function find({ deps, guest, images }: TaskGuest, name: string): Promise<GuestSnapshot> {
+  const snapshot = (await listSnapshots({ deps, images })).find((each) => each.name === name);
   if (snapshot === undefined)
     throw refusal(`${guest} has no snapshot ${name}; see \`berth snapshot list ${guestWord(guest)}\``);
   return snapshot;
