@@ -44,8 +44,9 @@ export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
 export function writtenShares(domain: XmlElement): readonly WrittenDisk[] {
   return devicesOf(domain, "filesystem").flatMap((share) => {
     const [place, target = ""] = ["source", "target"].map((name) => childNamed(share, name)?.attributes.get("dir"));
-    const isOfHost = (attributeOf(share, "type") ?? "mount") === "mount";
-    if (place === undefined || !isOfHost || childNamed(share, "readonly") !== undefined) return [];
+    // A container that borrows the root directory of its host expects another one on each host.
+    const hasOwnFiles = (attributeOf(share, "type") ?? "mount") === "mount" && place !== "/";
+    if (place === undefined || !hasOwnFiles || childNamed(share, "readonly") !== undefined) return [];
     return [{ target, source: { type: "dir", place, servers: [] }, backing: [] }];
   });
 }

@@ -51,3 +51,9 @@ test.each([
   const held = record({ extension: { shares: [nas] } });
   expect(describeShares(host("h1", found), parse.root, held, isSameRun).next().value).toEqual([expected]);
 });
+
+test("a host's root directory is not part of the guest's state", () => {
+  expect(
+    shareObstacle(host("h2", other), record({ xml: xmlWith().replace("/files", "/") })).next().value,
+  ).toBeUndefined();
+});
