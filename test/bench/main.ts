@@ -41,7 +41,7 @@ const { values } = parseArgs({
     case: { type: "string", multiple: true, default: [] },
     // Applies to the case first-write.
     storage: { type: "string", multiple: true, default: [] },
-    // Applies to the case mass-failover.
+    // Applies to the cases converge and mass-failover.
     guests: { type: "string", default: "50" },
     // Applies to `--only host` and to the cases definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
@@ -55,7 +55,7 @@ if (
 }
 // These cases print their own tables and run alone.
 if (
-  ["definitions", "first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(
+  ["converge", "definitions", "first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(
     values.case.join(),
   )
 )
@@ -92,6 +92,7 @@ try {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
+  if (values.only === "converge") await benchConverge(guests ?? 0);
   if (values.only === "definitions") await benchDefinitions();
   if (values.only === "record-window") await benchRecordWindow(3 * runs);
   if (values.only === "soak" && !(await benchSoak(values.quick, rounds))) process.exitCode = 1;
@@ -152,7 +153,7 @@ async function benchPart(what: string, measurePart: typeof measureInstalled): Pr
 
 async function benchHost(): Promise<void> {
   requireTools();
-  for (const count of size === "full" ? [10, 50, 100, large] : [10, large]) {
+  for (const count of size === "full" ? [10, 100, large] : [10, large]) {
     for (const condition of ["down", "running"] as const) await compareOnFleet(count, condition);
   }
   await benchPolicyChecks();
@@ -166,6 +167,13 @@ async function benchDefinitions(): Promise<void> {
   requireTools();
   for (const condition of ["down", "running"] as const) await compareOnFleet(large, condition, true);
   process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
+}
+
+/** The comparison of `--only host` for one number of running guests. */
+async function benchConverge(count: number): Promise<void> {
+  requireTools();
+  await compareOnFleet(count, "running");
+  process.stdout.write(`${renderFigures(figures, targets)}\n${notes}\n`);
 }
 
 async function benchKvmOnly(): Promise<void> {

@@ -12,7 +12,7 @@ const schema = z.object({
   command: z.string().optional(),
   /** Identifies the pulled copy and the operator that this very policy came from. */
   source: z.string().optional(),
-  /** The number of the policy that this one replaced. It leaves only a rollback with the bundle of an earlier policy. */
+  /** The number of the policy that this one replaced, so that only a rollback repeats an earlier bundle. */
   parent: z.number().optional(),
   edits: z.array(
     z.object({ kind: z.enum(["guest", "network"]), name: z.string(), part: z.string(), command: z.string() }),
