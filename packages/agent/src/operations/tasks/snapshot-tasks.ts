@@ -77,7 +77,7 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
 export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"revert-snapshot">): Promise<PlannedTask> {
   const { guest, images, isActive } = subject;
   const snapshot = await find(subject, name);
-  const { hasMemory, hasAddedCpus, overlays, createdMs } = snapshot;
+  const { hasMemory, hasAddedCpus, overlays, createdMs, notes } = snapshot;
   const resumes = isActive && hasMemory && !hasAddedCpus && overlays.length === 0;
   const defect = await new SnapshotCheck(subject).defectOf(snapshot);
   if (defect !== undefined) throw refusal(`the snapshot ${name} cannot be restored: ${defect.why}`);
@@ -85,12 +85,16 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
   const revert = await (overlays.length > 0
     ? externalRevert(subject, snapshot)
     : internalRevert(subject, snapshot, resumes));
+  const unchecked = overlays.filter(({ base }) => notes !== undefined && notes.modifiedMs?.[base] === undefined);
   const needsStop = isActive && !resumes;
   const why = isActive ? "libvirt cannot load the memory of a guest with hot-plugged CPUs" : "it is stopped";
   return {
     sentences: [
       `${guest} returns to the snapshot ${name}, and loses everything that it has written since ${new Date(createdMs).toISOString()}.`,
       ...(hasMemory && !resumes ? [`Only its disks return, as after a power cut at that moment, because ${why}.`] : []),
+      ...unchecked.map(
+        ({ base }) => `warning: Berth cannot check ${base}. Do not revert if a merge into it by virsh was interrupted.`,
+      ),
       ...(needsStop ? ["It is shut down for that, and then started again."] : []),
       ...((await images.hasCheckpoints())
         ? ["Its backup checkpoints are deleted, so its next backup must be a full one."]
