@@ -27,7 +27,8 @@ function report(findings: readonly Finding[]): string[] {
 describe("the repository", () => {
   it.each<[string, () => Finding[]]>([
     ["packages import only from lower layers", () => imports.checkDirection(files)],
-    ["directories of the agent import only from lower layers", () => imports.checkAgentLayers(files)],
+    ["directories of the agent import only from lower layers", () => imports.checkLayers("agent", files)],
+    ["directories of claims import from no higher layer", () => imports.checkLayers("claims", files)],
     ["every export that a package lists exists", () => imports.checkExports(manifests, paths)],
     ["packages declare dependencies only on lower layers", () => imports.checkManifests(manifests)],
     ["imported packages are declared", () => imports.checkDeclared(files, manifests, rootManifest)],

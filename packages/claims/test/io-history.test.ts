@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { IoHistory } from "../src/io-history.ts";
+import { IoHistory } from "../src/base/io-history.ts";
 
 it.each([
   ["completes requests", [1, 2, 3, 4], true, undefined],

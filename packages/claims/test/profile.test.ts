@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { checkProfile, claimLeaseMs, grantMs, profiles } from "../src/profile.ts";
-import type { Profile } from "../src/types.ts";
+import { checkProfile, claimLeaseMs, grantMs, profiles } from "../src/base/profile.ts";
+import type { Profile } from "../src/base/types.ts";
 
 test.each([
   ["fast", 2_800],

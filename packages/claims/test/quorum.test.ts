@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBallots } from "../src/ballot.ts";
-import { isQuorum, isVoterCountAllowed, majority, reachedByMajority, recommendedVoters } from "../src/quorum.ts";
-import type { Ballot } from "../src/types.ts";
+import { compareBallots } from "../src/base/ballot.ts";
+import { isQuorum, isVoterCountAllowed, majority, reachedByMajority, recommendedVoters } from "../src/base/quorum.ts";
+import type { Ballot } from "../src/base/types.ts";
 
 /** Naive reference implementation: removes each replying voter from a list, and compares the two sides. */
 function isQuorumNaive(voters: readonly string[], replies: readonly string[]): boolean {

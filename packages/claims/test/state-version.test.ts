@@ -1,6 +1,6 @@
 /** The version of a guest's state record in its register (protocol, step 16). */
 import { expect, test } from "vitest";
-import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../src/claimant/unfenced.ts";
+import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../src/formats/unfenced.ts";
 import { isRecordCurrent, nextStateVersion, stateVersionOf, withStateVersion } from "../src/index.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";

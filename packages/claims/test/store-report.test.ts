@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StoreHistory } from "../src/store-report.ts";
+import { StoreHistory } from "../src/base/store-report.ts";
 
 test.each([
   ["responds", 1_000, 30_000],

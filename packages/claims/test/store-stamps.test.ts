@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StoreStamps } from "../src/store-stamps.ts";
+import { StoreStamps } from "../src/base/store-stamps.ts";
 
 const hangs = [{ store: "nfs", is: "hangs", forMs: 0, ageMs: 0 }] as const;
 const responds = [{ ...hangs[0], is: "responds" }] as const;

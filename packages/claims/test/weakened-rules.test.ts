@@ -1,9 +1,9 @@
 /** Random schedules seldom exercise these rules, so each is weakened here in a scenario that needs it. */
 import { describe, expect, test } from "vitest";
-import type { Message } from "../src/messages.ts";
-import { grantMs, profiles } from "../src/profile.ts";
+import { grantMs, profiles } from "../src/base/profile.ts";
+import { after, type Now } from "../src/base/time.ts";
+import type { Message } from "../src/formats/messages.ts";
 import { createDeadManWith, productionRules, type Rules } from "../src/testing.ts";
-import { after, type Now } from "../src/time.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
 

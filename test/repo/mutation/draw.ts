@@ -7,8 +7,8 @@ import { findMutants, type Mutant, parses } from "./mutants.ts";
 /** The record, start, replica and stop code. */
 export const defaultTargets = [
   "packages/records/src/**/*.ts",
-  "packages/claims/src/{replicas,replica-rules,state-version}.ts",
-  "packages/claims/src/guests/state-record.ts",
+  "packages/claims/src/{rules/replicas,rules/replica-rules,base/state-version}.ts",
+  "packages/claims/src/guests/running/state-record.ts",
   "packages/claims/src/**/stop*.ts",
 ];
 

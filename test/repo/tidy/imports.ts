@@ -65,20 +65,31 @@ export const agentLayers: readonly string[] = [
   "daemon",
 ];
 
+/** The layers of `packages/claims/src`, lowest first. The directories of one layer may import each other. */
+const claimsLayers: readonly (readonly string[])[] = [
+  ["base", "formats", "rules", "placement"],
+  ["voter", "holder", "claimant", "voter-set", "lease-extender", "hold", "gossip", "dead-man"],
+  ["guests", "move", "shutdown", "collection"],
+  ["host", "loop"],
+  ["index.ts", "testing.ts"],
+];
+
+const directoryLayers = { agent: [...agentLayers, "index.ts"].map((directory) => [directory]), claims: claimsLayers };
+
 const againstLayers = "move the shared code to a lower layer, or emit an event that the higher layer subscribes to";
 
-export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
-  const directoryOf = (path: string) => /^packages\/agent\/src\/([^/]+)\//.exec(path)?.[1];
-  const layerOf = (directory: string) => agentLayers.indexOf(directory);
+export function checkLayers(name: keyof typeof directoryLayers, files: readonly SourceFile[]): Finding[] {
+  const directoryOf = (path: string) => new RegExp(`^packages/${name}/src/([^/]+)`).exec(path)?.[1];
+  const layerOf = (directory: string) => directoryLayers[name].findIndex((layer) => layer.includes(directory));
   return files.flatMap((file) => {
     const own = directoryOf(file.path);
     if (own === undefined) return [];
     if (layerOf(own) < 0) {
-      return [findingAt(file, 0, `${own} is in no layer`, "add it to agentLayers in test/repo/tidy/imports.ts")];
+      return [findingAt(file, 0, `${own} is in no layer`, `add it to ${name}Layers in test/repo/tidy/imports.ts`)];
     }
     return importsOf(file).flatMap(({ target, offset }) => {
       const other = target.startsWith(".") ? directoryOf(normalize(join(dirname(file.path), target))) : undefined;
-      if (other === undefined || other === own || layerOf(other) < layerOf(own)) return [];
+      if (other === undefined || layerOf(other) <= layerOf(own)) return [];
       return [findingAt(file, offset, `${own} imports ${other}, which is not in a lower layer`, againstLayers)];
     });
   });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { checkErrors, checkSkips, checkSleeps } from "./conduct.ts";
 import {
-  checkAgentLayers,
   checkCycles,
   checkDeclared,
   checkDirection,
   checkExports,
+  checkLayers,
   checkManifests,
   type Manifest,
 } from "./imports.ts";
@@ -27,6 +27,9 @@ function problems(check: (files: SourceFile[]) => Finding[], path: string, text:
 
 const pure = "packages/policy/src/a.ts";
 const store = "packages/agent/src/store/a.ts";
+
+const checkAgentLayers = checkLayers.bind(undefined, "agent");
+const checkClaimsLayers = checkLayers.bind(undefined, "claims");
 
 describe("tidy rules on violating code", () => {
   it.each<[string, (files: SourceFile[]) => Finding[], string, string, string]>([
@@ -66,6 +69,14 @@ describe("tidy rules on violating code", () => {
       'import "../api/a.ts";',
       "store imports api",
     ],
+    [
+      "an import from a higher layer of claims",
+      checkClaimsLayers,
+      "packages/claims/src/voter/a.ts",
+      'import "../guests/a.ts";',
+      "voter imports guests",
+    ],
+    ["a loose file in claims", checkClaimsLayers, "packages/claims/src/a.ts", "", "a.ts is in no layer"],
     ["a directory in no layer", checkAgentLayers, "packages/agent/src/new/a.ts", "", "new is in no layer"],
     ["an undeclared package", (files) => checkDeclared(files, manifests, root), pure, 'import "zod";', "zod is not"],
     ["a clock", checkPurity, pure, "const now = Date.now();", "Date in"],

@@ -1,15 +1,15 @@
 /** The previous owner is fenced first, and a claim is written together with its resource claims. */
 
-import { reachedByMajority } from "../quorum.ts";
-import { isRecordCurrent, stateVersionOf, withStateVersion } from "../state-version.ts";
-import type { Now } from "../time.ts";
-import type { ClaimValue, GuestId } from "../types.ts";
+import { reachedByMajority } from "../base/quorum.ts";
+import { isRecordCurrent, stateVersionOf, withStateVersion } from "../base/state-version.ts";
+import type { Now } from "../base/time.ts";
+import type { ClaimValue, GuestId } from "../base/types.ts";
+import { allUnfenced, runName, unfencedOf, withUnfenced } from "../formats/unfenced.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
 import { heldBy, resourceHolder } from "./resource-claims.ts";
 import { stopToWrite } from "./stop-write.ts";
-import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
 export const tooManyUnfenced = "too many previous owners are not yet fenced from its disks";
 

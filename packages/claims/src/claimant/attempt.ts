@@ -1,8 +1,9 @@
 /** One ballot and the guests that share it: at most {@link guestsPerMessage}, so that they fit into one message. */
-import { registerNameMax, withStop } from "../hold/stop-field.ts";
-import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { Ballot, GuestId, VoterId } from "../types.ts";
+
+import type { Now } from "../base/time.ts";
+import type { Ballot, GuestId, VoterId } from "../base/types.ts";
+import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../formats/messages.ts";
+import { registerNameMax, withStop } from "../formats/stop-field.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Intent, Proposal, SideIntent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";

@@ -5,10 +5,10 @@
  * together with PREPARE, because a fence is permanent and only has to precede the ACCEPT. Many guests share one ballot
  * and one message. `guests/` decides *whether* a guest should be claimed.
  */
-import { ballotAbove } from "../ballot.ts";
-import type { AcceptReply, FenceReply, PrepareReply } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { Ballot, ClaimValue, GuestId, HostId } from "../types.ts";
+import { ballotAbove } from "../base/ballot.ts";
+import type { Now } from "../base/time.ts";
+import type { Ballot, ClaimValue, GuestId, HostId } from "../base/types.ts";
+import type { AcceptReply, FenceReply, PrepareReply } from "../formats/messages.ts";
 import { write } from "./accept-phase.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";

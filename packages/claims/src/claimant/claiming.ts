@@ -1,5 +1,5 @@
-import type { Now } from "../time.ts";
-import type { Ballot, GuestId } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { Ballot, GuestId } from "../base/types.ts";
 import type { Attempt } from "./attempt.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Fences } from "./fences.ts";

@@ -1,11 +1,11 @@
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Random } from "../base/random.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import type { StartupBarrier } from "../gossip/startup-barrier.ts";
 import type { StopOrders } from "../hold/stop-orders.ts";
 import type { Holder } from "../holder/holder.ts";
-import type { Membership } from "../membership.ts";
-import type { Outbox } from "../outbox.ts";
-import type { StartupBarrier } from "../placement/startup-barrier.ts";
-import type { Random } from "../random.ts";
-import type { Rules } from "../rules.ts";
-import type { GuestId, HostId } from "../types.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { Intent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 

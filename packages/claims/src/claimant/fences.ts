@@ -3,10 +3,10 @@
  * acknowledged is permanent and is cached, so further guests of the same host need no round.
  */
 
-import type { Fence, FenceReply } from "../messages.ts";
-import { majority } from "../quorum.ts";
-import type { Now } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
+import { majority } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import type { Fence, FenceReply } from "../formats/messages.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 
 interface Round {

@@ -3,9 +3,10 @@
  * Counting those replies avoids repeating each such claim within the next minute, which after a mass start would cost
  * each voter a write per guest.
  */
-import type { AcceptReply } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, VoterId } from "../types.ts";
+
+import type { Now } from "../base/time.ts";
+import type { GuestId, VoterId } from "../base/types.ts";
+import type { AcceptReply } from "../formats/messages.ts";
 import { attemptKey } from "./attempt.ts";
 import type { Proposal } from "./proposal.ts";
 

@@ -1,5 +1,5 @@
-import type { AcceptReply } from "../messages.ts";
-import type { Now } from "../time.ts";
+import type { Now } from "../base/time.ts";
+import type { AcceptReply } from "../formats/messages.ts";
 import { attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { isAcceptedByAll } from "./late-accepts.ts";

@@ -1,5 +1,5 @@
-import type { FenceReply } from "../messages.ts";
-import type { Now } from "../time.ts";
+import type { Now } from "../base/time.ts";
+import type { FenceReply } from "../formats/messages.ts";
 import { accept } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
 import type { FenceStatus } from "./fences.ts";

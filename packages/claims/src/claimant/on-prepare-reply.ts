@@ -1,17 +1,17 @@
 /** Handles PREPARE replies (protocol, step 7): the highest value accepted in a majority decides what is written. */
 
-import { tombstone } from "../collection/collect-messages.ts";
-import { stopOf, withoutStop } from "../hold/stop-field.ts";
-import type { PrepareReply } from "../messages.ts";
-import { majority } from "../quorum.ts";
-import { isRecordCurrent, stateVersionOf, withStateVersion } from "../state-version.ts";
-import type { Now } from "../time.ts";
+import { majority } from "../base/quorum.ts";
+import { isRecordCurrent, stateVersionOf, withStateVersion } from "../base/state-version.ts";
+import type { Now } from "../base/time.ts";
+import { tombstone } from "../formats/collect-messages.ts";
+import type { PrepareReply } from "../formats/messages.ts";
+import { stopOf, withoutStop } from "../formats/stop-field.ts";
+import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../formats/unfenced.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideAfterRead, decideResourceClaim } from "./on-resource.ts";
 import type { Intent, Proposal } from "./proposal.ts";
-import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
 
 /** How long other hosts leave a released guest to the host named in its release (protocol, step 10). */
 export const reservedMs = 5_000;

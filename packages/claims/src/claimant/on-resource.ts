@@ -1,14 +1,14 @@
 /** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
 
-import { stateVersionOf } from "../state-version.ts";
-import type { Now } from "../time.ts";
-import type { ClaimValue, GuestId } from "../types.ts";
+import { stateVersionOf } from "../base/state-version.ts";
+import type { Now } from "../base/time.ts";
+import type { ClaimValue, GuestId } from "../base/types.ts";
+import { unfencedAfter, unfencedOf } from "../formats/unfenced.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
 import { isUuid, resourceHolder, resourceText } from "./resource-claims.ts";
-import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 
 /** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
 const heldRetryMs = 10_000;

@@ -1,8 +1,8 @@
-import type { StopOrder } from "../hold/hold-messages.ts";
-import type { StateVersion } from "../state-version.ts";
-import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../types.ts";
+import type { StateVersion } from "../base/state-version.ts";
+import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../base/types.ts";
+import type { StopOrder } from "../formats/hold-messages.ts";
+import type { Unfenced } from "../formats/unfenced.ts";
 import type { ResourceId } from "./resource-claims.ts";
-import type { Unfenced } from "./unfenced.ts";
 
 export type Intent =
   /**

@@ -6,7 +6,7 @@
  * in the ballot of the claim and needs no release of its own. A claimant that finds another guest there reads that
  * guest's register under its own ballot, which also prevents a pending claim of that guest from being chosen.
  */
-import type { ClaimValue, GuestId, PromisedGuest } from "../types.ts";
+import type { ClaimValue, GuestId, PromisedGuest } from "../base/types.ts";
 
 /** The name of a resource's register. It contains a slash, which libvirt forbids in guest names. */
 export type ResourceId = string;

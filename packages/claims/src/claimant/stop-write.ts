@@ -1,8 +1,8 @@
 /** Decides which stop order a write leaves in the guest's register (protocol, step 15). */
 
-import type { StopOrder } from "../hold/hold-messages.ts";
-import { mayWriteSlot, slotRegister } from "../hold/maintenance-slot.ts";
-import type { Now } from "../time.ts";
+import type { Now } from "../base/time.ts";
+import type { StopOrder } from "../formats/hold-messages.ts";
+import { mayWriteSlot, slotRegister } from "../formats/maintenance-slot.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Proposal } from "./proposal.ts";
 

@@ -4,20 +4,13 @@
  * scan.
  */
 
+import type { Random } from "../base/random.ts";
+import { sweepPeriodMs } from "../base/retention.ts";
+import type { Now } from "../base/time.ts";
+import type { Ballot, FleetHost, GuestId, HostId } from "../base/types.ts";
 import { attemptKey } from "../claimant/attempt.ts";
 import type { Claimant } from "../claimant/claimant.ts";
 import { resourceHolder } from "../claimant/resource-claims.ts";
-import type { ControllerContext } from "../guests/context.ts";
-import { forgetLastRuns } from "../guests/last-runs.ts";
-import { slotRegister } from "../hold/maintenance-slot.ts";
-import { hashText } from "../placement/rendezvous.ts";
-import type { Random } from "../random.ts";
-import type { Now } from "../time.ts";
-import type { Ballot, FleetHost, GuestId, HostId } from "../types.ts";
-import { ChangeGuard } from "../voter/change-guard.ts";
-import { isObsolete, onCollect } from "../voter/on-collect.ts";
-import { floorRegister } from "../voter/state.ts";
-import type { Voter } from "../voter/voter.ts";
 import {
   type Collect,
   type CollectEntry,
@@ -26,8 +19,15 @@ import {
   collectSteps,
   isForMembers,
   registersPerRound,
-} from "./collect-messages.ts";
-import { sweepPeriodMs } from "./retention.ts";
+} from "../formats/collect-messages.ts";
+import { slotRegister } from "../formats/maintenance-slot.ts";
+import type { ControllerContext } from "../guests/context.ts";
+import { forgetLastRuns } from "../guests/leaving/last-runs.ts";
+import { hashText } from "../placement/rendezvous.ts";
+import { ChangeGuard } from "../voter/change-guard.ts";
+import { isObsolete, onCollect } from "../voter/on-collect.ts";
+import { floorRegister } from "../voter/state.ts";
+import type { Voter } from "../voter/voter.ts";
 
 export interface CollectionDependencies
   extends Pick<

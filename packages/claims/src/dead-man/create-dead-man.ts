@@ -1,4 +1,4 @@
-import { productionRules } from "../rules.ts";
+import { productionRules } from "../rules/rules.ts";
 import { DeadMan } from "./dead-man.ts";
 
 export function createDeadMan(): DeadMan {

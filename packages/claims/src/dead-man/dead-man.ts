@@ -8,11 +8,7 @@
  * execute or write, the watchdog device is no longer fed and the host resets (+K). The dead-man relies only on its own
  * observations.
  */
-import type { DeadManFeed, FeedGuest, LogEvent } from "../ready.ts";
-import type { Rules } from "../rules.ts";
-import { holderRemainingMs, type Now } from "../time.ts";
-import type { GuestId, ProcessIdentity } from "../types.ts";
-import { type Frozen, frozenStep } from "./frozen-guest.ts";
+
 import type {
   CallOutcome,
   DeadManAction,
@@ -22,7 +18,12 @@ import type {
   DeadManReady,
   FrozenGuest,
   FrozenState,
-} from "./types.ts";
+} from "../base/dead-man-types.ts";
+import type { DeadManFeed, FeedGuest, LogEvent } from "../base/ready.ts";
+import { holderRemainingMs, type Now } from "../base/time.ts";
+import type { GuestId, ProcessIdentity } from "../base/types.ts";
+import type { Rules } from "../rules/rules.ts";
+import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 
 /** The times used until the agent first writes the dead-man's file: those of the default profile. */

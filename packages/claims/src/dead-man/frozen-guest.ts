@@ -1,7 +1,8 @@
 /** A guest that the dead-man froze instead of killing stays frozen across lease changes and dead-man restarts. */
-import type { FeedGuest } from "../ready.ts";
-import type { Rules } from "../rules.ts";
-import type { FrozenGuest, FrozenState } from "./types.ts";
+
+import type { FrozenGuest, FrozenState } from "../base/dead-man-types.ts";
+import type { FeedGuest } from "../base/ready.ts";
+import type { Rules } from "../rules/rules.ts";
 
 /**
  * Grace period for the lease to return before a frozen guest is killed for its locks. It counts from the freeze,

@@ -1,7 +1,7 @@
-import type { FeedGuest } from "../ready.ts";
-import type { Rules } from "../rules.ts";
-import type { ProcessIdentity } from "../types.ts";
-import type { DeadManCall, DeadManObservation } from "./types.ts";
+import type { DeadManCall, DeadManObservation } from "../base/dead-man-types.ts";
+import type { FeedGuest } from "../base/ready.ts";
+import type { ProcessIdentity } from "../base/types.ts";
+import type { Rules } from "../rules/rules.ts";
 
 /** A slower suspend is hung at the storage. @default 250 ms: eighty times its usual duration, and half of K1 */
 export const severMs = 250;

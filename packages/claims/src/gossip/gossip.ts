@@ -4,20 +4,20 @@
  * Gossip serves placement, status and the detection of duplicates. In quorum mode it never grants anything: a host asks
  * the voters before it acts on an advert.
  */
-import type { ReachablePeer } from "../events.ts";
-import type { ReceivedEntry } from "../host.ts";
-import type { Membership } from "../membership.ts";
+import type { ReachablePeer } from "../base/events.ts";
+import type { ReceivedEntry } from "../base/host.ts";
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Random } from "../base/random.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
 import {
   entriesPerMessage,
   type GossipEntry,
   type GossipMessage,
   type GuestAdvert,
   type HostAdvert,
-} from "../messages.ts";
-import type { Outbox } from "../outbox.ts";
-import type { Random } from "../random.ts";
-import type { Now } from "../time.ts";
-import type { HostId } from "../types.ts";
+} from "../formats/messages.ts";
 import { bucketCount, GossipStore, liveMax } from "./store.ts";
 
 /** Interval at which digests go to one random peer while adverts are changing. */

@@ -13,10 +13,10 @@
  * and every host keeps the same ones (`sorted-keys.ts`).
  */
 
-import { guestKey } from "../guests/state.ts";
-import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
+import { guestKey } from "../formats/messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
-import type { GuestId, HostId } from "../types.ts";
 import { SortedKeys } from "./sorted-keys.ts";
 import { UnclaimedDomains } from "./unclaimed-domains.ts";
 

@@ -1,6 +1,6 @@
-import type { GuestAdvert } from "../messages.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import type { GuestAdvert } from "../formats/messages.ts";
 import { hashText } from "../placement/rendezvous.ts";
-import type { GuestId, HostId } from "../types.ts";
 
 /** The running and paused domains that one host advertises without owning them. No lease stops such a domain. */
 export class UnclaimedDomains {

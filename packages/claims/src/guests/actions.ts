@@ -2,11 +2,11 @@
  * Issues the actions for one guest, one at a time. Each is followed by an observation, because the state machine trusts
  * observations and not results. Only a forced suspend or destroy may overtake a hung action.
  */
-import type { HostEvent } from "../events.ts";
-import { after, holderRemainingMs, type Now } from "../time.ts";
-import type { HostId } from "../types.ts";
+import type { HostEvent } from "../base/events.ts";
+import { after, holderRemainingMs, type Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
 import type { ControllerContext } from "./context.ts";
-import { isFrozen } from "./frozen.ts";
+import { isFrozen } from "./running/frozen.ts";
 import { abandonAction, endAction, forceRetryMs, timeForced, trackAction, trackForced } from "./state/action.ts";
 import { expectSuspend, noteSuspended } from "./state/runs.ts";
 import { noteStartResult } from "./state/start.ts";

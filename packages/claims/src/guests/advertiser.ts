@@ -1,12 +1,13 @@
-import type { GossipEntry } from "../messages.ts";
-import { hostTags } from "../placement/host-tags.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import { hostTags } from "../formats/host-tags.ts";
+import type { GossipEntry } from "../formats/messages.ts";
+import { guestKey } from "../formats/messages.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
-import { Answers } from "./confirmations.ts";
+import { Answers } from "./claiming/confirmations.ts";
+import { DuplicateWatch } from "./claiming/duplicates.ts";
 import type { ControllerContext } from "./context.ts";
-import { DuplicateWatch } from "./duplicates.ts";
-import { guestKey, isActive } from "./state.ts";
+import { isActive } from "./state.ts";
 
 export class Advertiser {
   readonly #context: ControllerContext;

@@ -1,21 +1,14 @@
-import { runName } from "../claimant/unfenced.ts";
-import type { StopOrder } from "../hold/hold-messages.ts";
-import { stopOf, withStop } from "../hold/stop-field.ts";
-import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
-import { matchesMax } from "../messages.ts";
-import {
-  answerTags,
-  awaitsSlotTag,
-  cordonTags,
-  encodeTags,
-  shutdownTag,
-  unclaimedTag,
-} from "../placement/host-tags.ts";
-import type { Now } from "../time.ts";
-import type { ClaimValue, HostId } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { ClaimValue, HostId } from "../base/types.ts";
+import type { StopOrder } from "../formats/hold-messages.ts";
+import { answerTags, awaitsSlotTag, cordonTags, encodeTags, shutdownTag, unclaimedTag } from "../formats/host-tags.ts";
+import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
+import { matchesMax } from "../formats/messages.ts";
+import { stopOf, withStop } from "../formats/stop-field.ts";
+import { runName } from "../formats/unfenced.ts";
+import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
-import { isFresh } from "./copies.ts";
-import { isClosed } from "./drain-terms.ts";
+import { isClosed } from "./leaving/drain-terms.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { ownedClaim } from "./state/claim.ts";
 import { learnClaim } from "./state/known-claim.ts";

@@ -1,6 +1,7 @@
 /** The only place where a claim changes, so that the store, the dead-man's list and gossip change in one batch. */
-import type { DurableRecord } from "../records.ts";
-import type { GuestId } from "../types.ts";
+
+import type { GuestId } from "../base/types.ts";
+import type { DurableRecord } from "../formats/records.ts";
 import type { ControllerContext } from "./context.ts";
 import { type Claim, replaceClaim } from "./state/claim.ts";
 import { clearDeparture } from "./state/departure.ts";

@@ -1,25 +1,25 @@
+import type { Now } from "../base/time.ts";
+import type { PromisedGuest } from "../base/types.ts";
 import { evaluateArrival } from "../move/arrival.ts";
-import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../types.ts";
-import { evaluateAbsent } from "./absent.ts";
-import { beginAdoption } from "./adoption.ts";
 import { setClaim } from "./claim-change.ts";
+import { evaluateAbsent } from "./claiming/absent.ts";
+import { beginAdoption } from "./claiming/adoption.ts";
+import { isStrayCopy } from "./claiming/copies.ts";
+import { evaluateGossipMode } from "./claiming/gossip-mode.ts";
+import { evaluateUnowned } from "./claiming/unowned.ts";
 import type { ControllerContext } from "./context.ts";
-import { isStrayCopy } from "./copies.ts";
-import { exemptFromCordon } from "./drain-terms.ts";
-import { evaluateGossipMode } from "./gossip-mode.ts";
-import { noteLastRuns } from "./last-runs.ts";
-import { evaluateSurrendered } from "./lost-store.ts";
-import { evaluateOwned } from "./owned.ts";
-import { noteStage } from "./start-order.ts";
+import { exemptFromCordon } from "./leaving/drain-terms.ts";
+import { noteLastRuns } from "./leaving/last-runs.ts";
+import { evaluateSurrendered } from "./leaving/lost-store.ts";
+import { proposeRelease } from "./leaving/stopping.ts";
+import { evaluateOwned } from "./running/owned.ts";
+import { noteStage } from "./running/start-order.ts";
 import { free, ownedClaim } from "./state/claim.ts";
 import { forgetKnownClaim } from "./state/known-claim.ts";
 import { setPhase } from "./state/phase.ts";
 import { retainPromise, takeIsNew } from "./state/policy.ts";
 import { endVacancy } from "./state/vacancy.ts";
 import { effectivePromise, type GuestState, isActive } from "./state.ts";
-import { proposeRelease } from "./stopping.ts";
-import { evaluateUnowned } from "./unowned.ts";
 
 export function evaluate(context: ControllerContext, g: GuestState, now: Now): void {
   context.here.awaitedHosts.delete(g.guest);

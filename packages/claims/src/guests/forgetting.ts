@@ -5,9 +5,9 @@
  * wants the guest asks them. So it can be dropped, but not immediately. Policy reaches hosts one by one, and hosts that
  * still promise the guest must learn meanwhile that it is free. The registers are kept longer (protocol, step 18).
  */
-import { forgetAfterMs } from "../collection/retention.ts";
-import type { Now } from "../time.ts";
-import type { GuestId } from "../types.ts";
+import { forgetAfterMs } from "../base/retention.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId } from "../base/types.ts";
 import type { ControllerContext } from "./context.ts";
 import { endCondition, noteCondition } from "./state/conditions.ts";
 import { type GuestState, isActive } from "./state.ts";

@@ -3,30 +3,30 @@
  * evaluation compares policy, the register, the observed state and the lease, and issues at most one action.
  */
 
+import type { HostEvent, OperatorCommand } from "../base/events.ts";
+import type { DeadManFeed } from "../base/ready.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../base/types.ts";
 import type { Intent, Outcome } from "../claimant/proposal.ts";
 import { type ResourceId, resourcesOf } from "../claimant/resource-claims.ts";
-import type { HostEvent, OperatorCommand } from "../events.ts";
-import type { GossipEntry } from "../messages.ts";
-import type { DeadManFeed } from "../ready.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../types.ts";
+import type { GossipEntry } from "../formats/messages.ts";
+import type { DurableRecord } from "../formats/records.ts";
 import { Advertiser } from "./advertiser.ts";
-import { autoBalance } from "./auto-balance.ts";
+import { onOutcome } from "./claiming/outcomes.ts";
+import { makePlan } from "./claiming/planning.ts";
 import { type ControllerContext, deadManAlive, stateOf } from "./context.ts";
-import { confirmOff } from "./disk-fence.ts";
-import { allowBoot } from "./drain-terms.ts";
 import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
-import { noteFrozen } from "./frozen.ts";
+import { autoBalance } from "./leaving/auto-balance.ts";
+import { allowBoot } from "./leaving/drain-terms.ts";
+import { clearOldIncarnation } from "./leaving/reincarnation.ts";
 import { LoadCounter } from "./load.ts";
 import { applyActionResult, applyObservations } from "./observations.ts";
-import { onOutcome } from "./outcomes.ts";
-import { makePlan } from "./planning.ts";
 import { Promises } from "./promises.ts";
 import { recoverGuests } from "./recovery.ts";
-import { clearOldIncarnation } from "./reincarnation.ts";
-import { retry } from "./runs.ts";
+import { confirmOff } from "./running/disk-fence.ts";
+import { noteFrozen } from "./running/frozen.ts";
+import { retry } from "./running/runs.ts";
 import { allowProposal, requestClaim } from "./state/candidacy.ts";
 import { advanceRefresh } from "./state/claim.ts";
 import { requestMove, requestRelease, withdrawMove } from "./state/departure.ts";

@@ -1,12 +1,12 @@
-import type { HostEvent } from "../events.ts";
+import type { HostEvent } from "../base/events.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, GuestObservation } from "../base/types.ts";
 import { onMoveDone } from "../move/departure.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, GuestObservation } from "../types.ts";
 import { alarmStuck, onActionDone } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
-import { onDiskFenced } from "./disk-fence.ts";
-import { noteAwaits, noteRun } from "./runs.ts";
+import { onDiskFenced } from "./running/disk-fence.ts";
+import { noteAwaits, noteRun } from "./running/runs.ts";
 import { failuresBeforeAlarm, settleActions } from "./state/action.ts";
 import { free } from "./state/claim.ts";
 import { cancelStopping } from "./state/departure.ts";

@@ -1,11 +1,12 @@
 /** Every name that was ever promised is tracked, because a running guest that was never promised predates Berth. */
+
+import type { Now } from "../base/time.ts";
+import type { GuestId, PromisedGuest } from "../base/types.ts";
 import { hashText } from "../placement/rendezvous.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, PromisedGuest } from "../types.ts";
 import { learnFromGossip } from "./adverts.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { rememberNames } from "./forgetting.ts";
-import { forgetFailures, retry } from "./runs.ts";
+import { forgetFailures, retry } from "./running/runs.ts";
 import { acceptPromise, dropPromise } from "./state/policy.ts";
 import { forgetStartFailures } from "./state/start.ts";
 import { isActive } from "./state.ts";

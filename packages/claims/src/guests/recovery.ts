@@ -1,10 +1,10 @@
 /** Restores the previous agent run's state: the stored claims, and the dead-man's list if the boot is the same. */
 
-import { runName } from "../claimant/unfenced.ts";
-import type { DeadManFeed } from "../ready.ts";
-import type { DurableRecord } from "../records.ts";
-import type { GuestId } from "../types.ts";
-import { bidMs } from "./adoption.ts";
+import type { DeadManFeed } from "../base/ready.ts";
+import type { GuestId } from "../base/types.ts";
+import type { DurableRecord } from "../formats/records.ts";
+import { runName } from "../formats/unfenced.ts";
+import { bidMs } from "./claiming/adoption.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { restoreResume } from "./state/action.ts";
 import { delayProposal } from "./state/candidacy.ts";

@@ -5,7 +5,7 @@
  * them. It exports the group as read-only and keeps the writable type private, so an assignment elsewhere does not
  * compile. These modules do not import the controller's context: they record what happened, and their callers decide.
  */
-import type { GuestId, HostId, PromisedGuest } from "../types.ts";
+import type { GuestId, HostId, PromisedGuest } from "../base/types.ts";
 import { type ActionState, initialAction } from "./state/action.ts";
 import { type ArrivalState, initialArrival } from "./state/arrival.ts";
 import { type CandidacyState, initialCandidacy } from "./state/candidacy.ts";
@@ -84,8 +84,4 @@ export function whyDown({ stoppedBy }: PromisedGuest): string {
 
 export function ownerOf(g: GuestState): { readonly host: HostId; readonly inc: number } | undefined {
   return g.known === undefined || g.known.owner === null ? undefined : { host: g.known.owner, inc: g.known.inc };
-}
-
-export function guestKey(guest: GuestId): string {
-  return `guest/${guest}`;
 }

@@ -1,9 +1,9 @@
 /** Schedules guest evaluations: immediately after a change, at a requested time, and periodically as a fallback. */
 
+import { Schedule } from "../base/schedule.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId } from "../base/types.ts";
 import { priorityOf } from "../placement/snapshot.ts";
-import { Schedule } from "../schedule.ts";
-import type { Now } from "../time.ts";
-import type { GuestId } from "../types.ts";
 import { freeSlots, type LocalState } from "./context.ts";
 import type { BatchKind } from "./state/counters.ts";
 import type { GuestState } from "./state.ts";

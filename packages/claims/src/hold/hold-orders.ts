@@ -5,19 +5,26 @@
  * evicted, the highest evicted serial stands in for it: an unknown order that is no newer has ended.
  */
 
-import type { Outbox } from "../outbox.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Rules } from "../rules.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../types.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, HostId } from "../base/types.ts";
 import {
   fleetPowerOffSubject,
   fleetShutdownSubject,
   isAnnouncement,
   isPowerOff,
   restartSubject,
-} from "./announcements.ts";
-import { type HoldOrder, type HoldSubject, holdMaxMs, holdsMax, persistIntervalMs, skewMs } from "./hold-messages.ts";
+} from "../formats/announcements.ts";
+import {
+  type HoldOrder,
+  type HoldSubject,
+  holdMaxMs,
+  holdsMax,
+  persistIntervalMs,
+  skewMs,
+} from "../formats/hold-messages.ts";
+import type { DurableRecord } from "../formats/records.ts";
+import type { Rules } from "../rules/rules.ts";
 import { StopOrders } from "./stop-orders.ts";
 
 export interface TrackedOrder extends Omit<HoldOrder, "remainingMs"> {

@@ -3,12 +3,12 @@
  * wait for the whole lease. So the request is stored, and the next incarnation sends it again. To a voter it is a
  * delayed message, which cannot shorten a lease that a later request has obtained (protocol, step 21).
  */
-import type { Membership } from "../membership.ts";
-import type { Outbox } from "../outbox.ts";
-import type { DurableRecord, ReturnedLease } from "../records.ts";
-import type { Rules } from "../rules.ts";
-import type { HostId } from "../types.ts";
-import type { Hold } from "./hold-messages.ts";
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { HostId } from "../base/types.ts";
+import type { Hold } from "../formats/hold-messages.ts";
+import type { DurableRecord, ReturnedLease } from "../formats/records.ts";
+import type { Rules } from "../rules/rules.ts";
 
 interface Dependencies {
   readonly rules: Rules;

@@ -1,10 +1,10 @@
 /** Long leases are persisted, because a restart's quarantine of D_A does not cover hours (protocol, step 15). */
-import type { Outbox } from "../outbox.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Rules } from "../rules.ts";
-import { after, type Deadline, type Now, voterRemainingMs } from "../time.ts";
-import type { HostId, Profile } from "../types.ts";
-import { type Hold, persistIntervalMs, type StoredLease } from "./hold-messages.ts";
+import type { Outbox } from "../base/outbox.ts";
+import { after, type Deadline, type Now, voterRemainingMs } from "../base/time.ts";
+import type { HostId, Profile } from "../base/types.ts";
+import { type Hold, persistIntervalMs, type StoredLease } from "../formats/hold-messages.ts";
+import type { DurableRecord } from "../formats/records.ts";
+import type { Rules } from "../rules/rules.ts";
 
 interface Grant extends Omit<StoredLease, "remainingMs"> {
   readonly expires: Deadline;

@@ -6,13 +6,13 @@
  * with it the dead-man's deadline, and from then on ignores replies to earlier requests.
  */
 
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import { after, type Deadline, type Now } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import type { Hold, HoldReply } from "../formats/hold-messages.ts";
 import type { Holder } from "../holder/holder.ts";
-import type { Membership } from "../membership.ts";
-import type { Outbox } from "../outbox.ts";
-import type { Rules } from "../rules.ts";
-import { after, type Deadline, type Now } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
-import type { Hold, HoldReply } from "./hold-messages.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LeaseReturn } from "./lease-return.ts";
 

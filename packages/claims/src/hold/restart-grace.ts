@@ -8,18 +8,18 @@
  *
  * A voter that powers off does the same under another subject, but only for hosts that still have guests to run.
  */
-import type { OperatorCommand } from "../events.ts";
+import type { OperatorCommand } from "../base/events.ts";
+import type { Membership } from "../base/membership.ts";
+import { majority } from "../base/quorum.ts";
+import type { DeadManFeed } from "../base/ready.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId, Voter as VoterEntry } from "../base/types.ts";
+import { powerOffSubject, restartSubject } from "../formats/announcements.ts";
+import { shutdownStage } from "../formats/host-tags.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Holder } from "../holder/holder.ts";
-import type { Membership } from "../membership.ts";
-import { shutdownStage } from "../placement/host-tags.ts";
-import { majority } from "../quorum.ts";
-import type { DeadManFeed } from "../ready.ts";
-import type { Rules } from "../rules.ts";
-import type { Now } from "../time.ts";
-import type { HostId, Voter as VoterEntry } from "../types.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { Voter } from "../voter/voter.ts";
-import { powerOffSubject, restartSubject } from "./announcements.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";
 

@@ -6,12 +6,12 @@
  * orders spread with the hold messages. The rest, the overflow, spreads in the guests' adverts.
  */
 
-import type { Outbox } from "../outbox.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, VoterId } from "../types.ts";
-import { fittingStops, persistIntervalMs, type StopOrder, skewMs, type WithStops } from "./hold-messages.ts";
-import { slotRegister } from "./maintenance-slot.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, VoterId } from "../base/types.ts";
+import { fittingStops, persistIntervalMs, type StopOrder, skewMs, type WithStops } from "../formats/hold-messages.ts";
+import { slotRegister } from "../formats/maintenance-slot.ts";
+import type { DurableRecord } from "../formats/records.ts";
 
 interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {
   /** When the stop ends (boot time); 0 once it is lifted, and infinity if it is indefinite. */

@@ -5,15 +5,15 @@
  * lease ends at the host first, however long messages take. A reply counts only for the request that it answers, in
  * this agent run, and only while the lease that it grants has not expired (protocol, step 3).
  */
-import type { ExtendedLease, OwnLease } from "../lease-extender/types.ts";
-import type { Membership } from "../membership.ts";
-import type { Renew, RenewReply } from "../messages.ts";
-import type { Outbox } from "../outbox.ts";
-import { majority } from "../quorum.ts";
-import type { Identity } from "../records.ts";
-import type { Rules } from "../rules.ts";
-import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, later, type Now } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
+import type { ExtendedLease, OwnLease } from "../base/extender-types.ts";
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import { majority } from "../base/quorum.ts";
+import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, later, type Now } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import type { Renew, RenewReply } from "../formats/messages.ts";
+import type { Identity } from "../formats/records.ts";
+import type { Rules } from "../rules/rules.ts";
 import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**

@@ -2,10 +2,11 @@
  * Computes from when a majority of voters would fence a host. Each voter lists the late hosts in its RENEW replies; the
  * latest list of each voter is kept and combined into one time per host.
  */
-import type { LateHost } from "../messages.ts";
-import { majority, reachedByMajority } from "../quorum.ts";
-import type { Now } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
+
+import { majority, reachedByMajority } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import type { LateHost } from "../formats/messages.ts";
 
 export class OverdueHosts {
   /** By voter and host: from when (boot time) the voter would fence the incarnation. */

@@ -2,13 +2,14 @@
  * Tracks the hosts that keep their lease through the lease extender (protocol, step 17). Such a host may have no peer
  * connection at all and look dead, although its guests run. Only voters see its datagrams, so they tell the others.
  */
+
+import type { ExtendedHost } from "../base/host.ts";
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
+import { type Extending, guestsPerMessage, type LateHost } from "../formats/messages.ts";
 import type { Holder } from "../holder/holder.ts";
-import type { ExtendedHost } from "../host.ts";
-import type { Membership } from "../membership.ts";
-import { type Extending, guestsPerMessage, type LateHost } from "../messages.ts";
-import type { Outbox } from "../outbox.ts";
-import type { Now } from "../time.ts";
-import type { HostId } from "../types.ts";
 import type { Voter } from "../voter/voter.ts";
 import { extensionRecentMs, isRecent, type RecentExtension } from "./recent-extension.ts";
 

@@ -1,5 +1,5 @@
-import type { ExtendedHost } from "../host.ts";
-import type { HostId } from "../types.ts";
+import type { ExtendedHost } from "../base/host.ts";
+import type { HostId } from "../base/types.ts";
 
 export interface FenceRefusal {
   readonly why: string;

@@ -4,10 +4,18 @@
  * It never begins a lease, at the holder or at the voter, and so has nothing to persist. It sends nothing while
  * ordinary renewals are known to be on time.
  */
-import { productionRules, type Rules } from "../rules.ts";
-import { after, holderRemainingMs, later, type Now } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
-import type { ExtendedLease, ExtenderCommand, ExtenderReport, Extension, Grant, OwnLease } from "./types.ts";
+
+import type {
+  ExtendedLease,
+  ExtenderCommand,
+  ExtenderReport,
+  Extension,
+  Grant,
+  OwnLease,
+} from "../base/extender-types.ts";
+import { after, holderRemainingMs, later, type Now } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import { productionRules, type Rules } from "../rules/rules.ts";
 
 export interface ExtenderPorts {
   now(): Now;

@@ -1,5 +1,5 @@
-import type { Now } from "../time.ts";
-import type { Profile } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { Profile } from "../base/types.ts";
 
 /** How long an extension shows that its host is alive: two intervals between extensions, so that one may be missed. */
 export function extensionRecentMs({ renewMs }: Profile): number {

@@ -1,4 +1,4 @@
-import type { HostEvent } from "../events.ts";
+import type { HostEvent } from "../base/events.ts";
 
 /** Look-ahead as a fraction of the renewal interval. @default 0.9: waking up to 10% late causes no double renewal */
 const aheadShare = 0.9;

@@ -9,7 +9,7 @@
  * On an overloaded host, detected by a late timer, the delay grows. A state that flips back and forth meanwhile is
  * published once, so that an overloaded fleet is not also flooded with gossip.
  */
-import { entriesPerMessage, type GossipEntry, type GossipPush } from "../messages.ts";
+import { entriesPerMessage, type GossipEntry, type GossipPush } from "../formats/messages.ts";
 
 export interface BatchTimer {
   /** The current time, from an arbitrary origin. */

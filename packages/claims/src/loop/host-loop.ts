@@ -6,12 +6,12 @@
  * durable; then the dead-man's file is replaced, messages are sent and actions begin. Lease traffic waits only for the
  * records that it depends on, and a suspend only for the guest's earlier actions.
  */
-import type { HostEvent } from "../events.ts";
-import type { Host } from "../host.ts";
-import type { ExtenderCommand, ExtenderReport } from "../lease-extender/types.ts";
-import type { Action, DeadManFeed, LogEvent, Ready, Send } from "../ready.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Deadline, Now } from "../time.ts";
+import type { HostEvent } from "../base/events.ts";
+import type { ExtenderCommand, ExtenderReport } from "../base/extender-types.ts";
+import type { Host } from "../base/host.ts";
+import type { Action, DeadManFeed, LogEvent, Ready, Send } from "../base/ready.ts";
+import type { Deadline, Now } from "../base/time.ts";
+import type { DurableRecord } from "../formats/records.ts";
 
 /** No port blocks: each responds through a callback or a later event. */
 export interface LoopPorts {

@@ -1,11 +1,15 @@
 /** An incoming copy stays paused until it is claimed, after the owner confirms the migration, or is destroyed. */
 
-import { runName } from "../claimant/unfenced.ts";
-import { claimDueMs } from "../guests/absent.ts";
+import { type ArrivalEvent, slowHandoverMs } from "../base/move-state.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import { guestKey } from "../formats/messages.ts";
+import { runName } from "../formats/unfenced.ts";
 import { force } from "../guests/actions.ts";
-import { mayAdopt } from "../guests/candidates.ts";
+import { claimDueMs } from "../guests/claiming/absent.ts";
+import { mayAdopt } from "../guests/claiming/candidates.ts";
+import { obstacleOn } from "../guests/claiming/readiness.ts";
 import { type ControllerContext, memoryLeftKib } from "../guests/context.ts";
-import { obstacleOn } from "../guests/readiness.ts";
 import {
   type Arrival,
   abortArrival,
@@ -16,10 +20,7 @@ import {
 } from "../guests/state/arrival.ts";
 import { allowProposal } from "../guests/state/candidacy.ts";
 import { setPhase } from "../guests/state/phase.ts";
-import { effectivePromise, type GuestState, guestKey, isActive, ownerOf } from "../guests/state.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../types.ts";
-import { type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
+import { effectivePromise, type GuestState, isActive, ownerOf } from "../guests/state.ts";
 
 const confirmationPollMs = 1_000;
 /** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */

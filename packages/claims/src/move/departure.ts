@@ -1,7 +1,11 @@
-import type { HostEvent } from "../events.ts";
+import type { HostEvent } from "../base/events.ts";
+import { claimLeaseMs } from "../base/profile.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
 import { beginAction, canBeginAction } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
-import { drainLimit } from "../guests/drain-terms.ts";
+import { drainLimit } from "../guests/leaving/drain-terms.ts";
+import { type Leaving, releaseClaim } from "../guests/leaving/stopping.ts";
 import { skipFailureDelay } from "../guests/state/action.ts";
 import { ownedClaim } from "../guests/state/claim.ts";
 import {
@@ -18,10 +22,6 @@ import { setPhase } from "../guests/state/phase.ts";
 import { observe } from "../guests/state/process.ts";
 import { noteMigrationEnded, noteSuspended } from "../guests/state/runs.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
-import { type Leaving, releaseClaim } from "../guests/stopping.ts";
-import { claimLeaseMs } from "../profile.ts";
-import type { Now } from "../time.ts";
-import type { HostId } from "../types.ts";
 
 /** Concurrent outgoing migrations, each to a different host. More would only share the link and converge slower. */
 const movesMax = 2;

@@ -4,7 +4,7 @@
  * terminates and cannot oscillate.
  */
 
-import type { GuestId, HostId } from "../types.ts";
+import type { GuestId, HostId } from "../base/types.ts";
 import { betterHost, rulesBrokenBy } from "./broken-rules.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { affinity, conditions, guestOrder } from "./placement-rules.ts";

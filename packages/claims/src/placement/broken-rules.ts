@@ -1,4 +1,4 @@
-import type { GuestId, HostId } from "../types.ts";
+import type { GuestId, HostId } from "../base/types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { affinity, conditions } from "./placement-rules.ts";
 import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";

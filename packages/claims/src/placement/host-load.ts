@@ -1,4 +1,4 @@
-import type { HostId } from "../types.ts";
+import type { HostId } from "../base/types.ts";
 import { hashText } from "./rendezvous.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
 

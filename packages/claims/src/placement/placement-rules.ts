@@ -6,7 +6,7 @@
  * only lose a ballot or a few seconds.
  */
 
-import { versionHost } from "../state-version.ts";
+import { versionHost } from "../base/state-version.ts";
 import type { HostLoad } from "./host-load.ts";
 import { hashText, mix } from "./rendezvous.ts";
 import { type PlacementGuest, priorityOf } from "./snapshot.ts";

@@ -3,7 +3,7 @@
  * joins or leaves affects only its own share. Score = -weight / ln(u), where u is a hash of (host, guest) in (0, 1);
  * the highest score comes first (Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005).
  */
-import type { GuestId, HostId } from "../types.ts";
+import type { GuestId, HostId } from "../base/types.ts";
 
 /** FNV-1a over UTF-16 code units, followed by a 32-bit finalizer so that similar names spread. */
 export function hashText(text: string): number {

@@ -2,8 +2,8 @@
  * The input of a plan: the hosts, and where each guest is. Hosts that have received the same adverts build the same
  * snapshot. The agent's API serves it, so the field names are fixed; `wishes` holds the affinity rules.
  */
-import type { StartObstacle } from "../events.ts";
-import type { AffinityRules, GuestId, HostId } from "../types.ts";
+import type { StartObstacle } from "../base/events.ts";
+import type { AffinityRules, GuestId, HostId } from "../base/types.ts";
 
 export const defaultPriority = 50;
 

@@ -1,10 +1,10 @@
 /** The order to shut the whole fleet down, and the end of all announcements once the power is back. */
-import type { OperatorCommand } from "../events.ts";
+import type { OperatorCommand } from "../base/events.ts";
+import type { Now } from "../base/time.ts";
+import { fleetPowerOffSubject, fleetShutdownSubject } from "../formats/announcements.ts";
+import { holdMaxMs, skewMs } from "../formats/hold-messages.ts";
+import { shutdownStage } from "../formats/host-tags.ts";
 import type { ControllerContext } from "../guests/context.ts";
-import { fleetPowerOffSubject, fleetShutdownSubject } from "../hold/announcements.ts";
-import { holdMaxMs, skewMs } from "../hold/hold-messages.ts";
-import { shutdownStage } from "../placement/host-tags.ts";
-import type { Now } from "../time.ts";
 import { reachesQuorum } from "./presence.ts";
 
 /** An order has only one time. It lasts this long beyond its deadline, which is how the hosts learn the deadline. */

@@ -4,17 +4,18 @@
  * Guests need a lease until they are off. So hosts that leave together all stay until the last guest has stopped, and
  * keep the quorum and any replicated storage alive. No long lease is left behind to delay the next start.
  */
+
+import { majority } from "../base/quorum.ts";
+import type { ShutdownState, ShutdownView } from "../base/shutdown-state.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
+import { shutdownStage } from "../formats/host-tags.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { GuestController } from "../guests/guest-controller.ts";
 import type { GuestState } from "../guests/state.ts";
 import { isActive } from "../guests/state.ts";
-import { shutdownStage } from "../placement/host-tags.ts";
-import { majority } from "../quorum.ts";
-import type { Now } from "../time.ts";
-import type { HostId } from "../types.ts";
 import { FleetShutdown } from "./fleet-shutdown.ts";
 import { isPresent, reachesQuorum } from "./presence.ts";
-import type { ShutdownState, ShutdownView } from "./shutdown-state.ts";
 import { handoverEndMs, stepMs } from "./stop-in-place.ts";
 import { stopOrder } from "./stop-order.ts";
 

@@ -1,7 +1,7 @@
+import { majority } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import type { HostId } from "../base/types.ts";
 import type { ControllerContext } from "../guests/context.ts";
-import { majority } from "../quorum.ts";
-import type { Now } from "../time.ts";
-import type { HostId } from "../types.ts";
 
 /** Without a quorum no voter reports which hosts are late, so silence must do. */
 const silentMs = 15_000;

@@ -1,19 +1,20 @@
 /** Shuts down a guest that has nowhere to go, in reverse start order. */
+
+import type { ShutdownState } from "../base/shutdown-state.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId } from "../base/types.ts";
+import { shutdownStage } from "../formats/host-tags.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
-import { destinationOf } from "../guests/destinations.ts";
+import { destinationOf } from "../guests/leaving/destinations.ts";
+import { stop } from "../guests/leaving/stopping.ts";
+import { isHeld } from "../guests/orders/held-guests.ts";
 import { ownedClaim } from "../guests/state/claim.ts";
 import { setPhase } from "../guests/state/phase.ts";
 import type { GuestState } from "../guests/state.ts";
 import { effectivePromise, isActive } from "../guests/state.ts";
-import { stop } from "../guests/stopping.ts";
-import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
-import { shutdownStage } from "../placement/host-tags.ts";
-import type { Now } from "../time.ts";
-import type { GuestId } from "../types.ts";
 import { isPresent, reachesQuorum } from "./presence.ts";
-import type { ShutdownState } from "./shutdown-state.ts";
 
 const pollMs = 250;
 /** Allowance for each step besides the guest's own shutdown: gossip, a destroy and the last state record. */

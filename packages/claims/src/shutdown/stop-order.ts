@@ -1,4 +1,4 @@
-import type { GuestId } from "../types.ts";
+import type { GuestId } from "../base/types.ts";
 
 interface Ordered {
   readonly guest: GuestId;

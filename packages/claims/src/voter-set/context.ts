@@ -1,10 +1,10 @@
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Random } from "../base/random.ts";
+import type { HostId } from "../base/types.ts";
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { Holder } from "../holder/holder.ts";
-import type { Membership } from "../membership.ts";
-import type { Outbox } from "../outbox.ts";
-import type { Random } from "../random.ts";
-import type { Rules } from "../rules.ts";
-import type { HostId } from "../types.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { Voter } from "../voter/voter.ts";
 
 export interface ChangeContext {

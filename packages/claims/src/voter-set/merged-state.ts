@@ -1,5 +1,5 @@
-import { guestsPerMessage, type SnapshotPage } from "../messages.ts";
-import type { GuestId, HostId, KnownHost, Register } from "../types.ts";
+import type { GuestId, HostId, KnownHost, Register } from "../base/types.ts";
+import { guestsPerMessage, type SnapshotPage } from "../formats/messages.ts";
 import { addsTo, mergeHost, mergeRegister } from "../voter/merge.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 

@@ -1,3 +1,4 @@
+import type { Ballot, Configuration, HostId, Voter, VoterId } from "../base/types.ts";
 import type {
   InstallReply,
   Message,
@@ -5,8 +6,7 @@ import type {
   SnapshotPage,
   SnapshotReply,
   VoterReply,
-} from "../messages.ts";
-import type { Ballot, Configuration, HostId, Voter, VoterId } from "../types.ts";
+} from "../formats/messages.ts";
 import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
 import type { ChangeContext } from "./context.ts";
 import { Delivery } from "./delivery.ts";

@@ -7,12 +7,12 @@
  * and claim again. This loses the memory of paused guests, but causes no split brain if the operator's statement is
  * true.
  */
-import { ballotAbove } from "../ballot.ts";
-import type { OperatorCommand } from "../events.ts";
-import { isVoterCountAllowed } from "../quorum.ts";
-import type { Rules } from "../rules.ts";
-import type { Now } from "../time.ts";
-import type { Configuration, HostId, KnownHost } from "../types.ts";
+import { ballotAbove } from "../base/ballot.ts";
+import type { OperatorCommand } from "../base/events.ts";
+import { isVoterCountAllowed } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import type { Configuration, HostId, KnownHost } from "../base/types.ts";
+import type { Rules } from "../rules/rules.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
 import type { ChangeContext } from "./context.ts";

@@ -6,8 +6,9 @@
  * and retries them periodically. A late copy is as safe as a timely one: such a voter has promised and accepted nothing
  * in the new set, and anything chosen since is held by a majority of the others.
  */
-import type { VoterReply } from "../messages.ts";
-import type { HostId, Voter, VoterId } from "../types.ts";
+
+import type { HostId, Voter, VoterId } from "../base/types.ts";
+import type { VoterReply } from "../formats/messages.ts";
 import type { ChangeContext } from "./context.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 

@@ -8,13 +8,13 @@
  * sealed old voters and no responding new ones takes over.
  */
 
-import { ballotAbove } from "../ballot.ts";
-import type { OperatorCommand } from "../events.ts";
-import type { VoterReply } from "../messages.ts";
-import { grantMs } from "../profile.ts";
-import { isVoterCountAllowed, majority } from "../quorum.ts";
-import type { Now } from "../time.ts";
-import type { Configuration, HostId } from "../types.ts";
+import { ballotAbove } from "../base/ballot.ts";
+import type { OperatorCommand } from "../base/events.ts";
+import { grantMs } from "../base/profile.ts";
+import { isVoterCountAllowed, majority } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import type { Configuration, HostId } from "../base/types.ts";
+import type { VoterReply } from "../formats/messages.ts";
 import type { ChangeContext } from "./context.ts";
 import { askAgainBeforeSeal, type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { changeFromReset } from "./reset-quorum.ts";

@@ -2,8 +2,8 @@
  * Suspends the deletion of registers from the first proposal of a voter change on, because a copy in progress would
  * bring them back (protocol, step 18).
  */
-import type { Now } from "../time.ts";
-import type { Ballot } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { Ballot } from "../base/types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 
 /** A proposal that is not accepted within this time counts as abandoned. */

@@ -1,6 +1,6 @@
-import type { Membership } from "../membership.ts";
-import type { Outbox } from "../outbox.ts";
-import type { Rules } from "../rules.ts";
+import type { Membership } from "../base/membership.ts";
+import type { Outbox } from "../base/outbox.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { VoterState } from "./state.ts";
 
 export interface VoterDependencies {

@@ -5,10 +5,10 @@
  * although they are only paused and about to return. The outage is detected when it ends, at the first renewal of a
  * host that was itself silent that long. A single host that dies or returns causes no hold-down.
  */
-import type { Outbox } from "../outbox.ts";
-import type { Rules } from "../rules.ts";
-import { after, holderElapsedMs, type Now } from "../time.ts";
-import type { Configuration, HostId } from "../types.ts";
+import type { Outbox } from "../base/outbox.ts";
+import { after, holderElapsedMs, type Now } from "../base/time.ts";
+import type { Configuration, HostId } from "../base/types.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { VoterState } from "./state.ts";
 
 /** Records a renewal from `from`, and begins the hold-down if it ends a loss of contact with most hosts. */

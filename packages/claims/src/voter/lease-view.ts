@@ -5,10 +5,11 @@
  * reply with its remaining time, so each candidate knows exactly when a FENCE can first succeed. Normally the list is
  * empty.
  */
-import { guestsPerMessage, type LateHost } from "../messages.ts";
-import type { LeaseView, Rules } from "../rules.ts";
-import { type Deadline, later, type Now, voterRemainingMs } from "../time.ts";
-import type { Configuration, HostId } from "../types.ts";
+
+import { type Deadline, later, type Now, voterRemainingMs } from "../base/time.ts";
+import type { Configuration, HostId } from "../base/types.ts";
+import { guestsPerMessage, type LateHost } from "../formats/messages.ts";
+import type { LeaseView, Rules } from "../rules/rules.ts";
 import type { VoterState } from "./state.ts";
 
 /** Caps a hold's reported remaining time: it may end early, and waiting hosts retry only after the reported time. */

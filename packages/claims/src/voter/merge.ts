@@ -1,6 +1,6 @@
 /** Merges the state of two voters: the higher ballot, the newer incarnation and every fence are kept. */
-import { compareBallots, noBallot } from "../ballot.ts";
-import type { KnownHost, Register } from "../types.ts";
+import { compareBallots, noBallot } from "../base/ballot.ts";
+import type { KnownHost, Register } from "../base/types.ts";
 
 export function mergeHost(a: KnownHost | undefined, b: KnownHost): KnownHost {
   if (a === undefined) return b;

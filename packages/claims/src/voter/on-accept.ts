@@ -1,6 +1,6 @@
-import { runName } from "../claimant/unfenced.ts";
-import { stopOf } from "../hold/stop-field.ts";
-import type { Accept, AcceptReply } from "../messages.ts";
+import type { Accept, AcceptReply } from "../formats/messages.ts";
+import { stopOf } from "../formats/stop-field.ts";
+import { runName } from "../formats/unfenced.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { promisedFor } from "./state.ts";
 

@@ -1,9 +1,9 @@
-import { compareBallots } from "../ballot.ts";
+import { compareBallots } from "../base/ballot.ts";
+import type { Now } from "../base/time.ts";
+import type { Ballot, ClaimValue, GuestId, Register } from "../base/types.ts";
 import { resourceHolder } from "../claimant/resource-claims.ts";
-import { unfencedOf } from "../claimant/unfenced.ts";
-import { type Collect, type CollectEntry, tombstone } from "../collection/collect-messages.ts";
-import type { Now } from "../time.ts";
-import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
+import { type Collect, type CollectEntry, tombstone } from "../formats/collect-messages.ts";
+import { unfencedOf } from "../formats/unfenced.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { isFenceEffective } from "./lease-view.ts";
 import { floorRegister, promisedFor } from "./state.ts";

@@ -1,7 +1,7 @@
+import type { Now } from "../base/time.ts";
+import type { HostId, KnownHost } from "../base/types.ts";
+import type { Fence, FenceReply } from "../formats/messages.ts";
 import { isRecent } from "../lease-extender/recent-extension.ts";
-import type { Fence, FenceReply } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { HostId, KnownHost } from "../types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 

@@ -1,9 +1,10 @@
 /** Handles HOLD (protocol, step 15): merges the orders, and sets the long lease if this voter knows the incarnation. */
-import { type Hold, holdMaxMs } from "../hold/hold-messages.ts";
+
+import { after, type Now } from "../base/time.ts";
+import type { Configuration, HostId } from "../base/types.ts";
+import { type Hold, holdMaxMs } from "../formats/hold-messages.ts";
+import type { Renew } from "../formats/messages.ts";
 import { ordersText } from "../hold/hold-orders.ts";
-import type { Renew } from "../messages.ts";
-import { after, type Now } from "../time.ts";
-import type { Configuration, HostId } from "../types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { extendLease } from "./lease-view.ts";
 

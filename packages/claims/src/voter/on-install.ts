@@ -3,9 +3,10 @@
  * that is in both sets keeps its own state where that is newer: registers are acceptor states, so the higher ballot
  * always wins.
  */
-import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
-import { after, type Now } from "../time.ts";
-import type { Configuration, GuestId } from "../types.ts";
+
+import { after, type Now } from "../base/time.ts";
+import type { Configuration, GuestId } from "../base/types.ts";
+import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../formats/messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import { pageKey, type VoterState } from "./state.ts";

@@ -1,6 +1,6 @@
-import type { LateHost, Prepare, PrepareReply } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../types.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, HostId } from "../base/types.ts";
+import type { LateHost, Prepare, PrepareReply } from "../formats/messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { fenceableInMs, isFenceEffective } from "./lease-view.ts";
 import { promisedFor } from "./state.ts";

@@ -1,4 +1,4 @@
-import type { ProposeConfig, ProposeConfigReply } from "../messages.ts";
+import type { ProposeConfig, ProposeConfigReply } from "../formats/messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 
 /**

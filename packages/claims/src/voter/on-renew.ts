@@ -1,7 +1,7 @@
+import { after, type Now } from "../base/time.ts";
+import type { Configuration, HostId, KnownHost } from "../base/types.ts";
+import type { Renew, RenewReply } from "../formats/messages.ts";
 import { extensionRecentMs } from "../lease-extender/recent-extension.ts";
-import type { Renew, RenewReply } from "../messages.ts";
-import { after, type Now } from "../time.ts";
-import type { Configuration, HostId, KnownHost } from "../types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { noteRenewal } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";

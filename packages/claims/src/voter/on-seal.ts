@@ -1,4 +1,4 @@
-import type { Seal, SealReply } from "../messages.ts";
+import type { Seal, SealReply } from "../formats/messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 
 /**

@@ -7,9 +7,10 @@
  * the hosts and the registers that changed since. A baseline is kept only in memory; a reader whose baseline was lost
  * starts again.
  */
-import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../messages.ts";
-import type { Now } from "../time.ts";
-import type { GuestId, Register } from "../types.ts";
+
+import type { Now } from "../base/time.ts";
+import type { GuestId, Register } from "../base/types.ts";
+import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../formats/messages.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import type { VoterState } from "./state.ts";
 

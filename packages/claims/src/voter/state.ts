@@ -3,15 +3,15 @@
  * compensates by waiting: the quarantine of D_A is at least as long as any forgotten grant (protocol, step 2).
  */
 
-import { noBallot } from "../ballot.ts";
+import { noBallot } from "../base/ballot.ts";
+import type { Deadline, Now } from "../base/time.ts";
+import type { Ballot, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "../base/types.ts";
+import type { SnapshotPage } from "../formats/messages.ts";
+import type { DurableRecord } from "../formats/records.ts";
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { LongGrants } from "../hold/long-grants.ts";
 import type { RecentExtension } from "../lease-extender/recent-extension.ts";
-import type { SnapshotPage } from "../messages.ts";
-import type { DurableRecord } from "../records.ts";
-import type { Rules } from "../rules.ts";
-import type { Deadline, Now } from "../time.ts";
-import type { Ballot, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "../types.ts";
+import type { Rules } from "../rules/rules.ts";
 
 /** The register on which the old voters choose the next configuration (protocol, step 11). */
 export interface NextRegister {

@@ -5,13 +5,14 @@
  * FENCE for an expired host. Its replies are safe because any two majorities share a voter that remembers, either on
  * disk or by waiting out a quarantine. `on-seal.ts` and related files handle changes of the voter set.
  */
+
+import { grantMs } from "../base/profile.ts";
+import { after, type Now, voterRemainingMs } from "../base/time.ts";
+import type { HostId, VoterId } from "../base/types.ts";
+import type { Message, VoterRequest } from "../formats/messages.ts";
+import type { DurableRecord } from "../formats/records.ts";
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import { LongGrants } from "../hold/long-grants.ts";
-import type { Message, VoterRequest } from "../messages.ts";
-import { grantMs } from "../profile.ts";
-import type { DurableRecord } from "../records.ts";
-import { after, type Now, voterRemainingMs } from "../time.ts";
-import type { HostId, VoterId } from "../types.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { LateHosts } from "./lease-view.ts";
 import { onAccept } from "./on-accept.ts";

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
+import { Membership } from "../../src/base/membership.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import { Random } from "../../src/base/random.ts";
+import type { Now } from "../../src/base/time.ts";
 import { Claimant } from "../../src/claimant/claimant.ts";
+import type { Fence, FenceReply, Prepare, PrepareReply } from "../../src/formats/messages.ts";
+import { StartupBarrier } from "../../src/gossip/startup-barrier.ts";
 import { StopOrders } from "../../src/hold/stop-orders.ts";
 import { Holder } from "../../src/holder/holder.ts";
-import { Membership } from "../../src/membership.ts";
-import type { Fence, FenceReply, Prepare, PrepareReply } from "../../src/messages.ts";
-import { Outbox } from "../../src/outbox.ts";
-import { StartupBarrier } from "../../src/placement/startup-barrier.ts";
-import { Random } from "../../src/random.ts";
-import { productionRules as rules } from "../../src/rules.ts";
-import type { Now } from "../../src/time.ts";
+import { productionRules as rules } from "../../src/rules/rules.ts";
 import { configuration } from "../support/small-machine.ts";
 
 const at = (ms: number): Now => ({ bootMs: ms, monoMs: ms });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { CollectStep } from "../../src/collection/collect-messages.ts";
+import type { CollectStep } from "../../src/formats/collect-messages.ts";
 import type { Message } from "../../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "../support/small-fleet.ts";
 import { configuration, promised } from "../support/small-machine.ts";

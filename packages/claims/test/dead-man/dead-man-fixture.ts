@@ -1,6 +1,6 @@
-import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/dead-man/types.ts";
+import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/base/dead-man-types.ts";
+import type { DeadManFeed, FeedGuest } from "../../src/base/ready.ts";
 import { createDeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
-import type { DeadManFeed, FeedGuest } from "../../src/ready.ts";
 
 export const process = { pid: 7, startTicks: 99 };
 export const guest = (name: string, change: Partial<FeedGuest> = {}): FeedGuest => ({

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { FrozenState } from "../../src/dead-man/types.ts";
+import type { FrozenState } from "../../src/base/dead-man-types.ts";
 import { clock, DeadManFixture, feed, guest, process } from "./dead-man-fixture.ts";
 
 describe("an owned guest whose suspend does not return", () => {

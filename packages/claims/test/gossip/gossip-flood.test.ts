@@ -1,8 +1,8 @@
 /** A member floods the gossip: the stored entries stay bounded, and the other hosts still converge. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import type { GossipEntry } from "../../src/formats/messages.ts";
 import { GossipStore, liveMax } from "../../src/gossip/store.ts";
-import type { GossipEntry } from "../../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
 const floodEntry = (n: number, life = 1): GossipEntry => ({

@@ -1,10 +1,11 @@
 /** Fixture of hosts that only gossip. {@link Peer.take} returns the messages that a host has sent. */
+
+import { Membership } from "../../src/base/membership.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import { Random } from "../../src/base/random.ts";
+import type { GossipMessage, GuestAdvert, HostAdvert } from "../../src/formats/messages.ts";
 import { Gossip } from "../../src/gossip/gossip.ts";
-import { Membership } from "../../src/membership.ts";
-import type { GossipMessage, GuestAdvert, HostAdvert } from "../../src/messages.ts";
-import { Outbox } from "../../src/outbox.ts";
-import { Random } from "../../src/random.ts";
-import { productionRules } from "../../src/rules.ts";
+import { productionRules } from "../../src/rules/rules.ts";
 import { configuration } from "../support/small-machine.ts";
 
 export const start = { bootMs: 0, monoMs: 0 };

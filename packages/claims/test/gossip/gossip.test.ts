@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import type { GossipEntry, GossipMessage } from "../../src/formats/messages.ts";
 import { GossipStore } from "../../src/gossip/store.ts";
-import type { GossipEntry, GossipMessage } from "../../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
 const entry: fc.Arbitrary<GossipEntry> = fc

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ClaimPace } from "../../src/guests/claim-pace.ts";
-import { profiles } from "../../src/profile.ts";
+import { profiles } from "../../src/base/profile.ts";
+import { ClaimPace } from "../../src/guests/claiming/claim-pace.ts";
 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { DrainTerms } from "../../src/base/move-state.ts";
 import type { OperatorCommand, PromisedGuest } from "../../src/index.ts";
-import type { DrainTerms } from "../../src/move/move-state.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grantMs, profiles } from "../../src/profile.ts";
+import { grantMs, profiles } from "../../src/base/profile.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareStateVersions, nextStateVersion } from "../../src/state-version.ts";
+import { compareStateVersions, nextStateVersion } from "../../src/base/state-version.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { replicaRules } from "../../src/replica-rules.ts";
-import { hasSoleReplica, type RecordedReplicas, type ReplicaContext, Replicas } from "../../src/replicas.ts";
+import { replicaRules } from "../../src/rules/replica-rules.ts";
+import { hasSoleReplica, type RecordedReplicas, type ReplicaContext, Replicas } from "../../src/rules/replicas.ts";
 
 const version = { epoch: 3, serial: 7, host: "h1" };
 const idle = { isRunning: false, isCleared: false };

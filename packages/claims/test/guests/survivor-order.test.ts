@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Copy, compareCopies, survivor } from "../../src/guests/survivor-order.ts";
+import { type Copy, compareCopies, survivor } from "../../src/guests/claiming/survivor-order.ts";
 import { rendezvousScore } from "../../src/placement/rendezvous.ts";
 
 const copy: fc.Arbitrary<Copy> = fc.record({

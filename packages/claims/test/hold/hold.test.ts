@@ -1,9 +1,9 @@
 /** Covers what the simulator's scenarios omit: the hold orders themselves, and operator commands during a hold. */
 import { expect, test } from "vitest";
-import { type HoldSubject, holdsMax } from "../../src/hold/hold-messages.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import { type HoldSubject, holdsMax } from "../../src/formats/hold-messages.ts";
 import { HoldOrders } from "../../src/hold/hold-orders.ts";
 import type { OperatorCommand } from "../../src/index.ts";
-import { Outbox } from "../../src/outbox.ts";
 import { productionRules, type Rules } from "../../src/testing.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { restartSubject } from "../../src/hold/announcements.ts";
+import { restartSubject } from "../../src/formats/announcements.ts";
 import type { OperatorCommand } from "../../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";

@@ -1,8 +1,8 @@
 /** A stop is a field of the guest's register. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
-import { stopOf } from "../../src/hold/stop-field.ts";
+import { stopOf } from "../../src/formats/stop-field.ts";
 import type { HostId, PromisedGuest } from "../../src/index.ts";
-import type { Rules } from "../../src/rules.ts";
+import type { Rules } from "../../src/rules/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { configuration, promised } from "../support/small-machine.ts";
 

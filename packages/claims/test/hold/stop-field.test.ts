@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
+import { stateVersionOf } from "../../src/base/state-version.ts";
 import { resourceHolder } from "../../src/claimant/resource-claims.ts";
-import { runName, unfencedOf } from "../../src/claimant/unfenced.ts";
-import { stopOf, withoutStop, withStop } from "../../src/hold/stop-field.ts";
-import { stateVersionOf } from "../../src/state-version.ts";
+import { stopOf, withoutStop, withStop } from "../../src/formats/stop-field.ts";
+import { runName, unfencedOf } from "../../src/formats/unfenced.ts";
 
 const runId = "h1/7/1\th2@3\t#4.5.h1@0";
 const order = { guest: "g", serial: 1_800_000_000_000, by: "ann.b@example" };

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { fittingStops, type StopOrder } from "../../src/hold/hold-messages.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import { fittingStops, type StopOrder } from "../../src/formats/hold-messages.ts";
+import type { DurableRecord } from "../../src/formats/records.ts";
 import { StopOrders } from "../../src/hold/stop-orders.ts";
-import { Outbox } from "../../src/outbox.ts";
-import type { DurableRecord } from "../../src/records.ts";
 import { productionRules } from "../../src/testing.ts";
 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });

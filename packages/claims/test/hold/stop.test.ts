@@ -1,8 +1,8 @@
 /** Stop orders keep a guest off even when hosts miss the order. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
+import { applyRecord } from "../../src/formats/records.ts";
 import { fitsOneMessage, type HostId, withoutStop } from "../../src/index.ts";
-import { applyRecord } from "../../src/records.ts";
-import type { Rules } from "../../src/rules.ts";
+import type { Rules } from "../../src/rules/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { configuration, promised } from "../support/small-machine.ts";
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
+import { Membership } from "../../src/base/membership.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import type { Now } from "../../src/base/time.ts";
+import type { Message, RenewReply } from "../../src/formats/messages.ts";
 import { Holder } from "../../src/holder/holder.ts";
-import { Membership } from "../../src/membership.ts";
-import type { Message, RenewReply } from "../../src/messages.ts";
-import { Outbox } from "../../src/outbox.ts";
-import { productionRules } from "../../src/rules.ts";
-import type { Now } from "../../src/time.ts";
+import { productionRules } from "../../src/rules/rules.ts";
 import { configuration } from "../support/small-machine.ts";
 
 class OneHolder {

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { LeaseExtender } from "../../src/lease-extender/lease-extender.ts";
 import {
   type ExtendedLease,
   type ExtenderCommand,
   type ExtenderReport,
   type Extension,
   withExtension,
-} from "../../src/lease-extender/types.ts";
-import { profiles } from "../../src/profile.ts";
-import { productionRules } from "../../src/rules.ts";
+} from "../../src/base/extender-types.ts";
+import { profiles } from "../../src/base/profile.ts";
+import { LeaseExtender } from "../../src/lease-extender/lease-extender.ts";
+import { productionRules } from "../../src/rules/rules.ts";
 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 const name = { cfg: 1, inc: 3, nonce: "n" };

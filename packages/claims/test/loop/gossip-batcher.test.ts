@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { entriesPerMessage, type GossipEntry, type GossipPush } from "../../src/formats/messages.ts";
 import { type BatchTimer, GossipBatcher, gossipDelayMaxMs, gossipDelayMs } from "../../src/loop/gossip-batcher.ts";
-import { entriesPerMessage, type GossipEntry, type GossipPush } from "../../src/messages.ts";
 
 const entry = (key: string, seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key, body: null });
 const push = (entries: readonly GossipEntry[], cfg = 1): GossipPush => {

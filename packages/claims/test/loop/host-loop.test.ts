@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { ExtenderReport } from "../../src/lease-extender/types.ts";
+import type { ExtenderReport } from "../../src/base/extender-types.ts";
+import type { Ready } from "../../src/base/ready.ts";
 import { HostLoop, stuckMs } from "../../src/loop/host-loop.ts";
-import type { Ready } from "../../src/ready.ts";
 
 const feedUntil = (bootMs: number, ...guests: string[]) => ({ deadline: { bootMs, monoMs: bootMs }, guests });
 const grantTo = (host: string) => ({ kind: "grant", grant: { host } });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
+import { Membership } from "../../src/base/membership.ts";
+import { Outbox } from "../../src/base/outbox.ts";
+import { profiles } from "../../src/base/profile.ts";
+import type { Now } from "../../src/base/time.ts";
+import type { Ballot, ClaimValue, Profile } from "../../src/base/types.ts";
+import { guestsPerMessage, type Message, type VoterRequest } from "../../src/formats/messages.ts";
+import { applyRecord, type DurableRecord } from "../../src/formats/records.ts";
+import { withStop } from "../../src/formats/stop-field.ts";
 import { HoldOrders } from "../../src/hold/hold-orders.ts";
-import { withStop } from "../../src/hold/stop-field.ts";
-import { Membership } from "../../src/membership.ts";
-import { guestsPerMessage, type Message, type VoterRequest } from "../../src/messages.ts";
-import { Outbox } from "../../src/outbox.ts";
-import { profiles } from "../../src/profile.ts";
-import { applyRecord, type DurableRecord } from "../../src/records.ts";
-import { productionRules } from "../../src/rules.ts";
-import type { Now } from "../../src/time.ts";
-import type { Ballot, ClaimValue, Profile } from "../../src/types.ts";
+import { productionRules } from "../../src/rules/rules.ts";
 import { Voter } from "../../src/voter/voter.ts";
 import { configuration } from "../support/small-machine.ts";
 

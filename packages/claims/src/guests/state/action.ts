@@ -1,6 +1,6 @@
-import type { HostEvent } from "../../events.ts";
-import type { Action, FeedGuest } from "../../ready.ts";
-import type { Now } from "../../time.ts";
+import type { HostEvent } from "../../base/events.ts";
+import type { Action, FeedGuest } from "../../base/ready.ts";
+import type { Now } from "../../base/time.ts";
 import type { ProcessState } from "./process.ts";
 
 /** After this many consecutive failures without an observed change, the process counts as stuck. */

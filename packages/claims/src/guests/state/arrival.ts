@@ -1,5 +1,5 @@
-import type { Now } from "../../time.ts";
-import type { HostId } from "../../types.ts";
+import type { Now } from "../../base/time.ts";
+import type { HostId } from "../../base/types.ts";
 
 /** An incoming migration. Times are boot time. */
 interface MutableArrival {

@@ -1,7 +1,7 @@
-import type { OwnedClaim, ReleasedClaim } from "../../records.ts";
-import { stateVersionOf } from "../../state-version.ts";
-import type { Now } from "../../time.ts";
-import type { HostId } from "../../types.ts";
+import { stateVersionOf } from "../../base/state-version.ts";
+import type { Now } from "../../base/time.ts";
+import type { HostId } from "../../base/types.ts";
+import type { OwnedClaim, ReleasedClaim } from "../../formats/records.ts";
 
 export type Claim =
   | { readonly is: "free" }

@@ -1,5 +1,5 @@
 /** Conditions that take effect only after they have held for some time. Times are boot time. */
-import type { Now } from "../../time.ts";
+import type { Now } from "../../base/time.ts";
 
 interface Fields {
   /** Since when this host has had no lease for a guest that it owns. */

@@ -1,6 +1,6 @@
 /** How an owned guest leaves this host: by live migration, or by a shutdown and a release. */
-import type { Now } from "../../time.ts";
-import type { HostId } from "../../types.ts";
+import type { Now } from "../../base/time.ts";
+import type { HostId } from "../../base/types.ts";
 
 /** Delay after a failed migration; it doubles with each further failure. */
 const failedPauseMs = 2_000;

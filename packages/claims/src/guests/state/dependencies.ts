@@ -1,5 +1,5 @@
-import type { Now } from "../../time.ts";
-import type { GuestId } from "../../types.ts";
+import type { Now } from "../../base/time.ts";
+import type { GuestId } from "../../base/types.ts";
 
 interface StartWait {
   sinceMs: number;
@@ -9,7 +9,7 @@ interface StartWait {
 }
 
 interface Fields {
-  /** Set while the start waits for dependencies (`../start-order.ts`). */
+  /** Set while the start waits for dependencies (`running/start-order.ts`). */
   startWait: Readonly<StartWait> | undefined;
   /** The boot stage that is advertised to dependent guests until this guest is up. */
   stage: "waits" | "booting" | undefined;

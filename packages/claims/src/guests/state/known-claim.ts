@@ -1,7 +1,7 @@
-import { runName } from "../../claimant/unfenced.ts";
-import { type StateVersion, stateVersionOf } from "../../state-version.ts";
-import type { Now } from "../../time.ts";
-import type { ClaimValue } from "../../types.ts";
+import { type StateVersion, stateVersionOf } from "../../base/state-version.ts";
+import type { Now } from "../../base/time.ts";
+import type { ClaimValue } from "../../base/types.ts";
+import { runName } from "../../formats/unfenced.ts";
 
 /**
  * How long the named owner may go without advertising its claim, and the interval between two verifications. @default

@@ -1,4 +1,4 @@
-import type { GuestPhase } from "../../host.ts";
+import type { GuestPhase } from "../../base/host.ts";
 
 interface Fields {
   phase: GuestPhase;

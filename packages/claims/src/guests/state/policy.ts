@@ -1,5 +1,5 @@
-import type { Now } from "../../time.ts";
-import type { PromisedGuest } from "../../types.ts";
+import type { Now } from "../../base/time.ts";
+import type { PromisedGuest } from "../../base/types.ts";
 
 interface Fields {
   /** Absent once policy no longer promises the guest. `lastPromise` keeps it while the guest is owned. */

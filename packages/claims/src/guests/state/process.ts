@@ -1,5 +1,5 @@
-import type { FeedGuest } from "../../ready.ts";
-import type { GuestObservation } from "../../types.ts";
+import type { FeedGuest } from "../../base/ready.ts";
+import type { GuestObservation } from "../../base/types.ts";
 
 interface Fields {
   /** Absent before this agent run's first observation, and while the guest is off. */

@@ -1,5 +1,5 @@
-import type { Now } from "../../time.ts";
-import type { GuestObservation } from "../../types.ts";
+import type { Now } from "../../base/time.ts";
+import type { GuestObservation } from "../../base/types.ts";
 
 /** A run that ends by itself within this time counts as short. @default 10 min */
 const shortMs = 600_000;

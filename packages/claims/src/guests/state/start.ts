@@ -1,6 +1,6 @@
-import type { Unfenced } from "../../claimant/unfenced.ts";
-import type { HostEvent, LockedDisk, StartAwaits } from "../../events.ts";
-import type { HostId } from "../../types.ts";
+import type { HostEvent, LockedDisk, StartAwaits } from "../../base/events.ts";
+import type { HostId } from "../../base/types.ts";
+import type { Unfenced } from "../../formats/unfenced.ts";
 
 interface Fields {
   startFailures: number;

@@ -1,5 +1,5 @@
-import type { LateWrites, StoreReport, StoreUser } from "../../store-report.ts";
-import type { HostId } from "../../types.ts";
+import type { LateWrites, StoreReport, StoreUser } from "../../base/store-report.ts";
+import type { HostId } from "../../base/types.ts";
 
 /** A store's state on one host, and the interval during which it held, in this host's boot time. */
 export interface Span extends StoreReport {

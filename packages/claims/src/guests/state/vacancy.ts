@@ -1,6 +1,6 @@
+import type { Now } from "../../base/time.ts";
+import type { HostId } from "../../base/types.ts";
 import type { Placement } from "../../placement/plan.ts";
-import type { Now } from "../../time.ts";
-import type { HostId } from "../../types.ts";
 import type { KnownClaimState } from "./known-claim.ts";
 import type { PolicyState } from "./policy.ts";
 

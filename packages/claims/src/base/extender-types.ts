@@ -1,0 +1,61 @@
+/**
+ * What the lease extender exchanges with its own host's protocol machine and with the extenders of other hosts. `life`
+ * is the number of the agent run.
+ */
+import { type Deadline, later } from "./time.ts";
+import type { Configuration, HostId } from "./types.ts";
+
+interface LeaseName {
+  readonly cfg: number;
+  readonly inc: number;
+  readonly nonce: string;
+}
+
+/** This host's lease, which the extender extends when a renewal is late. */
+export interface OwnLease extends Pick<Configuration, "voters" | "profile">, LeaseName {
+  readonly bootId: string;
+  readonly life: number;
+  readonly validUntil: Deadline;
+}
+
+/** A lease that this host's voter has granted, and that the extender may extend by `grantMs` while it is valid. */
+export interface Grant extends LeaseName {
+  readonly host: HostId;
+  readonly expires: Deadline;
+  readonly grantMs: number;
+}
+
+export type ExtenderCommand =
+  /** `giveUpMs` (boot time): without a newer command by then, the agent counts as stuck. `HostLoop` sets it. */
+  | { readonly kind: "own"; readonly lease: OwnLease | undefined; readonly giveUpMs?: number }
+  | { readonly kind: "grant"; readonly grant: Grant }
+  /** Without `host`, revokes every grant. */
+  | { readonly kind: "revoke"; readonly host?: HostId };
+
+/** An extension request or its reply, which repeats the request's fields. Sent between hosts. */
+export interface Extension extends LeaseName {
+  readonly kind: "extend" | "extended";
+  readonly life: number;
+  readonly attempt: number;
+}
+
+export interface ExtendedLease {
+  readonly bootId: string;
+  readonly inc: number;
+  readonly deadline: Deadline;
+}
+
+export type ExtenderReport =
+  | ({ readonly kind: "own" } & ExtendedLease)
+  | ({ readonly kind: "grant" } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
+
+/** The extended deadline applies only if it is later and belongs to the same boot and incarnation. */
+export function withExtension<Feed extends Omit<ExtendedLease, "inc"> & { readonly inc?: number }>(
+  feed: Feed | undefined,
+  lease: ExtendedLease | undefined,
+): Feed | undefined {
+  if (feed === undefined || lease?.bootId !== feed.bootId || lease.inc !== feed.inc) return feed;
+  return lease.deadline.bootMs > feed.deadline.bootMs
+    ? { ...feed, deadline: later(feed.deadline, lease.deadline) }
+    : feed;
+}

@@ -1,0 +1,171 @@
+/**
+ * The interface through which the agent and the simulator drive a host's protocol state machine.
+ *
+ * Create it with `createHost`, pass each event to `step`, beginning with `start`, and execute the batch from
+ * `takeReady`.
+ */
+
+import type { HoldOrder, StopOrder } from "../formats/hold-messages.ts";
+import type { MaintenanceSlot } from "../formats/maintenance-slot.ts";
+import type { GossipEntry, GuestAdvert } from "../formats/messages.ts";
+import type { PlacementSnapshot } from "../placement/snapshot.ts";
+import type { HostEvent } from "./events.ts";
+import type { DrainTerms } from "./move-state.ts";
+import type { Ready } from "./ready.ts";
+import type { ShutdownView } from "./shutdown-state.ts";
+import type { StateVersion } from "./state-version.ts";
+import type { Now } from "./time.ts";
+import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
+
+export interface HostInit {
+  readonly host: HostId;
+  readonly fleet: string;
+  /** Seeds jitter and the choice of gossip partners. Any 32-bit number, different on each host. */
+  readonly seed: number;
+  /** False for a witness, which votes and gossips but never runs a guest. */
+  readonly hypervisor: boolean;
+  /** How long after booting this host leaves guests to owners that have not been reachable since. @default 0 */
+  readonly powerUpWaitMs?: number;
+  /** Whether this host migrates guests away automatically when it has too many. @default false */
+  readonly balances?: boolean;
+  /** A guest fails over once its store has been lost here, but not on another host, for this long. @default never */
+  readonly storeFailoverMs?: number;
+  /** For tests: the longest time that any state of a former guest is kept. @default a day */
+  readonly retentionMs?: number;
+}
+
+/** A state machine without timers, sockets or disks. Each event comes with one reading of both clocks. */
+export interface Host {
+  step(event: HostEvent, now: Now): void;
+  /** Returns the output since the last call; see `ready.ts` for the order of execution. */
+  takeReady(): Ready;
+  /** Returns a snapshot for `berth status` and the planner. Cheap and free of side effects. */
+  view(now: Now): HostView;
+  /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
+  summary(now: Now): HostSummary;
+  guest(guest: GuestId): GuestView | undefined;
+  /** Returns the current input of the placement plan. Has no side effects. */
+  placementSnapshot(now: Now): PlacementSnapshot;
+  /** Returns why this host would refuse a live migration from the guest's owner, or undefined if it would accept. */
+  refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
+  /** Returns why a start that was issued earlier must not execute the guest now, or undefined if it may. */
+  refusesExecution(guest: GuestId, now: Now): string | undefined;
+  /** Returns a copy of the newest adverts of all hosts, including this one, for status output. Has no side effects. */
+  gossipEntries(now: Now): readonly ReceivedEntry[];
+  /** Returns what each host advertises about one guest. */
+  advertsOf(guest: GuestId): ReadonlyMap<HostId, GuestAdvert>;
+}
+
+export type HostSummary = Omit<HostView, "guests">;
+
+export interface ReceivedEntry {
+  readonly entry: GossipEntry;
+  /** Measured on this host's boot-time clock; 0 for its own entries. */
+  readonly ageMs: number;
+}
+
+export type GuestPhase =
+  | "idle"
+  | "claiming"
+  | "starting"
+  | "running"
+  | "suspended"
+  | "isolated"
+  | "stopping"
+  | "releasing"
+  | "losing"
+  | "adopting"
+  | "moving"
+  | "arriving"
+  | "unknown";
+
+/** One guest in a {@link HostView}. The agent's snapshot includes it, so the field names are fixed. */
+export interface GuestView {
+  readonly guest: GuestId;
+  readonly phase: GuestPhase;
+  /** This host has a durable claim under its current incarnation. Running the guest also requires the lease. */
+  readonly owned: boolean;
+  /** For an owned guest: the record version that its claim names, and whether a majority has yet to confirm it. */
+  readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
+  /** The record version that the register named when this host last read it, unless the claim has changed since. */
+  readonly requiredRecord?: StateVersion;
+  /**
+   * No state record exists under this claim yet, and no start in progress will write one. The agent must record the
+   * paused copy as just started.
+   */
+  readonly needsRecord?: true;
+  /** A copy that predates this claim exists on this host and is about to be destroyed. */
+  readonly hasStaleCopy?: true;
+  /** A majority of the voters reports that the claim's owner, another host, has stopped renewing its lease. */
+  readonly isOwnerLate?: true;
+  /** The claim as far as this host knows. */
+  readonly claim?: ClaimValue;
+  /** For an owned guest with `acquiresDisks`, until it has started: the hosts that lost it without stopping it. */
+  readonly formerOwners?: readonly HostId[];
+  /** The incarnations in which the former owners lost the guest. */
+  readonly formerIncarnations?: readonly { readonly host: HostId; readonly inc: number }[];
+  /** One sentence that explains why the guest does or does not run on this host. */
+  readonly reason: string;
+  /** What keeps an owned guest from running as promised. Absent if nothing does, and in the result of `Host.guest`. */
+  readonly trouble?: string;
+  /** What the start of an owned guest waits for, such as another host's lock. */
+  readonly startAwaits?: string;
+  /** For a guest that was never claimed: a host that may be running it, and whose report its first start awaits. */
+  readonly awaitedHost?: HostId;
+  readonly isInGossipMode?: true;
+  readonly stoppedBy?: string;
+  /** The guests that start before this one. */
+  readonly after?: readonly GuestId[];
+  readonly drainWaits?: string;
+  /** Names the unresponsive store of a guest that runs here, and what will happen to the guest. */
+  readonly storeLoss?: string;
+  /** The number of consecutive runs on this host that ended soon after starting; present from the second on. */
+  readonly crashes?: number;
+  readonly arrival?: { readonly from: HostId; readonly ticket: string };
+}
+
+/** A host that has recently kept its lease through the lease extender, and so is alive even without a connection. */
+export interface ExtendedHost {
+  readonly host: HostId;
+  /** The hosts of the voters that are known to extend it. Empty for the viewing host itself. */
+  readonly by: readonly HostId[];
+}
+
+/**
+ * A host's own state, for status, the planner and tests. The agent's snapshot includes it, so the field names are
+ * fixed. `life` is the number of the agent run, and `votersHeard` counts the reachable voters.
+ */
+export interface HostView {
+  readonly config: Configuration;
+  readonly inc: number;
+  readonly life: number;
+  /** 0 without a lease. */
+  readonly leaseRemainingMs: number;
+  /** Absent if there never was a hold. `isSettled`: a majority knows the holds, and the lease has their length. */
+  readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
+  /** Active and lifted stop orders, if any. `isConfirmed`: a majority has reported the order as persisted. */
+  readonly stops?: readonly (StopOrder & { readonly isConfirmed: boolean })[];
+  /** Set after the `restarting` command, until the long leases that the restart needs are granted. */
+  readonly preparesRestart?: true;
+  readonly shutdown?: ShutdownView;
+  /** The voters that have powered off although the quorum needed them, while the long leases for that last. */
+  readonly quorumLeftWith?: readonly HostId[];
+  /** Absent if the slot was never taken. */
+  readonly maintenance?: MaintenanceSlot;
+  /** Present while this host is being drained. */
+  readonly drainTerms?: DrainTerms;
+  readonly cordoned?: true;
+  /** Absent if there are none. */
+  readonly extendedLeases?: readonly ExtendedHost[];
+  readonly votersHeard: number;
+  readonly votersNeeded: number;
+  readonly guests: readonly GuestView[];
+  readonly voter?: {
+    readonly active: boolean;
+    readonly liveHosts: number;
+    readonly quarantineMs: number;
+    readonly sealed: boolean;
+    /** Absent from the snapshots of releases up to 0.2.0+500fbbe. */
+    readonly registers?: number;
+  };
+}

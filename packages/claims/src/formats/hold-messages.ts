@@ -1,0 +1,102 @@
+/** Messages and stored types of holds (protocol, step 15). They are never sent to hosts whose release lacks holds. */
+import type { GuestId, HostId, VoterId } from "../base/types.ts";
+
+export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
+
+export const holdMaxMs = 24 * 3_600_000;
+/** Limit on active holds, and on ended holds that are remembered, so that all fit into one message. */
+export const holdsMax = 64;
+
+/** An order only states intent: guests keep running because of the long lease that each host obtains for it. */
+export interface HoldOrder {
+  readonly subject: HoldSubject;
+  /** Of two orders for one subject, the higher serial wins. */
+  readonly serial: number;
+  /** 0 once the hold has ended. */
+  readonly remainingMs: number;
+  /**
+   * For a guest: the only host that may claim it. For a restart: present if the restart costs the quorum, so that all
+   * hosts need a long lease.
+   */
+  readonly owner?: HostId;
+}
+
+/** How long a stop or start may take to be confirmed. Must be shorter than the 5 s timeout of local API clients. */
+export const stopCommandMs = 4_000;
+
+/** The space for active stop orders (about 200) in a hold message, and likewise for lifted ones. */
+const stopBytesMax = 20_000;
+
+type NamedStop = Pick<StopOrder, "guest" | "by">;
+
+/** Returns as many of the first orders as fit. */
+export function fittingStops<T extends NamedStop>(stops: readonly T[], bytesMax = stopBytesMax): readonly T[] {
+  const bytesOf = (text: string) => JSON.stringify(text).replace(/[^ -~]/g, "...").length;
+  let bytes = 0;
+  for (const [at, { guest, by }] of stops.entries()) {
+    bytes += 75 + bytesOf(guest) + bytesOf(by);
+    if (bytes > bytesMax) return stops.slice(0, at);
+  }
+  return stops;
+}
+
+/** Releases up to 0.2.0+e1c7737 learn of no more stops than this allows. */
+export function fitsOneMessage(stops: readonly NamedStop[]): boolean {
+  return fittingStops(stops).length === stops.length;
+}
+
+export interface StopOrder {
+  readonly guest: GuestId;
+  /** Of two orders for one guest, the higher serial wins. */
+  readonly serial: number;
+  readonly by: string;
+  /** 0 once the stop is lifted; absent for an indefinite stop. */
+  readonly remainingMs?: number;
+}
+
+export interface WithStops {
+  readonly stops?: readonly StopOrder[];
+}
+
+/** HOLD: carries the orders that a host knows, and requests the long lease that they require. */
+export interface Hold extends WithStops {
+  readonly kind: "hold";
+  readonly fleet: string;
+  readonly cfg: number;
+  readonly life: number;
+  readonly inc: number;
+  readonly nonce: string;
+  readonly attempt: number;
+  /** Replaces the previous long lease; 0 returns it. */
+  readonly leaseMs: number;
+  readonly orders: readonly HoldOrder[];
+}
+
+/** The reply to HOLD. With `attempt` 0 it is a voter's unsolicited request for a HOLD. */
+export interface HoldReply extends WithStops {
+  readonly kind: "hold-reply";
+  readonly fleet: string;
+  readonly cfg: number;
+  readonly life: number;
+  readonly voter: VoterId;
+  readonly attempt: number;
+  readonly granted: boolean;
+  /** The voter is in quarantine, and may be refusing the lease of a host that has rebooted. */
+  readonly withholdsLeases?: true;
+  readonly orders: readonly HoldOrder[];
+}
+
+/** A long lease on a voter's disk, with the request that set it. */
+export interface StoredLease {
+  readonly host: HostId;
+  readonly inc: number;
+  readonly life: number;
+  readonly attempt: number;
+  readonly remainingMs: number;
+}
+
+/** How often the remaining time is persisted. A restart continues from that value, so it can only add time. */
+export const persistIntervalMs = 60_000;
+
+/** Allowance for message delay: another host's remaining time for an order is adopted if it is shorter by more. */
+export const skewMs = 2_000;

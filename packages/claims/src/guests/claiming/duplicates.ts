@@ -1,0 +1,25 @@
+import type { Now } from "../../base/time.ts";
+import type { GuestId } from "../../base/types.ts";
+import { hostsRunning } from "../adverts.ts";
+import type { ControllerContext } from "../context.ts";
+
+/** Raises one alarm for each UUID and set of hosts. */
+export class DuplicateWatch {
+  readonly #context: ControllerContext;
+  readonly #reported = new Map<string, string>();
+
+  constructor(context: ControllerContext) {
+    this.#context = context;
+  }
+
+  check(uuid: string, guest: GuestId, now: Now): void {
+    const hosts = hostsRunning(this.#context, uuid, now).join(", ");
+    if (!hosts.includes(", ")) {
+      this.#reported.delete(uuid);
+      return;
+    }
+    if (this.#reported.get(uuid) === hosts) return;
+    this.#reported.set(uuid, hosts);
+    this.#context.outbox.log({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
+  }
+}

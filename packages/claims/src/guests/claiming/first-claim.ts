@@ -1,0 +1,51 @@
+/**
+ * Withholds the first claim of a guest while another host may be running it. An empty register shows only that no lease
+ * covers the guest. A copy that predates its promise keeps running however long its host is silent, so only that host's
+ * report, its removal or an operator's `confirm-dead` shows that the guest is not there.
+ */
+import type { Now } from "../../base/time.ts";
+import type { HostId, PromisedGuest } from "../../base/types.ts";
+import { guestKey } from "../../formats/messages.ts";
+import type { ControllerContext } from "../context.ts";
+import { verifyIntervalMs } from "../state/known-claim.ts";
+import { setPhase } from "../state/phase.ts";
+import { type GuestState, isActive } from "../state.ts";
+import { verifyClaim } from "./claim-verification.ts";
+import { isFresh } from "./copies.ts";
+
+const pollMs = 1_000;
+/** A live host gets this long to claim its paused copy. It never does if it may not run the guest. */
+const pausedCopyMs = 30_000;
+
+/** Returns true, and sets the guest's phase, if the guest must not be claimed here yet. */
+export function awaitsReport(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const { here, startupBarrier, claimant, reports } = context;
+  if ((g.known?.epoch ?? 0) > 0 || promise.wanted === "down") return false;
+  const host = startupBarrier.others.find((other) => mayRun(context, other.host, g, promise, now))?.host;
+  if (host === undefined) return false;
+  here.awaitedHosts.set(g.guest, host);
+  const why = reports.lists(host, g.guest) ? "last reported a copy of it" : "has not reported its domains";
+  const remedy = `if ${host} is off, \`berth confirm-dead ${host}\` ends the wait`;
+  setPhase(g, isActive(g) ? "suspended" : "idle", `it may be running on ${host}, which ${why}; ${remedy}`);
+  // The silent host may have claimed the guest without this host's knowledge. The guest then fails over as usual.
+  const readMs = g.lastVerifiedMs === 0 ? startupBarrier.endsMs : g.lastVerifiedMs + verifyIntervalMs;
+  if (readMs <= now.bootMs && !claimant.isProposing(g.guest)) verifyClaim(context, g, now);
+  context.wakeGuest(g, now.bootMs + pollMs);
+  return true;
+}
+
+function mayRun(context: ControllerContext, host: HostId, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const { here, gossip, reports, rules } = context;
+  if ((here.confirmedOff.get(host) ?? 0) >= (gossip.store.hosts.get(host)?.inc ?? 1)) return false;
+  if (reports.lists(host, g.guest)) return rules.awaitsReportedCopy(!isLeftPaused(context, host, g, now));
+  if (promise.hasNoEarlierCopy === true) return false;
+  return rules.awaitsReport(!reports.hasReported(host) || (reports.isArriving(host) && isFresh(context, host, now)));
+}
+
+/** Whether a live agent keeps its copy paused, and has had time to claim it or competes with a copy on this host. */
+function isLeftPaused(context: ControllerContext, host: HostId, g: GuestState, now: Now): boolean {
+  const { gossip } = context;
+  const advert = gossip.store.guest(g.guest).get(host);
+  if (advert?.state !== "paused" || !advert.promised || !isFresh(context, host, now)) return false;
+  return isActive(g) || now.bootMs >= (gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) + pausedCopyMs;
+}

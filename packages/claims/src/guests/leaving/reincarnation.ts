@@ -1,0 +1,53 @@
+/**
+ * Prepares a new incarnation after a fence or a reboot (protocol, step 9). Every guest of the old incarnation is
+ * destroyed and confirmed gone *first*. Otherwise the new incarnation's leases would advance the dead-man's deadline
+ * for a copy whose claim this host has lost.
+ */
+import type { Now } from "../../base/time.ts";
+import type { GuestId } from "../../base/types.ts";
+import { force } from "../actions.ts";
+import { setClaim } from "../claim-change.ts";
+import type { ControllerContext } from "../context.ts";
+import { allowProposal } from "../state/candidacy.ts";
+import { free, ownedClaim } from "../state/claim.ts";
+import { setPhase } from "../state/phase.ts";
+import { type GuestState, isActive } from "../state.ts";
+import { noteLastRuns } from "./last-runs.ts";
+
+/**
+ * Whether the guest belongs to the old incarnation: it has a quorum claim, or is on this boot's dead-man list without a
+ * record in the store (a wiped disk).
+ */
+function isOld(g: GuestState): boolean {
+  const { claim } = g;
+  if (claim.is === "owned") return claim.claim.by === "quorum";
+  return claim.is !== "released" && g.earlierFeedEntry !== undefined;
+}
+
+/** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
+export function clearOldIncarnation(context: ControllerContext, now: Now): boolean {
+  const { here, rules } = context;
+  if (here.frozen.size > 0) context.feedChanged();
+  let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
+  for (const g of context.all.values()) {
+    if (!isOld(g)) continue;
+    const mayStillStart = g.action?.kind === "start-paused" || g.action?.kind === "resume" || g.awaitsObservation;
+    if (isActive(g)) {
+      setPhase(g, "losing", "this incarnation is fenced");
+      force(context, g, "destroy", "this incarnation is fenced", now);
+    }
+    if (isActive(g) || mayStillStart || g.resumeInFlight) pending += 1;
+  }
+  if (!rules.mayReincarnate(pending)) return false;
+  const ended: [GuestId, number][] = [];
+  for (const g of context.all.values()) {
+    const claim = ownedClaim(g);
+    if (claim?.by !== "quorum") continue;
+    ended.push([g.guest, claim.epoch]);
+    setClaim(context, g, free);
+    allowProposal(g);
+  }
+  noteLastRuns(context, ended);
+  context.feedChanged();
+  return true;
+}

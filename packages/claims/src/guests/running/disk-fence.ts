@@ -1,0 +1,116 @@
+/**
+ * The previous owner may have writes in flight that its storage delivers much later. With `disk_fence`, the guest is
+ * not started until that host is cut off from the disks: by the configured command, by `confirm-dead`, or because it
+ * has begun a new incarnation.
+ */
+
+import type { HostEvent } from "../../base/events.ts";
+import type { Now } from "../../base/time.ts";
+import type { HostId, PromisedGuest } from "../../base/types.ts";
+import { type Unfenced, unfencedOf, withUnfenced } from "../../formats/unfenced.ts";
+import { beginAction } from "../actions.ts";
+import { setClaim } from "../claim-change.ts";
+import type { ControllerContext } from "../context.ts";
+import { ownedClaim, refreshAt } from "../state/claim.ts";
+import { setPhase } from "../state/phase.ts";
+import { addFencedOwners, forgetFencedOwners, noteStartBlocked } from "../state/start.ts";
+import type { GuestState } from "../state.ts";
+
+/** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
+export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
+  const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
+  const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
+  if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
+  const [next] = remaining;
+  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length))
+    return false;
+  const { host, inc } = next;
+  if (promise.diskFence === "command") {
+    setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
+    beginAction(
+      context,
+      g,
+      { kind: "fence-disk", host, inc, why: `${host} ran the guest and may still have writes in flight` },
+      now,
+    );
+    return true;
+  }
+  const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
+  if (g.startProblem !== why)
+    context.outbox.log({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
+  noteStartBlocked(g, why);
+  setPhase(g, "starting", "waiting until its disks are safe to use");
+  return true;
+}
+
+export function onDiskFenced(
+  context: ControllerContext,
+  g: GuestState,
+  { act: action, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
+  now: Now,
+): void {
+  if (action.kind !== "fence-disk") return;
+  const { host } = action;
+  const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
+  if (outcome === "done") {
+    setUnfenced(
+      context,
+      g,
+      hosts.filter((other) => other.host !== host),
+      now,
+    );
+    const text = reason ?? `${host} fenced from the disks of ${g.guest}`;
+    context.outbox.log({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
+    return;
+  }
+  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "no reason given"}`;
+  context.outbox.log({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
+}
+
+function isCutOff(context: ControllerContext, former: Unfenced): boolean {
+  return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
+}
+
+function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): boolean {
+  return (gossip.store.hosts.get(host)?.inc ?? 0) > inc;
+}
+
+/**
+ * Returns the hosts that lost the guest without stopping it. A host that has rejoined is excluded: it may run other
+ * guests on the same storage, and must not be cut off.
+ */
+export function formerOwners(context: ControllerContext, g: GuestState): readonly Unfenced[] {
+  const claim = ownedClaim(g);
+  if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
+  return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(context, former));
+}
+
+/** Clears the former owners once the guest has started here, because the start took the disks from them. */
+export function forgetFormerOwners(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (promise.acquiresDisks !== true) return;
+  const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
+  if (isNamed && promise.diskFence === undefined) setUnfenced(context, g, [], now);
+  forgetFencedOwners(g);
+}
+
+/** Persists the new list of unfenced hosts, and schedules an immediate refresh that sends it to the voters. */
+function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
+  const claim = ownedClaim(g);
+  if (claim === undefined) return;
+  const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
+  addFencedOwners(g, dropped);
+  setClaim(context, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
+  refreshAt(g, now.bootMs);
+  context.wakeGuest(g, now.bootMs);
+}
+
+/** Withdraws the confirmation for an incarnation that has turned out to be alive. */
+export function withdrawConfirmation({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
+  if ((here.confirmedOff.get(host) ?? 0) >= inc) here.confirmedOff.set(host, inc - 1);
+}
+
+/** Records an operator's confirmation that a host is off, so that none of its pending writes can still arrive. */
+export function confirmOff({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
+  here.confirmedOff.set(host, Math.max(here.confirmedOff.get(host) ?? 0, inc));
+}

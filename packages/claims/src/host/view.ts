@@ -1,0 +1,141 @@
+import type { GuestView, HostSummary, HostView } from "../base/host.ts";
+import { majority } from "../base/quorum.ts";
+import type { Now } from "../base/time.ts";
+import { bothPassed } from "../base/time.ts";
+import { isAnnouncement } from "../formats/announcements.ts";
+import type { StopOrder } from "../formats/hold-messages.ts";
+import { slotRegister } from "../formats/maintenance-slot.ts";
+import { shutdownMsOf } from "../guests/actions.ts";
+import type { ControllerContext } from "../guests/context.ts";
+import { lossText } from "../guests/leaving/lost-store.ts";
+import { isSwitchedOff } from "../guests/orders/held-guests.ts";
+import { formerOwners } from "../guests/running/disk-fence.ts";
+import { problemOf } from "../guests/running/problem.ts";
+import { awaitsText } from "../guests/running/runs.ts";
+import { claimedVersion, needsRecord } from "../guests/running/state-record.ts";
+import { type GuestState, isActive } from "../guests/state.ts";
+import type { AgentRun } from "./agent-run.ts";
+
+export function guestView(context: ControllerContext, g: GuestState): GuestView {
+  const { guest, phase, known, claim, startProblem, arrival } = g;
+  const failed = startProblem !== undefined && !isActive(g);
+  const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
+  const expected = arrival !== undefined &&
+    arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
+  const version = claimedVersion(g);
+  const former = formerOwners(context, g);
+  const stoppedBy = context.holds.stops.stoppedBy(guest);
+  const awaitedHost = context.here.awaitedHosts.get(guest);
+  const view = {
+    guest,
+    phase,
+    reason,
+    owned: claim.is === "owned",
+    ...(version && { record: { version, isPending: g.isVersionPending } }),
+    ...(g.knownVersion !== undefined && g.promise?.mode !== "gossip" && { requiredRecord: g.knownVersion }),
+    ...(needsRecord(g) && { needsRecord: true as const }),
+    ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
+    ...(isOwnerLate(context, g) && { isOwnerLate: true as const }),
+    ...expected,
+    ...(awaitedHost !== undefined && { awaitedHost }),
+    ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
+    ...(stoppedBy !== undefined && { stoppedBy }),
+    ...(g.promise?.after !== undefined && { after: g.promise.after }),
+    ...(claim.is === "owned" && g.awaits !== undefined && { startAwaits: awaitsText(g, g.awaits) }),
+    ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
+    ...(former.length > 0 && {
+      formerOwners: [...new Set(former.map(({ host }) => host))],
+      formerIncarnations: former,
+    }),
+    ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
+    ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
+  };
+  return known === undefined ? view : { ...view, claim: known };
+}
+
+function isOwnerLate({ self, holder, membership }: ControllerContext, { known }: GuestState): boolean {
+  if (known === undefined || known.owner === null || known.owner === self) return false;
+  return Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc));
+}
+
+export function hostView(agentRun: AgentRun, now: Now): HostView {
+  const guests = [...agentRun.guests.context.all.values()].map((g) => {
+    const problem = problemOf(g);
+    const view = { ...guestView(agentRun.guests.context, g), ...(problem !== undefined && { trouble: problem }) };
+    const left = secondsToDestroy(g, now);
+    return left === undefined
+      ? view
+      : { ...view, reason: `${view.reason}; it has ${left} s left to shut down by itself` };
+  });
+  return { ...hostSummary(agentRun, now), guests };
+}
+
+/** Seconds until a guest that was asked to shut down is destroyed; undefined for any other guest. */
+function secondsToDestroy(g: GuestState, now: Now): number | undefined {
+  if (g.phase !== "stopping" || g.stoppingSinceMs === undefined || !isActive(g)) return undefined;
+  return Math.ceil(Math.max(0, g.stoppingSinceMs + shutdownMsOf(g) - now.bootMs) / 1_000);
+}
+
+export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
+  const { holder, membership, voter, holds, longLease } = agentRun;
+  const { config } = membership;
+  const extendedLeases = agentRun.extendedLeases.list(now);
+  const view: HostSummary = {
+    config,
+    inc: holder.identity.inc,
+    life: holder.identity.life,
+    leaseRemainingMs: holder.remainingMs(now),
+    ...(!holds.isEmpty && {
+      holds: {
+        orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isAnnouncement({ subject })),
+        isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
+      },
+    }),
+    ...stopsView(agentRun, now),
+    ...siteView(agentRun, now),
+    ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
+    ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
+    ...(agentRun.here.cordon !== undefined && { cordoned: true }),
+    ...(extendedLeases.length > 0 && { extendedLeases }),
+    votersHeard: holder.reachableVoters(now),
+    votersNeeded: majority(config.voters.length),
+  };
+  if (voter === undefined) return view;
+  const live = [...voter.state.leases.values()].filter((lease) => !bothPassed(lease.expires, now)).length;
+  const { active } = voter;
+  const sealed = voter.state.sealed !== undefined;
+  const registers = voter.state.registers.size;
+  return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed, registers } };
+}
+
+function siteView(
+  { shutdown, slotRequests, holds }: AgentRun,
+  now: Now,
+): Pick<HostSummary, "shutdown" | "maintenance" | "quorumLeftWith"> {
+  const maintenance = slotRequests.slot(now);
+  const quorumLeftWith = holds.quorumLosses.flatMap(({ owner }) => owner ?? []);
+  return {
+    ...(shutdown.view && { shutdown: shutdown.view }),
+    ...(maintenance && { maintenance }),
+    ...(quorumLeftWith.length > 0 && { quorumLeftWith }),
+  };
+}
+
+/** A command whose ballot is still open is listed in place of the guest's order. */
+function stopsView(agentRun: AgentRun, now: Now): Pick<HostSummary, "stops"> {
+  const { holds, stopCommands, membership, guests } = agentRun;
+  const [{ stops }, { pending }] = [holds, stopCommands];
+  if (stops.isEmpty && pending.length === 0) return {};
+  const commanded = new Set(pending.map(({ guest }) => guest));
+  const chosen = stops.list(now).filter(({ guest }) => !commanded.has(guest));
+  // Voters of older releases ignore the register, so they must also have their copies. They report only the newest.
+  const isConfirmed = (order: StopOrder) =>
+    stops.overflow(order.guest) !== undefined ||
+    guests.context.rules.isStopConfirmed(membership.voterIds, stops.votersWith(order));
+  return {
+    stops: [
+      ...pending.map((order) => ({ ...order, isConfirmed: false })),
+      ...chosen.map((order) => ({ ...order, isConfirmed: isConfirmed(order) })),
+    ].filter(({ guest }) => guest !== slotRegister),
+  };
+}
