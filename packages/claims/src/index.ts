@@ -17,6 +17,7 @@ export type * from "./base/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
 export { collectSteps } from "./formats/collect-messages.ts";
+export { decodeGuestAdvert } from "./formats/guest-adverts.ts";
 export {
   fitsOneMessage,
   type HoldOrder,
@@ -30,7 +31,7 @@ export { awaitsSlotTag, hostTags, isCordoned, isDraining } from "./formats/host-
 export { type MaintenanceSlot, maintenanceSteps } from "./formats/maintenance-slot.ts";
 export * from "./formats/messages.ts";
 export * from "./formats/records.ts";
-export { stopOf, withoutStop } from "./formats/stop-field.ts";
+export { decodeRegister, encodeRegister } from "./formats/registers.ts";
 export { type Copy, compareCopies, survivor } from "./guests/claiming/survivor-order.ts";
 export { createHost } from "./host/create-host.ts";
 export { fenceRefusal } from "./lease-extender/fence-refusal.ts";

@@ -1,22 +1,15 @@
 /** The version of a guest's state record in its register (protocol, step 16). */
+
 import { expect, test } from "vitest";
-import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../src/formats/unfenced.ts";
-import { isRecordCurrent, nextStateVersion, stateVersionOf, withStateVersion } from "../src/index.ts";
+import { unfencedAfter } from "../src/claimant/unfenced.ts";
+import { encodeRunId, type Run } from "../src/formats/run-id.ts";
+import { isRecordCurrent, nextStateVersion } from "../src/index.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
 
 const version = { epoch: 3, serial: 7, host: "h1.example.org" };
 const unfenced = [{ host: "h2", inc: 4 }];
-
-test("a run id encodes its name, unfenced hosts and state version independently", () => {
-  const runId = withStateVersion(withUnfenced("h1/5/1", unfenced), version);
-  expect([runName(runId), unfencedOf(runId), stateVersionOf(runId)]).toEqual(["h1/5/1", unfenced, version]);
-  expect(withUnfenced(withStateVersion("h1/5/1", version), unfenced)).toBe(runId);
-  expect(stateVersionOf(withUnfenced(runId, []))).toEqual(version);
-  expect(withStateVersion(runId, undefined)).toBe("h1/5/1\th2@4");
-  expect(stateVersionOf(withStateVersion(runId, { ...version, serial: 8 }))?.serial).toBe(8);
-  expect(stateVersionOf("h1/5/1\th2@4")).toBeUndefined();
-});
+const encode = (run: Partial<Run>) => encodeRunId({ run: { name: "h1/5/1", unfenced: [], ...run } });
 
 test("a new state version is above all known ones, even when epochs restart after reset-quorum", () => {
   const next = nextStateVersion("h2", 1, version, undefined, { epoch: 2, serial: 9, host: "h3" });
@@ -37,8 +30,8 @@ function fencedByRelease(runId: string): string[] {
 }
 
 test("a Berth version without state records does not mistake the state version for a host to fence", () => {
-  expect(fencedByRelease(withStateVersion("h1/5/1", { ...version, host: "odd@9" }))).toEqual([]);
-  expect(fencedByRelease(withStateVersion(withUnfenced("h1/5/1", unfenced), version))).toEqual(["h2"]);
+  expect(fencedByRelease(encode({ version: { ...version, host: "odd@9" } }))).toEqual([]);
+  expect(fencedByRelease(encode({ unfenced, version }))).toEqual(["h2"]);
 });
 
 test("the longest runId stays within the 512 characters that released agents accept", () => {
@@ -49,11 +42,11 @@ test("the longest runId stays within the 512 characters that released agents acc
     owner: "a".repeat(128),
     inc: max,
     epoch: 1,
-    runId: withUnfenced("", [{ host: "b".repeat(92), inc: max }]),
+    run: { name: "", unfenced: [{ host: "b".repeat(92), inc: max }] },
   };
   const hosts = unfencedAfter(before, self, true) ?? [];
-  expect(withUnfenced("", hosts)).toHaveLength(256);
-  expect(withStateVersion(withUnfenced(`${self}/${max}/${max}`, hosts), longest).length).toBeLessThanOrEqual(512);
+  expect(encode({ name: "", unfenced: hosts })).toHaveLength(256);
+  expect(encode({ name: `${self}/${max}/${max}`, unfenced: hosts, version: longest }).length).toBeLessThanOrEqual(512);
 });
 
 /** Returns a fleet whose owner has just started its guest paused, while ACCEPT messages to other hosts are dropped. */

@@ -17,25 +17,8 @@ export interface StateVersion {
 /** Keeps a register's `runId` within the 512 characters that released agents accept. */
 const hostLengthMax = 40;
 
-/**
- * The version follows the run's name, in the form of an unfenced host of incarnation 0. Agents of releases without
- * state records fence nothing for such an entry and drop it when they write the register, which is right: they do not
- * keep the record current.
- */
-const pattern = /\t#(\d+)\.(\d+)\.([^\t]*)@0(?=\t|$)/;
-
 export function versionHost(host: HostId): HostId {
   return host.slice(0, hostLengthMax);
-}
-
-export function stateVersionOf(runId: string | undefined): StateVersion | undefined {
-  const [, epoch, serial, host] = pattern.exec(runId ?? "") ?? [];
-  return host === undefined ? undefined : { epoch: Number(epoch), serial: Number(serial), host };
-}
-
-export function withStateVersion(runId: string, version: StateVersion | undefined): string {
-  const rest = runId.replace(pattern, "");
-  return version === undefined ? rest : `${rest}\t#${version.epoch}.${version.serial}.${version.host}@0`;
 }
 
 export function compareStateVersions(a: StateVersion, b: StateVersion): number {

@@ -17,17 +17,14 @@ export interface Ballot {
   readonly life: number;
 }
 
-/** The value of a guest's register. `owner: null` means that the guest is released. */
+/** The value of a guest's register, as it is stored and sent. `owner: null` means that the guest is released. */
 export interface ClaimValue {
   readonly owner: HostId | null;
   /** Incarnation of the owner that this claim belongs to; 0 when released. */
   readonly inc: number;
   /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 18). */
   readonly epoch: number;
-  /**
-   * Names the guest's run as `host/life/count` of the claimant, followed by the hosts that may still reach the guest's
-   * disks (`formats/unfenced.ts`).
-   */
+  /** Only `formats/` reads and writes this string. */
   readonly runId: string;
   /** After a handover: the host that may claim immediately, while the others wait 5 s (protocol, step 10). */
   readonly next?: HostId;

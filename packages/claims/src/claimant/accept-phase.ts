@@ -1,15 +1,16 @@
 /** The previous owner is fenced first, and a claim is written together with its resource claims. */
 
 import { reachedByMajority } from "../base/quorum.ts";
-import { isRecordCurrent, stateVersionOf, withStateVersion } from "../base/state-version.ts";
+import { isRecordCurrent } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
-import type { ClaimValue, GuestId } from "../base/types.ts";
-import { allUnfenced, runName, unfencedOf, withUnfenced } from "../formats/unfenced.ts";
+import type { GuestId } from "../base/types.ts";
+import type { RegisterValue } from "../formats/registers.ts";
+import { namedRun, type Run } from "../formats/run-id.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
-import { heldBy, resourceHolder } from "./resource-claims.ts";
 import { stopToWrite } from "./stop-write.ts";
+import { allUnfenced } from "./unfenced.ts";
 
 export const tooManyUnfenced = "too many previous owners are not yet fenced from its disks";
 
@@ -18,7 +19,7 @@ export function fenceFirst(
   attempt: Attempt,
   proposal: Proposal,
   owner: string,
-  current: ClaimValue,
+  current: RegisterValue,
   now: Now,
 ): void {
   const { fences } = claimant;
@@ -83,7 +84,8 @@ export function isMinorityValue({ deps: { rules, membership } }: Claiming, { bes
 export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const { holder, rules, membership } = claimant.deps;
   proposal.phase = "ready";
-  if (!("leader" in proposal.intent)) proposal.stop = stopToWrite(claimant.deps, proposal, now);
+  if (proposal.value !== undefined && !("leader" in proposal.intent))
+    proposal.value = { ...proposal.value, ...stopToWrite(claimant.deps, proposal, now) };
   const group = attempt.groupOf(proposal);
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
@@ -93,22 +95,21 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
   }
   const [, ...resources] = group;
   const unfenced = allUnfenced([
-    unfencedOf(leader.value.runId),
+    leader.value.run.unfenced,
     ...resources.map(({ inheritedUnfenced }) => inheritedUnfenced),
   ]);
   if (unfenced === undefined) {
     claimant.fail(attempt, leader, tooManyUnfenced, now);
     return;
   }
-  const runId = isTicketVoid(leader, resources)
-    ? withStateVersion(claimant.newRunId(), stateVersionOf(leader.value.runId))
-    : leader.value.runId;
-  leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
+  const name = isTicketVoid(leader, resources) ? claimant.newRunName() : leader.value.run.name;
+  const run = { ...leader.value.run, name, unfenced };
+  leader.value = { ...leader.value, run };
   // A renamed guest needs the record of its former name, and its own records must outrank it.
   const version = resources.find(({ inheritedVersion }) => inheritedVersion !== undefined)?.inheritedVersion;
-  if (leader.intent.kind === "claim" && version !== undefined && !isRecordCurrent(stateVersionOf(runId), version)) {
+  if (leader.intent.kind === "claim" && version !== undefined && !isRecordCurrent(run.version, version)) {
     const epoch = Math.max(leader.value.epoch, version.epoch + 1);
-    leader.value = { ...leader.value, epoch, runId: withStateVersion(leader.value.runId, version) };
+    leader.value = { ...leader.value, epoch, run: { ...run, version } };
   }
   write(claimant, attempt, group);
 }
@@ -116,24 +117,25 @@ export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal,
 /** Whether a guest of another name has held this guest's UUID or one of its disks since the migration. */
 function isTicketVoid({ intent, guest }: Proposal, resources: readonly Proposal[]): boolean {
   if (intent.kind !== "claim" || intent.ticket === undefined) return false;
-  return resources.some(({ best }) => (resourceHolder(best?.value)?.guest ?? guest) !== guest);
+  return resources.some(({ best }) => (best?.value.heldBy ?? guest) !== guest);
 }
 
 export function write(claimant: Claiming, attempt: Attempt, group: readonly Proposal[]): void {
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
   for (const each of group) {
-    each.value ??= resourceValue(claimant, each, leader.guest, leader.value.runId);
+    each.value ??= resourceValue(claimant, each, leader.guest, leader.value.run);
     each.phase = "accepting";
     each.rejections.length = 0;
     attempt.readyToAccept(each.guest);
   }
 }
 
-function resourceValue({ deps }: Claiming, resource: Proposal, guest: GuestId, runId: string): ClaimValue {
+function resourceValue({ deps }: Claiming, resource: Proposal, heldBy: GuestId, { name }: Run): RegisterValue {
   const { self, holder, rules } = deps;
   const current = resource.best?.value;
-  const value = { owner: self, inc: holder.identity.inc, runId: heldBy({ guest, runId: runName(runId) }) };
-  const isSame = current?.owner === self && current.inc === value.inc && current.runId === value.runId;
-  return isSame ? current : { ...value, epoch: rules.nextEpoch(current?.epoch ?? 0) };
+  const { inc } = holder.identity;
+  if (current?.owner === self && current.inc === inc && current.heldBy === heldBy && current.run.name === name)
+    return current;
+  return { owner: self, inc, epoch: rules.nextEpoch(current?.epoch ?? 0), run: namedRun(name), heldBy };
 }

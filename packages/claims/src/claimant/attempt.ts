@@ -3,7 +3,7 @@
 import type { Now } from "../base/time.ts";
 import type { Ballot, GuestId, VoterId } from "../base/types.ts";
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../formats/messages.ts";
-import { registerNameMax, withStop } from "../formats/stop-field.ts";
+import { encodeRegister } from "../formats/registers.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Intent, Proposal, SideIntent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
@@ -48,7 +48,6 @@ export class Attempt {
       best: undefined,
       owners: new Map(),
       value: undefined,
-      stop: undefined,
       inheritedUnfenced: [],
       inheritedVersion: undefined,
     });
@@ -121,10 +120,7 @@ export class Attempt {
           isSelected(proposal) &&
           !proposal.accepts.includes(voter)
         )
-          values.push({
-            guest: proposal.guest,
-            value: { ...proposal.value, runId: withStop(proposal.value.runId, proposal.stop, registerNameMax) },
-          });
+          values.push({ guest: proposal.guest, value: encodeRegister(proposal.value) });
       if (values.length > 0) outbox.send(host, { kind: "accept", ...header(deps), ballot: this.ballot, values });
     }
   }

@@ -7,8 +7,9 @@
  */
 import { ballotAbove } from "../base/ballot.ts";
 import type { Now } from "../base/time.ts";
-import type { Ballot, ClaimValue, GuestId, HostId } from "../base/types.ts";
+import type { Ballot, GuestId, HostId } from "../base/types.ts";
 import type { AcceptReply, FenceReply, PrepareReply } from "../formats/messages.ts";
+import type { RegisterValue } from "../formats/registers.ts";
 import { write } from "./accept-phase.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
@@ -19,7 +20,7 @@ import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStatus } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
 import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
-import { type ResourceId, resourceHolder, resourceText } from "./resource-claims.ts";
+import { type ResourceId, resourceText } from "./resource-claims.ts";
 
 /** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
@@ -91,8 +92,8 @@ export class Claimant implements Claiming {
     return outcomes;
   }
 
-  /** Returns a globally unique id for a new run of a guest. */
-  newRunId(): string {
+  /** Returns a globally unique name for a new run of a guest. */
+  newRunName(): string {
     this.#runs += 1;
     return `${this.deps.self}/${this.deps.holder.identity.life}/${this.#runs}`;
   }
@@ -221,9 +222,8 @@ export class Claimant implements Claiming {
   }
 
   /** Logs the conflict once for each holder of the resource. */
-  #logConflict({ guest }: Proposal, resource: ResourceId, held: ClaimValue | undefined): void {
-    const holder = resourceHolder(held);
-    const text = `${resourceText(resource)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
+  #logConflict({ guest }: Proposal, resource: ResourceId, held: RegisterValue | undefined): void {
+    const text = `${resourceText(resource)} is in use by ${held?.heldBy ?? "another guest"} on ${held?.owner ?? "another host"}`;
     if (this.#conflicts.get(guest) === text) return;
     this.#conflicts.set(guest, text);
     this.deps.outbox.log({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });

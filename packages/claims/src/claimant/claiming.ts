@@ -12,7 +12,7 @@ export interface Claiming {
   readonly lateAccepts: LateAccepts;
   readonly attempts: ReadonlyMap<string, Attempt>;
   sawBallot(ballot: Ballot): void;
-  newRunId(): string;
+  newRunName(): string;
   isProposing(guest: GuestId): boolean;
   /** Reads another guest's register under the same ballot. */
   readRegister(attempt: Attempt, guest: GuestId, intent: SideIntent): void;

@@ -31,7 +31,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     const everywhere = isAcceptedByAll(group, membership.voterIds);
     const isChosen = group.every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
     if (leader?.value === undefined || !isChosen) continue;
-    if (leader.stop !== undefined) claimant.deps.stops.merge([leader.stop], now);
+    if (leader.value.stop !== undefined) claimant.deps.stops.merge([leader.value.stop], now);
     if (leader.intent.kind === "refresh") {
       const { owner } = leader.value;
       if (owner !== claimant.deps.self) {

@@ -1,17 +1,17 @@
 /** Handles PREPARE replies (protocol, step 7): the highest value accepted in a majority decides what is written. */
 
 import { majority } from "../base/quorum.ts";
-import { isRecordCurrent, stateVersionOf, withStateVersion } from "../base/state-version.ts";
+import { isRecordCurrent } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
-import { tombstone } from "../formats/collect-messages.ts";
 import type { PrepareReply } from "../formats/messages.ts";
-import { stopOf, withoutStop } from "../formats/stop-field.ts";
-import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../formats/unfenced.ts";
+import { decodeRegister, emptyRegister } from "../formats/registers.ts";
+import { noRun, type Run } from "../formats/run-id.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideAfterRead, decideResourceClaim } from "./on-resource.ts";
 import type { Intent, Proposal } from "./proposal.ts";
+import { unfencedAfter } from "./unfenced.ts";
 
 /** How long other hosts leave a released guest to the host named in its release (protocol, step 10). */
 export const reservedMs = 5_000;
@@ -57,12 +57,7 @@ function onPromise(
   if (acceptedBallot !== undefined && value !== undefined) {
     const owner = reply.owners.find((o) => o.host === value.owner && o.inc === value.inc);
     if (proposal.best === undefined || rules.isHigher(acceptedBallot, proposal.best.ballot))
-      proposal.best = {
-        ballot: acceptedBallot,
-        value: { ...value, runId: withoutStop(value.runId) },
-        stop: stopOf(proposal.guest, value.runId),
-        at: [reply.voter],
-      };
+      proposal.best = { ballot: acceptedBallot, value: decodeRegister(proposal.guest, value), at: [reply.voter] };
     else if (attemptKey(acceptedBallot) === attemptKey(proposal.best.ballot)) proposal.best.at.push(reply.voter);
     if (owner !== undefined)
       proposal.owners.set(reply.voter, { host: owner.host, inc: owner.inc, fromMs: now.bootMs + owner.remainingMs });
@@ -76,13 +71,13 @@ function decide(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: N
       decideClaim(claimant, attempt, proposal, proposal.intent, now);
       return;
     case "refresh":
-      decideRefresh(claimant, attempt, proposal, proposal.intent.runId, now);
+      decideRefresh(claimant, attempt, proposal, proposal.intent.run, now);
       return;
     case "release":
       decideRelease(claimant, attempt, proposal, proposal.intent, now);
       return;
     case "stop":
-      proposal.value = proposal.best?.value ?? tombstone;
+      proposal.value = proposal.best?.value ?? emptyRegister;
       accept(claimant, attempt, proposal, now);
       return;
     case "hold":
@@ -120,7 +115,7 @@ function decideClaim(
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
     return;
   }
-  const hasRecord = heldRecord === undefined || isRecordCurrent(heldRecord, stateVersionOf(current?.runId));
+  const hasRecord = heldRecord === undefined || isRecordCurrent(heldRecord, current?.run.version);
   if (isTakeover && !rules.fencesWithRecord(hasRecord)) {
     const retryAtMs = now.bootMs + recordRetryMs;
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs, lacksRecord: true });
@@ -136,11 +131,12 @@ function decideClaim(
   proposal.value = {
     owner: self,
     inc: holder.identity.inc,
-    epoch: rules.nextEpoch(rules.epochToExceed(current?.epoch ?? 0, [heldRecord, stateVersionOf(current?.runId)])),
-    runId: withStateVersion(
-      withUnfenced(isTicketConfirmed ? ticket : claimant.newRunId(), unfenced),
-      rules.inheritedVersion(stateVersionOf(current?.runId)),
-    ),
+    epoch: rules.nextEpoch(rules.epochToExceed(current?.epoch ?? 0, [heldRecord, current?.run.version])),
+    run: {
+      name: isTicketConfirmed ? ticket : claimant.newRunName(),
+      unfenced,
+      version: rules.inheritedVersion(current?.run.version),
+    },
   };
   if (current === undefined || current.owner === null || !rules.needsFence(current, self, holder.identity.inc)) {
     accept(claimant, attempt, proposal, now);
@@ -151,21 +147,15 @@ function decideClaim(
 }
 
 /**
- * Rewrites this host's claim; any other value means that the claim was lost. A host without a claim (no `runId`) that
+ * Rewrites this host's claim; any other value means that the claim was lost. A host without a claim (no `run`) that
  * finds a value at a minority writes it to a majority. Otherwise two hosts whose claims reached one voter each would
  * defer to each other forever.
  */
-function decideRefresh(
-  claimant: Claiming,
-  attempt: Attempt,
-  proposal: Proposal,
-  runId: string | undefined,
-  now: Now,
-): void {
+function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, run: Run | undefined, now: Now): void {
   const { self, holder } = claimant.deps;
   const current = proposal.best?.value;
   if (current?.owner !== self || current.inc !== holder.identity.inc) {
-    if (typeof current?.owner === "string" && isMinorityValue(claimant, proposal) && runId === undefined) {
+    if (typeof current?.owner === "string" && isMinorityValue(claimant, proposal) && run === undefined) {
       proposal.value = current;
       accept(claimant, attempt, proposal, now);
       return;
@@ -173,8 +163,7 @@ function decideRefresh(
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
     return;
   }
-  const isSameRun = runId !== undefined && runName(runId) === runName(current.runId);
-  proposal.value = isSameRun && runId !== current.runId ? { ...current, runId } : current;
+  proposal.value = run?.name === current.run.name ? { ...current, run } : current;
   accept(claimant, attempt, proposal, now);
 }
 
@@ -193,18 +182,19 @@ function decideRelease(
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
     return;
   }
-  const { next, word: note = "" } = intent;
+  const { next, handover = noRun } = intent;
   proposal.value = isReleased
     ? current
     : {
         owner: null,
         inc: 0,
         epoch: rules.nextEpoch(current?.epoch ?? intent.epoch),
-        // Keep the unfenced hosts: an owner that releases the guest without starting it has not fenced them.
-        runId: withStateVersion(
-          withUnfenced(note, [...unfencedOf(note), ...unfencedOf(current?.runId ?? "")]),
-          rules.releasedVersion(intent.version, stateVersionOf(current?.runId)),
-        ),
+        run: {
+          ...handover,
+          // Keep the unfenced hosts: an owner that releases the guest without starting it has not fenced them.
+          unfenced: [...handover.unfenced, ...(current?.run.unfenced ?? [])],
+          version: rules.releasedVersion(intent.version, current?.run.version),
+        },
         ...(next === undefined ? {} : { next }),
       };
   // A host with a lease also releases claims that it merely found in its name, and whose guest may run on its clone.

@@ -1,14 +1,15 @@
 /** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
 
-import { stateVersionOf } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
-import type { ClaimValue, GuestId } from "../base/types.ts";
-import { unfencedAfter, unfencedOf } from "../formats/unfenced.ts";
+import type { GuestId } from "../base/types.ts";
+import type { RegisterValue } from "../formats/registers.ts";
+import { noRun } from "../formats/run-id.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
-import { isUuid, resourceHolder, resourceText } from "./resource-claims.ts";
+import { isUuid, resourceText } from "./resource-claims.ts";
+import { unfencedAfter } from "./unfenced.ts";
 
 /** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
 const heldRetryMs = 10_000;
@@ -21,29 +22,29 @@ export function decideResourceClaim(
   now: Now,
 ): void {
   const current = proposal.best?.value;
-  const holder = resourceHolder(current);
+  const holder = current?.heldBy;
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
   // The holding guest's register names its state record and, with disk fencing, the hosts that had the disks.
   const needsRegister = !isFenced || isUuid(proposal.guest) || needsFormerOwners(claimant, leader);
-  if (holder === undefined || holder.guest === leader || !needsRegister) {
+  if (holder === undefined || holder === leader || !needsRegister) {
     accept(claimant, attempt, proposal, now);
     return;
   }
-  const intent = attempt.proposals.get(holder.guest)?.intent;
+  const intent = attempt.proposals.get(holder)?.intent;
   proposal.phase = "looking";
   // The same guest holds another resource of this claim, and its register is already being read.
   if (intent?.kind === "look" && intent.leader === leader) return;
-  if (claimant.isProposing(holder.guest)) {
+  if (claimant.isProposing(holder)) {
     // This host already has a proposal for that register, so retry once its result is known.
     claimant.fail(
       attempt,
       proposal,
-      `${resourceText(proposal.guest)} is in use by ${holder.guest}, which is being claimed`,
+      `${resourceText(proposal.guest)} is in use by ${holder}, which is being claimed`,
       now,
     );
     return;
   }
-  claimant.readRegister(attempt, holder.guest, { kind: "look", leader });
+  claimant.readRegister(attempt, holder, { kind: "look", leader });
 }
 
 /**
@@ -53,7 +54,7 @@ export function decideResourceClaim(
 export function decideAfterRead(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const waiting = attempt
     .groupOf(proposal)
-    .filter(({ phase, best }) => phase === "looking" && resourceHolder(best?.value)?.guest === proposal.guest);
+    .filter(({ phase, best }) => phase === "looking" && best?.value.heldBy === proposal.guest);
   claimant.endRead(attempt, proposal);
   for (const resource of waiting) decideResource(claimant, attempt, resource, proposal.best?.value, now);
 }
@@ -63,20 +64,19 @@ function decideResource(
   claimant: Claiming,
   attempt: Attempt,
   waiting: Proposal,
-  found: ClaimValue | undefined,
+  found: RegisterValue | undefined,
   now: Now,
 ): void {
   const { rules, self, holder: me } = claimant.deps;
   const held = waiting.best?.value;
-  const holder = resourceHolder(held);
   // Another resource of the same claim may already have ended the proposal.
   if (attempt.proposals.get(waiting.guest) !== waiting) return;
-  if (held === undefined || held.owner === null || holder === undefined) return;
-  const isFree = rules.isMarkFree(holder.runId, found);
-  if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(stateVersionOf(found?.runId));
+  if (held === undefined || held.owner === null) return;
+  const isFree = rules.isMarkFree(held.run.name, found);
+  if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(found?.run.version);
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree
-      ? unfencedOf(found?.owner === null ? found.runId : "")
+      ? (found?.owner === null ? found.run : noRun).unfenced
       : unfencedAfter(found, self, rules.remembersUnfenced());
   if (isFree) {
     accept(claimant, attempt, waiting, now);

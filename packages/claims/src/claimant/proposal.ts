@@ -1,14 +1,15 @@
 import type { StateVersion } from "../base/state-version.ts";
-import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../base/types.ts";
+import type { Ballot, GuestId, HostId, VoterId } from "../base/types.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
-import type { Unfenced } from "../formats/unfenced.ts";
+import type { RegisterValue } from "../formats/registers.ts";
+import type { Run, Unfenced } from "../formats/run-id.ts";
 import type { ResourceId } from "./resource-claims.ts";
 
 export type Intent =
   /**
    * Claims the guest. `evenIfReserved`: the 5 s reserved for the host named in a release are over (protocol, step 10).
    * `leavesMissing`: after a fleet-wide start, an owner that may still come up keeps the guest for now. `ticket`:
-   * becomes the run id if the register confirms the migrated copy with that ticket.
+   * becomes the run's name if the register confirms the migrated copy with that ticket.
    */
   | {
       readonly kind: "claim";
@@ -24,17 +25,17 @@ export type Intent =
     }
   /**
    * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or
-   * when a majority has it and the others have had time to reply. `runId`: the owner's current run id, including the
+   * when a majority has it and the others have had time to reply. `run`: the owner's current run, including the
    * hosts that are still to be fenced. `isUrgent`: ends as soon as a majority has it. `precedesStart`: the guest is
    * off and waits for the result.
    */
-  | { readonly kind: "refresh"; readonly runId?: string; readonly isUrgent?: boolean; readonly precedesStart?: boolean }
+  | { readonly kind: "refresh"; readonly run?: Run; readonly isUrgent?: boolean; readonly precedesStart?: boolean }
   /** Releases a claim that this host has already dropped locally (protocol, step 10). */
   | {
       readonly kind: "release";
       readonly epoch: number;
       readonly next?: HostId | undefined;
-      readonly word?: string | undefined;
+      readonly handover?: Run | undefined;
       readonly version?: StateVersion | undefined;
       readonly stoppedItself?: true | undefined;
     }
@@ -59,21 +60,18 @@ export interface Proposal {
   readonly promises: VoterId[];
   readonly rejections: VoterId[];
   readonly accepts: VoterId[];
-  /** The highest accepted value among the promises, split from its stop order, and the voters that returned it. */
+  /** The highest accepted value among the promises, and the voters that returned it. */
   best:
     | {
         readonly ballot: Ballot;
-        readonly value: ClaimValue;
-        readonly stop: StopOrder | undefined;
+        readonly value: RegisterValue;
         readonly at: VoterId[];
       }
     | undefined;
   /** For each voter that promised: the owner that it returned, and from when (boot time) it would fence that owner. */
   readonly owners: Map<VoterId, { readonly host: HostId; readonly inc: number; readonly fromMs: number }>;
   /** The value to write, from phase `fencing` on. */
-  value: ClaimValue | undefined;
-  /** The stop order that is written with the value. */
-  stop: StopOrder | undefined;
+  value: RegisterValue | undefined;
   /**
    * For a resource that another guest held: that guest's former hosts, which may still reach the disks. Undefined if
    * there are too many.
@@ -88,20 +86,20 @@ export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"]
 /** Follows `chosen` when the remaining voters have acknowledged an urgent refresh. */
 interface Settled {
   readonly kind: "settled";
-  readonly value: ClaimValue;
+  readonly value: RegisterValue;
 }
 
 export type Ended =
   /** A majority accepted the claim or the release. */
   | {
       readonly kind: "chosen";
-      readonly value: ClaimValue;
+      readonly value: RegisterValue;
       readonly everywhere: boolean;
     }
   /** The register shows a live owner, a reservation for another host, or that this host lost its claim. */
   | {
       readonly kind: "elsewhere";
-      readonly value: ClaimValue | undefined;
+      readonly value: RegisterValue | undefined;
       readonly retryAtMs: number;
       /** Only a minority has the value, so the host that it names may not own the guest or know of the claim. */
       readonly isLeftOver?: true;

@@ -6,7 +6,7 @@
  * in the ballot of the claim and needs no release of its own. A claimant that finds another guest there reads that
  * guest's register under its own ballot, which also prevents a pending claim of that guest from being chosen.
  */
-import type { ClaimValue, GuestId, PromisedGuest } from "../base/types.ts";
+import type { PromisedGuest } from "../base/types.ts";
 
 /** The name of a resource's register. It contains a slash, which libvirt forbids in guest names. */
 export type ResourceId = string;
@@ -17,24 +17,6 @@ const resourcesMax = 31;
 export function resourcesOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
   const resources = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
   return [...new Set(resources)].slice(0, resourcesMax);
-}
-
-export interface ResourceHolder {
-  readonly guest: GuestId;
-  readonly runId: string;
-}
-
-/** Encodes the holder as the `runId` of a resource's register. */
-export function heldBy({ guest, runId }: ResourceHolder): string {
-  return `${runId}\n${guest}`;
-}
-
-/** Decodes {@link heldBy}; undefined if the resource was never claimed. */
-export function resourceHolder(value: ClaimValue | undefined): ResourceHolder | undefined {
-  const cut = value?.runId.indexOf("\n") ?? -1;
-  return value === undefined || cut < 0
-    ? undefined
-    : { runId: value.runId.slice(0, cut), guest: value.runId.slice(cut + 1) };
 }
 
 export function isUuid(resource: ResourceId): boolean {

@@ -3,19 +3,24 @@
 import type { Now } from "../base/time.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { mayWriteSlot, slotRegister } from "../formats/maintenance-slot.ts";
+import type { RunId } from "../formats/run-id.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Proposal } from "./proposal.ts";
+
+export function stopToWrite(deps: ClaimantDependencies, proposal: Proposal, now: Now): Pick<RunId, "stop"> {
+  return { stop: orderToWrite(deps, proposal, now) };
+}
 
 /**
  * Every write keeps the register's order, unless this host knows a later one: an older release drops the field when it
  * writes, and issues its own stops without it. A new order is numbered above both.
  */
-export function stopToWrite(
+function orderToWrite(
   { rules, stops }: ClaimantDependencies,
   { guest, intent, best }: Proposal,
   now: Now,
 ): StopOrder | undefined {
-  const found = rules.inheritedStop(best?.stop);
+  const found = rules.inheritedStop(best?.value.stop);
   const known = stops.latest(guest, undefined, now);
   // Before a start there is no run that an outdated stop could end, so the refresh keeps it, as a claim does.
   const mayDrop = intent.kind === "refresh" && intent.precedesStart !== true;

@@ -10,7 +10,6 @@ import type { Now } from "../base/time.ts";
 import type { Ballot, FleetHost, GuestId, HostId } from "../base/types.ts";
 import { attemptKey } from "../claimant/attempt.ts";
 import type { Claimant } from "../claimant/claimant.ts";
-import { resourceHolder } from "../claimant/resource-claims.ts";
 import {
   type Collect,
   type CollectEntry,
@@ -19,8 +18,10 @@ import {
   collectSteps,
   isForMembers,
   registersPerRound,
+  tombstone,
 } from "../formats/collect-messages.ts";
 import { slotRegister } from "../formats/maintenance-slot.ts";
+import { decodeRegister } from "../formats/registers.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { forgetLastRuns } from "../guests/leaving/last-runs.ts";
 import { hashText } from "../placement/rendezvous.ts";
@@ -92,7 +93,8 @@ export class Collection {
     }
     if (this.#pending.length === 0) {
       // Scan guests before UUIDs and disks, whose registers become obsolete only after their guest's.
-      const isResource = (guest: GuestId) => resourceHolder(voter.state.registers.get(guest)?.value) !== undefined;
+      const isResource = (guest: GuestId) =>
+        decodeRegister(guest, voter.state.registers.get(guest)?.value ?? tombstone).heldBy !== undefined;
       const names = [...voter.state.registers.keys()];
       this.#pending = [...names.filter(isResource), ...names.filter((guest) => !isResource(guest))];
     }
@@ -190,7 +192,11 @@ export class Collection {
       if (register === undefined) continue;
       claimant.sawBallot(register.promised);
       const { value } = register;
-      if (guest === floorRegister || !this.#hasForgotten(guest) || !isObsolete({ state, rules, outbox }, value, now))
+      if (
+        guest === floorRegister ||
+        !this.#hasForgotten(guest) ||
+        !isObsolete({ state, rules, outbox }, guest, value, now)
+      )
         continue;
       entries.push(value === undefined ? { guest } : { guest, value });
     }

@@ -22,7 +22,7 @@ export interface Identity {
   readonly life: number;
 }
 
-export interface OwnedClaim {
+export interface StoredClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly runId: string;
@@ -45,20 +45,17 @@ export interface OwnedClaim {
 }
 
 /** A claim that this host has already dropped locally, and whose release has yet to reach a majority. */
-export interface ReleasedClaim {
+export interface StoredRelease {
   readonly inc: number;
   readonly epoch: number;
   readonly next?: HostId;
-  /**
-   * A note for the next owner, written in place of the run id: the ticket of a completed migration, or that the guest
-   * is crashing or has lost its store.
-   */
+  /** The `runId` of the release, without the parts that it inherits from the register. */
   readonly word?: string;
   /** The version of the last state record written under the claim, which the voters may not have yet. */
   readonly version?: StateVersion;
-  /** As in {@link OwnedClaim}. */
+  /** As in {@link StoredClaim}. */
   readonly stoppedItself?: true;
-  /** As in {@link OwnedClaim}. */
+  /** As in {@link StoredClaim}. */
   readonly registered?: number;
 }
 
@@ -71,8 +68,8 @@ export interface ReturnedLease extends Pick<Identity, "inc" | "nonce" | "life"> 
 export type DurableRecord =
   | { readonly kind: "identity"; readonly value: Identity }
   | { readonly kind: "config"; readonly value: Configuration }
-  | { readonly kind: "owned"; readonly guest: GuestId; readonly value: OwnedClaim | null }
-  | { readonly kind: "released"; readonly guest: GuestId; readonly value: ReleasedClaim | null }
+  | { readonly kind: "owned"; readonly guest: GuestId; readonly value: StoredClaim | null }
+  | { readonly kind: "released"; readonly guest: GuestId; readonly value: StoredRelease | null }
   /** A running guest that must be claimed before anything is done to it, even after an agent restart. */
   | { readonly kind: "adopting"; readonly guest: GuestId; readonly value: true | null }
   /** The guests that policy has promised on this host, most recent last. Any other guest is new to Berth. */

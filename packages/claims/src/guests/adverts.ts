@@ -1,11 +1,11 @@
 import type { Now } from "../base/time.ts";
-import type { ClaimValue, HostId } from "../base/types.ts";
+import type { HostId } from "../base/types.ts";
+import { decodeGuestAdvert, encodeGuestAdvert } from "../formats/guest-adverts.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { answerTags, awaitsSlotTag, cordonTags, encodeTags, shutdownTag, unclaimedTag } from "../formats/host-tags.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
 import { matchesMax } from "../formats/messages.ts";
-import { stopOf, withStop } from "../formats/stop-field.ts";
-import { runName } from "../formats/unfenced.ts";
+import { bareClaim, emptyRegister, type RegisterValue } from "../formats/registers.ts";
 import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isClosed } from "./leaving/drain-terms.ts";
@@ -17,9 +17,6 @@ import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
 const memoryStepKib = 65_536;
 
-/** The longest name of an operator. It leaves room in the `runId` for the stage. */
-const advertNameMax = 256;
-
 /** Covers guests that this host owns, runs (promised or not) or has just released; null if nothing is to report. */
 export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
   // An incoming migrated copy is not advertised until it is claimed, so that it does not count as a duplicate.
@@ -27,23 +24,20 @@ export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdv
   const claim = claimToAdvertise(context, g);
   const stop = stopToAdvertise(context, g);
   if (claim === undefined && !isActive(g) && stop === undefined) return null;
-  const run = withStop(claim?.runId ?? "", stop, advertNameMax);
   const promise = effectivePromise(g);
-  const advert: GuestAdvert = {
+  return encodeGuestAdvert({
     kind: "guest",
     guest: g.guest,
     uuid: g.observed?.uuid ?? promise?.uuid ?? "",
     promised: g.promise !== undefined || (promise !== undefined && (isActive(g) || g.claim.is === "owned")),
     mode: promise?.mode ?? "quorum",
-    owner: claim?.owner ?? null,
-    inc: claim?.inc ?? 0,
-    epoch: claim?.epoch ?? 0,
-    runId: g.claim.is === "owned" && g.stage !== undefined ? `${run}\t${g.stage}` : run,
+    ...(claim ?? emptyRegister),
+    stop,
+    stage: g.claim.is === "owned" ? g.stage : undefined,
     startedAtMs: g.observed?.startedAtMs ?? 0,
     state: advertisedState(g),
     classMatch: promise?.classMatch ?? false,
-  };
-  return claim?.next === undefined ? advert : { ...advert, next: claim.next };
+  });
 }
 
 /** Returns a stop order for which hold messages have no room, unless another owner advertises its end. */
@@ -54,7 +48,8 @@ function stopToAdvertise(
   const order = holds.stops.overflow(guest);
   const owner = known?.owner ?? self;
   if (order === undefined || owner === self) return order;
-  const theirs = stopOf(guest, gossip.store.guest(guest).get(owner)?.runId ?? "");
+  const advert = gossip.store.guest(guest).get(owner);
+  const theirs = advert && decodeGuestAdvert(advert).stop;
   return theirs?.serial === order.serial && theirs.remainingMs === 0 ? undefined : order;
 }
 
@@ -71,12 +66,9 @@ function advertisedState(g: GuestState): GuestAdvert["state"] {
  * Returns the claim to advertise: this host's own, a release that no host has taken yet, or another host's claim that
  * its owner does not advertise.
  */
-function claimToAdvertise(context: ControllerContext, g: GuestState): ClaimValue | undefined {
+function claimToAdvertise(context: ControllerContext, g: GuestState): RegisterValue | undefined {
   const owned = ownedClaim(g);
-  if (owned !== undefined) {
-    const { inc, epoch, runId } = owned;
-    return { owner: context.self, inc, epoch, runId: runName(runId) };
-  }
+  if (owned !== undefined) return bareClaim({ ...owned, owner: context.self });
   const { known } = g;
   if (known === undefined) return undefined;
   if (known.owner === null) return known;
@@ -120,8 +112,8 @@ export function learnFromGossip(
   if (body.owner !== null && body.owner !== origin && body.owner !== context.self) return false;
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
-  const { owner, inc, epoch, runId, next } = body;
-  learnClaim(g, { owner, inc, epoch, runId: runName(runId), ...(next === undefined ? {} : { next }) }, now);
+  const { owner, epoch } = body;
+  learnClaim(g, decodeGuestAdvert(body), now);
   if (g.arrival !== undefined) allowProposal(g);
   const outdated = g.claim.is === "released" && g.claim.claim.epoch < epoch;
   if (owner !== null && outdated && owner !== context.self) allowProposal(g);

@@ -2,6 +2,7 @@
 
 import type { GuestId } from "../base/types.ts";
 import type { DurableRecord } from "../formats/records.ts";
+import { encodeOwned, encodeReleased } from "../formats/registers.ts";
 import type { ControllerContext } from "./context.ts";
 import { type Claim, replaceClaim } from "./state/claim.ts";
 import { clearDeparture } from "./state/departure.ts";
@@ -30,9 +31,9 @@ function recordOf(
 ): Extract<DurableRecord, { kind: "owned" | "released" | "adopting" }> | undefined {
   switch (claim.is) {
     case "owned":
-      return { kind: "owned", guest, value: claim.claim };
+      return { kind: "owned", guest, value: encodeOwned(claim.claim) };
     case "released":
-      return { kind: "released", guest, value: claim.claim };
+      return { kind: "released", guest, value: encodeReleased(claim.claim) };
     case "adopting":
       return { kind: "adopting", guest, value: true };
     default:

@@ -3,7 +3,7 @@
 import type { DeadManFeed } from "../base/ready.ts";
 import type { GuestId } from "../base/types.ts";
 import type { DurableRecord } from "../formats/records.ts";
-import { runName } from "../formats/unfenced.ts";
+import { decodeOwned, decodeReleased } from "../formats/registers.ts";
 import { bidMs } from "./claiming/adoption.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { restoreResume } from "./state/action.ts";
@@ -21,13 +21,13 @@ export function recoverGuests(
   for (const record of durable) {
     if (record.kind === "owned" && record.value !== null) {
       const g = stateOf(context, record.guest);
-      restoreOwnedClaim(g, record.value);
-      const { inc, epoch, runId } = record.value;
-      restoreKnownClaim(g, { owner: context.self, inc, epoch, runId: runName(runId) });
+      const claim = decodeOwned(record.guest, record.value);
+      restoreOwnedClaim(g, claim);
+      restoreKnownClaim(g, { ...claim, owner: context.self });
       context.advertChanged(g);
       delayProposal(g, record.value.by === "gossip" ? untilMs : 0);
     } else if (record.kind === "released" && record.value !== null)
-      restoreUnlessOwned(context, record.guest, { is: "released", claim: record.value });
+      restoreUnlessOwned(context, record.guest, { is: "released", claim: decodeReleased(record.guest, record.value) });
     else if (record.kind === "adopting" && record.value !== null) {
       const ours = feed?.guests.some(({ guest }) => guest === record.guest) === true;
       restoreUnlessOwned(context, record.guest, { is: "adopting", untilMs, ours });

@@ -3,8 +3,8 @@ import type { Outbox } from "../base/outbox.ts";
 import { claimLeaseMs } from "../base/profile.ts";
 import type { Now } from "../base/time.ts";
 import type { Configuration, HostId } from "../base/types.ts";
+import { decodeGuestAdvert } from "../formats/guest-adverts.ts";
 import type { GossipEntry, GossipMessage, Message, VoterReply, VoterRequest } from "../formats/messages.ts";
-import { stopOf } from "../formats/stop-field.ts";
 import { withdrawConfirmation } from "../guests/running/disk-fence.ts";
 import type { Rules } from "../rules/rules.ts";
 import { extendLease } from "../voter/lease-view.ts";
@@ -143,7 +143,7 @@ function onGossip(outbox: Outbox, agentRun: AgentRun, from: HostId, message: Gos
 function learnAdvertisedStops(agentRun: AgentRun, updates: readonly GossipEntry[], now: Now): void {
   const { here, membership, guests, holds } = agentRun;
   if (!here.hypervisor && !membership.config.voters.some(({ host }) => host === guests.context.self)) return;
-  const orders = updates.flatMap(({ body }) => (body?.kind === "guest" ? (stopOf(body.guest, body.runId) ?? []) : []));
+  const orders = updates.flatMap(({ body }) => (body?.kind === "guest" ? (decodeGuestAdvert(body).stop ?? []) : []));
   holds.stops.merge(orders, now);
 }
 

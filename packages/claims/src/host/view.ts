@@ -5,6 +5,7 @@ import { bothPassed } from "../base/time.ts";
 import { isAnnouncement } from "../formats/announcements.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
 import { slotRegister } from "../formats/maintenance-slot.ts";
+import { encodeRegister } from "../formats/registers.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { lossText } from "../guests/leaving/lost-store.ts";
@@ -50,7 +51,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
-  return known === undefined ? view : { ...view, claim: known };
+  return known === undefined ? view : { ...view, claim: encodeRegister(known) };
 }
 
 function isOwnerLate({ self, holder, membership }: ControllerContext, { known }: GuestState): boolean {

@@ -4,7 +4,6 @@ import { type ArrivalEvent, slowHandoverMs } from "../base/move-state.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import { guestKey } from "../formats/messages.ts";
-import { runName } from "../formats/unfenced.ts";
 import { force } from "../guests/actions.ts";
 import { claimDueMs } from "../guests/claiming/absent.ts";
 import { mayAdopt } from "../guests/claiming/candidates.ts";
@@ -74,7 +73,7 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   beginArrival(g, {
     from: event.from,
     pausedByHand: event.pausedByHand === true,
-    ticket: context.claimant.newRunId(),
+    ticket: context.claimant.newRunName(),
     sourceRun: context.gossip.store.get(event.from, "host")?.life,
     inc,
   });
@@ -113,7 +112,7 @@ function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): 
 }
 
 function isConfirmed({ known }: GuestState, { ticket }: Arrival): boolean {
-  return runName(known?.runId ?? "") === ticket;
+  return known?.run.name === ticket;
 }
 
 function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {

@@ -2,6 +2,7 @@ import type { HostEvent } from "../base/events.ts";
 import { claimLeaseMs } from "../base/profile.ts";
 import type { Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
+import { namedRun } from "../formats/run-id.ts";
 import { beginAction, canBeginAction } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { drainLimit } from "../guests/leaving/drain-terms.ts";
@@ -138,7 +139,7 @@ export function onMoveDone(
   if (ticket !== undefined && context.rules.vouchesForCopy(outcome) && isReplicated) {
     // Release without waiting for an observation or a lease: the guest is paused meanwhile, and `done` guarantees that
     // it never executes here again.
-    releaseClaim(context, g, { next: action.to, word: ticket }, now);
+    releaseClaim(context, g, { next: action.to, handover: namedRun(ticket) }, now);
     observe(g, undefined);
     return;
   }

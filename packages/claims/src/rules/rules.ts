@@ -29,7 +29,7 @@ import type {
 } from "../base/types.ts";
 import type { Hold, HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
-import { runName } from "../formats/unfenced.ts";
+import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
 import { shutdownRules } from "./shutdown-rules.ts";
@@ -162,18 +162,19 @@ export const productionRules = Object.freeze({
   /** Of two accepted values, the one with the higher ballot wins. */
   isHigher: (a: Ballot, b: Ballot): boolean => compareBallots(a, b) > 0,
   /** Another owner, or this host in an earlier incarnation, is fenced at a majority before it is replaced. */
-  needsFence: (value: ClaimValue, me: HostId, inc: number): boolean =>
+  needsFence: (value: RegisterValue, me: HostId, inc: number): boolean =>
     value.owner !== null && (value.owner !== me || value.inc !== inc),
   /**
    * A host that advertises a newer incarnation owns nothing of its older one, so others need not leave those guests to
    * it. The fence is still required.
    */
-  isOutlived: (value: ClaimValue, presentInc: number): boolean => value.owner !== null && presentInc > value.inc,
+  isOutlived: (value: Pick<ClaimValue, "owner" | "inc">, presentInc: number): boolean =>
+    value.owner !== null && presentInc > value.inc,
   /** A claim also takes the guest's UUID and disks as resource claims, regardless of the guest's name. */
   takesMark: (_mark: string): boolean => true,
   /** A resource claim is free once the register of the guest that holds it names another run, or none. */
-  isMarkFree: (runId: string, guest: ClaimValue | undefined): boolean =>
-    guest === undefined || guest.owner === null || runName(guest.runId) !== runId,
+  isMarkFree: (runName: string, guest: RegisterValue | undefined): boolean =>
+    guest === undefined || guest.owner === null || guest.run.name !== runName,
   /** A disk's former hosts are fenced from it even if they used it for a guest of another name. */
   remembersFormerName: (fencesDisks: boolean): boolean => fencesDisks,
   /** A failover inherits the list of hosts that the previous owner had not yet fenced from the disks. */
@@ -281,7 +282,7 @@ export const productionRules = Object.freeze({
    */
   vouchesForCopy: (outcome: ActionOutcome): boolean => outcome === "done",
   /** A migrated copy is resumed only under the claim that directly follows the release with its ticket. */
-  resumesArrived: (ticket: string, before: ClaimValue | undefined): boolean => runName(before?.runId ?? "") === ticket,
+  resumesArrived: (ticket: string, before: RegisterValue | undefined): boolean => before?.run.name === ticket,
   /** A migrated copy that the owner does not confirm is destroyed after a timeout. */
   dropsUnvouched: (): boolean => true,
   /** A migration is canceled while enough of the lease remains to pause the guest cleanly. */

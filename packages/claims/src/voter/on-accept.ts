@@ -1,6 +1,6 @@
+import { tombstone } from "../formats/collect-messages.ts";
 import type { Accept, AcceptReply } from "../formats/messages.ts";
-import { stopOf } from "../formats/stop-field.ts";
-import { runName } from "../formats/unfenced.ts";
+import { decodeRegister } from "../formats/registers.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { promisedFor } from "./state.ts";
 
@@ -14,12 +14,13 @@ export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };
     const known = value.owner === null ? undefined : state.hosts.get(value.owner);
-    const before = state.registers.get(guest)?.value?.runId ?? "";
+    const before = decodeRegister(guest, state.registers.get(guest)?.value ?? tombstone);
+    const { run, stop } = decodeRegister(guest, value);
     // Holds and stops do not block the same run: a migration that completed before its source learned of the hold must
     // not lose the guest's memory.
-    const isSameRun = runName(before) === runName(value.runId);
+    const isSameRun = before.run.name === run.name;
     const hold = isSameRun ? undefined : state.holds.ofGuest(guest);
-    const hasNewOrder = (stopOf(guest, value.runId)?.serial ?? -1) > (stopOf(guest, before)?.serial ?? -1);
+    const hasNewOrder = (stop?.serial ?? -1) > (before.stop?.serial ?? -1);
     const addsOnlyOrder = hasNewOrder && (isSameRun || accept.ballot.host !== value.owner);
     const isOwnerAccepted = rules.acceptsOwner(known, value) || rules.storesOrderOfFenced(addsOnlyOrder);
     if (!isOwnerAccepted || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };

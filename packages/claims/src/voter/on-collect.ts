@@ -1,9 +1,8 @@
 import { compareBallots } from "../base/ballot.ts";
 import type { Now } from "../base/time.ts";
 import type { Ballot, ClaimValue, GuestId, Register } from "../base/types.ts";
-import { resourceHolder } from "../claimant/resource-claims.ts";
 import { type Collect, type CollectEntry, tombstone } from "../formats/collect-messages.ts";
-import { unfencedOf } from "../formats/unfenced.ts";
+import { decodeRegister } from "../formats/registers.ts";
 import type { VoterDependencies } from "./dependencies.ts";
 import { isFenceEffective } from "./lease-view.ts";
 import { floorRegister, promisedFor } from "./state.ts";
@@ -11,18 +10,24 @@ import { floorRegister, promisedFor } from "./state.ts";
 type Dependencies = Pick<VoterDependencies, "state" | "rules" | "outbox">;
 
 /** Whether this voter knows that the value no longer grants anything. */
-export function isObsolete({ state, rules }: Dependencies, value: ClaimValue | undefined, now: Now): boolean {
+export function isObsolete(
+  { state, rules }: Dependencies,
+  guest: GuestId,
+  value: ClaimValue | undefined,
+  now: Now,
+): boolean {
   if (value === undefined) return true;
-  const holder = resourceHolder(value);
-  if (holder !== undefined) return rules.isMarkObsolete(state.registers.has(holder.guest));
-  if (unfencedOf(value.runId).length > 0) return false;
+  const { heldBy, run, unknown, unreadableStop } = decodeRegister(guest, value);
+  if (heldBy !== undefined) return rules.isMarkObsolete(state.registers.has(heldBy));
+  if (run.unfenced.length > 0 || (unknown ?? unreadableStop) !== undefined) return false;
   return value.owner === null || rules.isClaimObsolete(isFenceEffective(state, rules, value.owner, value.inc, now));
 }
 
 /** @returns the entries for which the step succeeded */
 export function onCollect(deps: Dependencies, { step, ballot, registers }: Collect, now: Now): readonly CollectEntry[] {
   const entries = registers.filter(({ guest }) => guest !== floorRegister);
-  if (step === "check" || step === "confirm") return entries.filter(({ value }) => isObsolete(deps, value, now));
+  if (step === "check" || step === "confirm")
+    return entries.filter(({ guest, value }) => isObsolete(deps, guest, value, now));
   if (step === "promise") return entries.flatMap(({ guest }) => promise(deps, guest, ballot) ?? []);
   // A register that a claimant has prepared since has a higher promise, and is kept.
   const held = entries.filter(({ guest }) => {

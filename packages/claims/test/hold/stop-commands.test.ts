@@ -1,6 +1,7 @@
 /** A stop is a field of the guest's register. Each weakened rule shows that its test can fail. */
+
 import { expect, test } from "vitest";
-import { stopOf } from "../../src/formats/stop-field.ts";
+import { decodeRunId } from "../../src/formats/run-id.ts";
 import type { HostId, PromisedGuest } from "../../src/index.ts";
 import type { Rules } from "../../src/rules/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -26,7 +27,7 @@ function steady(owner: HostId, rules: Partial<Rules> = {}, others: readonly Prom
     start: (host: HostId, guest = "g", end = {}) => send(host, guest, { forMs: 0, ...end }),
     inRegister(host: HostId, guest = "g") {
       const record = fleet.machine(host).store.get(`voter-register/${guest}`);
-      return record?.kind === "voter-register" ? stopOf(guest, record.value?.value?.runId ?? "") : undefined;
+      return record?.kind === "voter-register" ? decodeRunId(guest, record.value?.value?.runId ?? "").stop : undefined;
     },
     stoppedOn: (host: HostId) => fleet.view(host)?.stops?.filter(({ remainingMs }) => remainingMs !== 0) ?? [],
     /** Whether the guest runs throughout. */

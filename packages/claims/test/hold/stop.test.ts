@@ -1,7 +1,7 @@
 /** Stop orders keep a guest off even when hosts miss the order. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
 import { applyRecord } from "../../src/formats/records.ts";
-import { fitsOneMessage, type HostId, withoutStop } from "../../src/index.ts";
+import { decodeRegister, encodeRegister, fitsOneMessage, type HostId } from "../../src/index.ts";
 import type { Rules } from "../../src/rules/rules.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { configuration, promised } from "../support/small-machine.ts";
@@ -28,7 +28,10 @@ function dropStopField(fleet: SmallFleet, host: HostId): void {
   const record = store.get("voter-register/g");
   if (record?.kind !== "voter-register" || record.value?.value === undefined) throw new Error("g has no register");
   const { value } = record.value;
-  applyRecord(store, { ...record, value: { ...record.value, value: { ...value, runId: withoutStop(value.runId) } } });
+  applyRecord(store, {
+    ...record,
+    value: { ...record.value, value: encodeRegister({ ...decodeRegister("g", value), stop: undefined }) },
+  });
   fleet.startAgent(host);
 }
 

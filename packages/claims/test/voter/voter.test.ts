@@ -6,7 +6,7 @@ import type { Now } from "../../src/base/time.ts";
 import type { Ballot, ClaimValue, Profile } from "../../src/base/types.ts";
 import { guestsPerMessage, type Message, type VoterRequest } from "../../src/formats/messages.ts";
 import { applyRecord, type DurableRecord } from "../../src/formats/records.ts";
-import { withStop } from "../../src/formats/stop-field.ts";
+import { encodeRunId, namedRun } from "../../src/formats/run-id.ts";
 import { HoldOrders } from "../../src/hold/hold-orders.ts";
 import { productionRules } from "../../src/rules/rules.ts";
 import { Voter } from "../../src/voter/voter.ts";
@@ -255,7 +255,10 @@ test("ACCEPT of a claim whose incarnation is fenced here is refused", () => {
 test("a fenced incarnation gets no new claim by adding a stop order to it", () => {
   const v = settled();
   v.fence("h1", 1);
-  const claim = { ...value("h1", 1), runId: withStop("run", { guest: "g", serial: 5, by: "ann", remainingMs: 0 }, 40) };
+  const claim = {
+    ...value("h1", 1),
+    runId: encodeRunId({ run: namedRun("run"), stop: { guest: "g", serial: 5, by: "ann", remainingMs: 0 } }),
+  };
   expect(v.accept({ ...ballot(9), host: "h1" }, claim)).toEqual({ guest: "g", fenced: true });
 });
 

@@ -12,10 +12,10 @@
 import {
   compareStateVersions,
   type DurableRecord,
+  decodeRegister,
   isRecordCurrent,
   recordKey,
   type StateVersion,
-  stateVersionOf,
 } from "@berth/claims";
 import type { StateRecord, StoredRecord } from "@berth/records/state-record";
 import { chainOf, type GuestData, type Image } from "../data/guest-data.ts";
@@ -188,7 +188,7 @@ export class DataOracle {
     if (now.era !== this.#era) this.#released = undefined;
     if (now.era !== this.#era) this.#forgetLostRecords();
     this.#era = now.era;
-    this.#required = stateVersionOf(now.value.runId);
+    this.#required = decodeRegister(this.data.name, now.value).run.version;
     this.#closeWindow(now);
     if (now.value.owner !== null) return;
     // A release must carry the owner's last version, so it closes the window even if a bug has dropped the version.
@@ -271,11 +271,11 @@ export class DataOracle {
   }
 
   #closeWindow(chosen: ChosenClaim | undefined): void {
-    this.#confirm(stateVersionOf(chosen?.value.runId));
+    this.#confirm(chosen && decodeRegister(this.data.name, chosen.value).run.version);
   }
 
   /** Closes the window if all records from this version on describe the last write, since a start may use any. */
-  #confirm(version: ReturnType<typeof stateVersionOf>): void {
+  #confirm(version: StateVersion | undefined): void {
     if (version === undefined || !this.isInWindow || this.#isUninformed(version)) return;
     if (!this.records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
     for (const atMs of this.#changedMs)

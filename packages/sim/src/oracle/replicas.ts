@@ -3,7 +3,7 @@
  * redundancy when both are healthy. The mirror itself checks safety, by reporting a read or resync that lacks an
  * acknowledged write.
  */
-import { hasSoleReplica, isRecordCurrent, type StateVersion, stateVersionOf } from "@berth/claims";
+import { decodeRegister, hasSoleReplica, isRecordCurrent } from "@berth/claims";
 import type { StateRecord } from "@berth/records/state-record";
 import type { Machine } from "../host/machine.ts";
 import { isGood, type Mirror } from "../replicas/mirror.ts";
@@ -64,7 +64,8 @@ export class ReplicaOracle {
   }
 
   #usableRecords(): StateRecord[] {
-    const required: StateVersion | undefined = stateVersionOf(this.#claims.owner(this.mirror.guest)?.value.runId);
+    const chosen = this.#claims.owner(this.mirror.guest);
+    const required = chosen && decodeRegister(this.mirror.guest, chosen.value).run.version;
     return required === undefined ? [] : this.#records().filter((record) => isRecordCurrent(record, required));
   }
 }

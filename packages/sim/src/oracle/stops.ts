@@ -4,7 +4,7 @@
  * A stop is certain from its confirmation until another command may have replaced it, and possible from its request
  * until it is known to be over. In between, as after a command without a confirmation, either outcome is correct.
  */
-import { stopOf } from "@berth/claims";
+import { decodeRegister } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
 import type { ChosenClaim } from "./claims.ts";
@@ -73,7 +73,7 @@ export class StopOracle {
     const { nowMs } = this.#fleet.queue;
     this.#claimedMs.set(guest, nowMs);
     // A claim that has inherited a stop begins no run.
-    const inherited = stopOf(guest, now.value.runId);
+    const inherited = decodeRegister(guest, now.value).stop;
     if (inherited !== undefined && inherited.remainingMs !== 0) return;
     for (const request of this.#of(guest))
       if (!request.isConfirmed && request.answeredMs < nowMs)

@@ -1,3 +1,4 @@
+import { decodeRegister } from "@berth/claims";
 import { sourceAt } from "@berth/records/disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks, unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
@@ -30,7 +31,8 @@ async function settleCopies(context: MigrationContext, entry: DiskEntry): Promis
     for (const path of entry.paths) if (markers.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);
     await ledger.remove(id);
   };
-  const isConfirmed = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
+  const claim = ownership.guest(guest)?.claim;
+  const isConfirmed = claim !== undefined && decodeRegister(guest, claim).run.name === ticket;
   if (isConfirmed) await keepReceipt(context, entry);
   if (isConfirmed || (await existing(entry.paths)).size === 0) return close();
   const outcome = await rpc.call(peer, "outcome", { id });

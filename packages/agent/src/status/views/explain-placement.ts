@@ -1,6 +1,6 @@
 /** Explanation steps for holds, affinity rules, start order and health conditions. Each appears only if it applies. */
 
-import { unmetAffinityRules } from "@berth/claims";
+import { decodeGuestAdvert, unmetAffinityRules } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
 import { promisedPlacements } from "../../policy/promised-placements.ts";
 import { listed } from "../findings/finding.ts";
@@ -51,8 +51,7 @@ function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined
   const after = promisedPlacements(snapshot.policy).get(known.promise)?.after;
   if (after === undefined) return undefined;
   const owner = known.claim?.claim.owner;
-  // The owner advertises a waiting start as a suffix of the run id.
-  if (known.adverts.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
+  if (known.adverts.some(({ origin, advert }) => origin === owner && decodeGuestAdvert(advert).stage === "waits"))
     return {
       check: "order",
       verdict: "no",

@@ -8,12 +8,13 @@
 
 import {
   type ClaimValue,
+  decodeGuestAdvert,
+  encodeRegister,
   type GossipEntry,
   type GuestAdvert,
   type GuestId,
   type GuestView,
   type HostId,
-  withoutStop,
 } from "@berth/claims";
 import {
   type EnvironmentPromise,
@@ -94,10 +95,10 @@ function newestClaim(
 ): KnownClaim | undefined {
   let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, reportedBy: self, ageMs: 0 };
   for (const { origin, advert, ageMs } of adverts) {
-    const { owner, inc, epoch, runId, next } = advert;
+    const { epoch } = advert;
     if (epoch === 0 || epoch <= (newest?.claim.epoch ?? 0)) continue;
     newest = {
-      claim: { owner, inc, epoch, runId: withoutStop(runId), ...(next === undefined ? {} : { next }) },
+      claim: encodeRegister({ ...decodeGuestAdvert(advert), stop: undefined }),
       reportedBy: origin,
       ageMs,
     };

@@ -2,14 +2,11 @@ import { slowHandoverMs } from "../../base/move-state.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
 import { reservedMs } from "../../claimant/on-prepare-reply.ts";
-import { lostStoreHost } from "../../formats/lost-store-note.ts";
-import { runName } from "../../formats/unfenced.ts";
 import { settleMs } from "../../gossip/startup-barrier.ts";
 import { setClaim } from "../claim-change.ts";
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "../context.ts";
 import { cordonBlocksClaim } from "../leaving/drain-terms.ts";
 import { holdReason } from "../orders/held-guests.ts";
-import { crashNote } from "../running/runs.ts";
 import { endAvoidance } from "../state/candidacy.ts";
 import { noteSilenceCheck } from "../state/known-claim.ts";
 import { setPhase } from "../state/phase.ts";
@@ -171,8 +168,7 @@ export function claimDueMs(context: ControllerContext, g: GuestState): number {
  * it responds.
  */
 function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }: GuestState, next: HostId): number {
-  const note = runName(known?.runId ?? "");
-  const hasTicket = !["", crashNote].includes(note) && lostStoreHost(note) === undefined;
+  const hasTicket = known !== undefined && known.run.name !== "";
   const seenMs = hasTicket ? Math.min(gossip.lastSeenMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
   return Math.max(knownSinceMs, seenMs) + reservedMs;
 }

@@ -9,7 +9,8 @@ import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
 import type { GuestAdvert } from "../../formats/messages.ts";
 import { guestKey } from "../../formats/messages.ts";
-import type { OwnedClaim } from "../../formats/records.ts";
+import type { OwnedClaim } from "../../formats/registers.ts";
+import { namedRun } from "../../formats/run-id.ts";
 import { force } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
 import { type ControllerContext, deadManAlive, memoryLeftKib } from "../context.ts";
@@ -223,12 +224,12 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
   const value: OwnedClaim = {
     inc,
     epoch: context.rules.nextEpoch(epoch),
-    runId: context.claimant.newRunId(),
+    run: namedRun(context.claimant.newRunName()),
     by: "gossip",
     ...(registered !== undefined && { registered }),
   };
   setClaim(context, g, { is: "owned", claim: value });
-  learnClaim(g, { owner: context.self, inc, epoch: value.epoch, runId: value.runId }, now);
+  learnClaim(g, { ...value, owner: context.self }, now);
   endClaimRequest(g);
 }
 

@@ -1,13 +1,11 @@
 import type { Now } from "../../base/time.ts";
-import type { ClaimValue } from "../../base/types.ts";
 import type { Outcome } from "../../claimant/proposal.ts";
-import { lostStoreHost } from "../../formats/lost-store-note.ts";
 import { guestKey } from "../../formats/messages.ts";
-import { runName } from "../../formats/unfenced.ts";
+import type { RegisterValue } from "../../formats/registers.ts";
+import { areRunsEqual } from "../../formats/run-id.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { exemptFromCordon } from "../leaving/drain-terms.ts";
-import { crashNote } from "../running/runs.ts";
 import { onVersionConfirmed } from "../running/state-record.ts";
 import { requireObservation } from "../state/action.ts";
 import { endArrival } from "../state/arrival.ts";
@@ -59,9 +57,9 @@ function isVerification(g: GuestState, { intent }: Outcome): boolean {
 }
 
 /** Postpones the next refresh, unless the claim has changed since it was sent or is due again for another reason. */
-function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): void {
+function onSettled(g: GuestState, { inc, epoch, run }: RegisterValue, now: Now): void {
   const claim = ownedClaim(g);
-  const isCurrent = claim?.inc === inc && claim.epoch === epoch && claim.runId === runId;
+  const isCurrent = claim?.inc === inc && claim.epoch === epoch && areRunsEqual(claim.run, run);
   if (isCurrent && g.nextRefreshMs > now.bootMs) postponeRefresh(g, now);
 }
 
@@ -76,14 +74,14 @@ function onChosen(
   context.advertChanged(g);
   if (intent === "release") {
     if (!context.rules.forgetsBeforeTelling()) context.outbox.persist({ kind: "owned", guest: g.guest, value: null });
-    if (value.next !== undefined && runName(value.runId) !== "")
+    if (value.next !== undefined && (value.run.name !== "" || value.run.note !== undefined))
       context.gossip.sendDirectly(guestKey(g.guest), value.next);
     if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }
   if (intent === "refresh") {
     noteMayHaveMissedStop(g, false);
-    const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
+    const isCurrent = areRunsEqual(value.run, ownedClaim(g)?.run ?? value.run);
     if (isCurrent) onVersionConfirmed(context, g);
     if (!isCurrent) refreshAt(g, now.bootMs);
     else if (everywhere) postponeRefresh(g, now);
@@ -91,11 +89,11 @@ function onChosen(
   }
   // The claim was won for an incarnation that has ended since. The new incarnation can claim the register again.
   if (value.inc !== context.holder.identity.inc || context.here.clearing) return;
-  const { inc, epoch, runId } = value;
+  const { inc, epoch, run } = value;
   // A copy that never stopped is as recent as its disks, whichever host claimed the guest before.
   const neverStopped = g.claim.is === "adopting" && g.observed?.state === "running";
   const { arrival } = g;
-  const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
+  const hasArrived = arrival !== undefined && arrival.dropped === undefined && run.name === arrival.ticket;
   const staleCopy =
     arrival === undefined ? isActive(g) && !neverStopped && !context.rules.keepsFoundCopy(epoch) : !hasArrived;
   setClaim(context, g, {
@@ -103,7 +101,7 @@ function onChosen(
     claim: {
       inc,
       epoch,
-      runId,
+      run,
       by: "quorum",
       ...(staleCopy && { staleCopy }),
       ...(hasArrived && arrival.pausedByHand && { pausedByHand: true }),
@@ -123,8 +121,9 @@ function onChosen(
     });
   }
   endClaimRequest(g);
-  if (known?.runId === crashNote) inheritCrashes(g.runs, now);
-  const storeLostOn = lostStoreHost(known?.runId);
+  const note = known?.run.note;
+  if (note?.kind === "crashing") inheritCrashes(g.runs, now);
+  const storeLostOn = note?.kind === "lost-store" ? note.host : undefined;
   const former = known?.owner ?? storeLostOn;
   // The host that lost its store may need no fence, but it could not release its locks.
   const advert = storeLostOn === context.self ? undefined : context.gossip.store.hosts.get(storeLostOn ?? "");
@@ -138,7 +137,7 @@ function onElsewhere(
   context: ControllerContext,
   g: GuestState,
   intent: Outcome["intent"],
-  value: ClaimValue | undefined,
+  value: RegisterValue | undefined,
   now: Now,
 ): void {
   // The release ends first: a host learns that its known claim is a leftover only while it has no claim.
@@ -155,7 +154,7 @@ function onElsewhere(
 }
 
 /** The register no longer shows the claim, because of `confirm-dead` or a fence that this host has not learned of. */
-function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
+function loseClaim(context: ControllerContext, g: GuestState, value: RegisterValue | undefined): void {
   setClaim(context, g, free);
   context.outbox.log({
     level: "alarm",
@@ -166,7 +165,7 @@ function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue 
 }
 
 /** Records the register's value, which takes precedence over adverts of the same epoch. */
-function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
+function learn(context: ControllerContext, g: GuestState, value: RegisterValue, now: Now): void {
   if (g.known !== undefined && g.known.epoch > value.epoch && !isGossipLeftover(context, g)) return;
   learnFromRegister(g, value, now);
 }

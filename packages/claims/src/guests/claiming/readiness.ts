@@ -1,7 +1,8 @@
 /** Records which guests a host cannot start, as reported by its agent. A host that reports nothing counts as ready. */
 import type { HostEvent, StartObstacle } from "../../base/events.ts";
 import { isRecordCurrent } from "../../base/state-version.ts";
-import type { ClaimValue, GuestId, HostId } from "../../base/types.ts";
+import type { GuestId, HostId } from "../../base/types.ts";
+import type { RegisterValue } from "../../formats/registers.ts";
 import type { PlacementGuest } from "../../placement/snapshot.ts";
 import type { ControllerContext } from "../context.ts";
 import { allowProposal } from "../state/candidacy.ts";
@@ -47,7 +48,7 @@ export function onRecordsHeld(
 }
 
 /** A claim was given up before any fence. On this note, the agent requests the record or reports an obstacle. */
-export function onRecordMissing(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
+export function onRecordMissing(context: ControllerContext, g: GuestState, value: RegisterValue | undefined): void {
   learnVersion(g, value);
   // The record may have arrived while the register was being read.
   if (!lacksRecord(context, g)) {

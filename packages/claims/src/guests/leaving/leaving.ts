@@ -1,11 +1,11 @@
 import type { Now } from "../../base/time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../../base/types.ts";
+import { noRun, type Run } from "../../formats/run-id.ts";
 import { settleMs } from "../../gossip/startup-barrier.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../../move/departure.ts";
 import { obstacleOn } from "../claiming/readiness.ts";
 import type { ControllerContext } from "../context.ts";
 import { isHeld } from "../orders/held-guests.ts";
-import { crashNote } from "../running/runs.ts";
 import { avoidAfterFailure } from "../state/candidacy.ts";
 import { ownedClaim } from "../state/claim.ts";
 import {
@@ -24,6 +24,8 @@ import { drainLimit } from "./drain-terms.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
 const startFailuresMax = 3;
+/** The next host does not pass a guest with this note on again. */
+const crashing: Run = { ...noRun, note: { kind: "crashing" } };
 const avoidMs = 60_000;
 const strandedPollMs = 1_000;
 
@@ -230,7 +232,7 @@ function betterElsewhere(
   avoidAfterFailure(g, now.bootMs + avoidMs);
   forgetStartFailures(g);
   if (crashes) noteTriedElsewhere(g.runs);
-  const reason = crashes ? { why: "it keeps crashing here", word: crashNote } : { why: "it cannot be started here" };
+  const reason = crashes ? { why: "it keeps crashing here", handover: crashing } : { why: "it cannot be started here" };
   requestRelease(g, { to: next, ...reason });
   return { ...reason, next };
 }

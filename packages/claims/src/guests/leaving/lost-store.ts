@@ -9,8 +9,7 @@ import type { LateWrites, StoreReport, StoreUser } from "../../base/store-report
 import { isFailing } from "../../base/store-report.ts";
 import type { Now } from "../../base/time.ts";
 import type { GuestId, HostId } from "../../base/types.ts";
-import { lostStoreNote } from "../../formats/lost-store-note.ts";
-import { withUnfenced } from "../../formats/unfenced.ts";
+import { noRun } from "../../formats/run-id.ts";
 import { planLeaving } from "../../placement/plan.ts";
 import { buildPlacementSnapshot } from "../claiming/placement-input.ts";
 import { expectedLocation } from "../claiming/planning.ts";
@@ -236,5 +235,5 @@ function release(context: ControllerContext, g: GuestState, now: Now): void {
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
   recordStoreLoss(g, undefined);
   outbox.log({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
-  releaseClaim(context, g, { next, word: withUnfenced(lostStoreNote(self), unfenced) }, now);
+  releaseClaim(context, g, { next, handover: { ...noRun, note: { kind: "lost-store", host: self }, unfenced } }, now);
 }

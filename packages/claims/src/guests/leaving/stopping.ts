@@ -6,6 +6,8 @@
 
 import type { Now } from "../../base/time.ts";
 import { reservedMs } from "../../claimant/on-prepare-reply.ts";
+import { emptyRegister } from "../../formats/registers.ts";
+import type { Run } from "../../formats/run-id.ts";
 import { beginAction, canBeginAction, force, shutdownMsOf } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
@@ -24,8 +26,8 @@ export interface Leaving {
   readonly why: string;
   readonly next: string | undefined;
   readonly live?: true;
-  /** See `ReleasedClaim.word`. */
-  readonly word?: string;
+  /** See `ReleasedClaim.handover`. */
+  readonly handover?: Run;
   readonly keepsClaim?: boolean;
   /** When (boot time) the guest is destroyed, even if its shutdown time is not over. */
   readonly byMs?: number;
@@ -69,7 +71,7 @@ function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leavin
 export function releaseClaim(
   context: ControllerContext,
   g: GuestState,
-  { next, word }: Pick<Leaving, "next" | "word">,
+  { next, handover }: Pick<Leaving, "next" | "handover">,
   now: Now,
 ): void {
   const { outbox, rules } = context;
@@ -81,7 +83,7 @@ export function releaseClaim(
     inc,
     epoch,
     ...(next === undefined ? {} : { next }),
-    ...(word !== undefined && { word }),
+    ...(handover !== undefined && { handover }),
     ...(version !== undefined && { version }),
     ...(registered !== undefined && { registered }),
     ...(stoppedItself && { stoppedItself }),
@@ -109,7 +111,7 @@ export function proposeRelease(context: ControllerContext, g: GuestState, now: N
   const released = g.claim.claim;
   setPhase(g, "releasing", "off and no longer managed here; notifying the voters");
   if (effectivePromise(g)?.mode === "gossip" && released.registered === undefined) {
-    const known = { owner: null, inc: 0, epoch: released.epoch + 1, runId: "" };
+    const known = { ...emptyRegister, epoch: released.epoch + 1 };
     learnClaim(g, released.next === undefined ? known : { ...known, next: released.next }, now);
     setClaim(context, g, free);
     return;
@@ -118,7 +120,7 @@ export function proposeRelease(context: ControllerContext, g: GuestState, now: N
     context.wakeGuest(g, g.nextTryMs);
     return;
   }
-  const { registered, next, word, version, stoppedItself } = released;
+  const { registered, next, handover, version, stoppedItself } = released;
   const epoch = registered ?? released.epoch;
-  context.claimant.propose(g.guest, { kind: "release", epoch, next, word, version, stoppedItself });
+  context.claimant.propose(g.guest, { kind: "release", epoch, next, handover, version, stoppedItself });
 }

@@ -7,7 +7,7 @@
 import type { HostEvent } from "../../base/events.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
-import { type Unfenced, unfencedOf, withUnfenced } from "../../formats/unfenced.ts";
+import { noRun, type Unfenced } from "../../formats/run-id.ts";
 import { beginAction } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
@@ -18,7 +18,7 @@ import type { GuestState } from "../state.ts";
 
 /** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
+  const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
   const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
   const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
   if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
@@ -52,7 +52,7 @@ export function onDiskFenced(
 ): void {
   if (action.kind !== "fence-disk") return;
   const { host } = action;
-  const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
+  const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
   if (outcome === "done") {
     setUnfenced(
       context,
@@ -83,13 +83,13 @@ function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): bo
 export function formerOwners(context: ControllerContext, g: GuestState): readonly Unfenced[] {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
-  return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(context, former));
+  return [...g.fencedOwners, ...claim.run.unfenced].filter((former) => !hasRejoined(context, former));
 }
 
 /** Clears the former owners once the guest has started here, because the start took the disks from them. */
 export function forgetFormerOwners(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (promise.acquiresDisks !== true) return;
-  const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
+  const isNamed = (ownedClaim(g)?.run ?? noRun).unfenced.length > 0;
   if (isNamed && promise.diskFence === undefined) setUnfenced(context, g, [], now);
   forgetFencedOwners(g);
 }
@@ -98,9 +98,9 @@ export function forgetFormerOwners(context: ControllerContext, g: GuestState, pr
 function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
-  const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
+  const dropped = claim.run.unfenced.filter(({ host }) => hosts.every((kept) => kept.host !== host));
   addFencedOwners(g, dropped);
-  setClaim(context, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
+  setClaim(context, g, { is: "owned", claim: { ...claim, run: { ...claim.run, unfenced: hosts } } });
   refreshAt(g, now.bootMs);
   context.wakeGuest(g, now.bootMs);
 }

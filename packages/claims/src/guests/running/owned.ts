@@ -128,14 +128,14 @@ function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   if (isInGossipMode(g)) return;
   if (g.nextRefreshMs <= now.bootMs) {
     scheduleRefresh(g, now);
-    const runId = ownedClaim(g)?.runId;
+    const run = ownedClaim(g)?.run;
     const precedesStart = g.mayHaveMissedStop && !isActive(g);
     const isUrgent = g.isVersionPending || precedesStart;
     context.claimant.propose(g.guest, {
       kind: "refresh",
       isUrgent,
       precedesStart,
-      ...(runId !== undefined && { runId }),
+      ...(run && { run }),
     });
   }
   context.wakeGuest(g, g.nextRefreshMs);

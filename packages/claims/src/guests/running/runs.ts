@@ -20,9 +20,6 @@ import {
 import { forgetStartFailures } from "../state/start.ts";
 import type { GuestState } from "../state.ts";
 
-/** The note in the release of a guest that keeps crashing. The next host does not pass the guest on again. */
-export const crashNote = "crashing";
-
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
   halted: "was halted by a KVM error",

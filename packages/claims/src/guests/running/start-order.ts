@@ -2,11 +2,12 @@
  * Start order: a guest with dependencies is claimed immediately, and started once they are up or have timed out. Only
  * starts wait.
  *
- * An owner advertises a guest's boot stage as a suffix of the run id, which older releases treat as part of the id. A
- * stale advert only delays a start.
+ * An owner advertises a guest's boot stage. A stale advert only delays a start.
  */
+
 import type { Now } from "../../base/time.ts";
 import type { GuestId, PromisedGuest } from "../../base/types.ts";
+import { decodeGuestAdvert } from "../../formats/guest-adverts.ts";
 import type { ControllerContext } from "../context.ts";
 import {
   endStartWait,
@@ -61,12 +62,13 @@ function stageOf(
 ): "off" | "waits" | "booting" | "up" {
   const g = all.get(guest);
   if (g?.promise?.wanted !== "running") return "up";
-  for (const [host, { state, runId, inc, owner, epoch }] of gossip.store.guest(guest)) {
+  for (const [host, advert] of gossip.store.guest(guest)) {
+    const { state, stage, inc, owner, epoch } = decodeGuestAdvert(advert);
     // A dead host's last advert shows "running" forever.
     const isGone = host !== self && Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, host, inc));
     if (isGone || (owner !== null && owner !== host) || epoch < (g.known?.epoch ?? 0)) continue;
-    if (runId.endsWith("\twaits")) return "waits";
-    if (state === "running") return runId.endsWith("\tbooting") ? "booting" : "up";
+    if (stage === "waits") return stage;
+    if (state === "running") return stage ?? "up";
   }
   return "off";
 }

@@ -1,6 +1,6 @@
 /** The owner keeps the version of the guest's state record in the guest's register (`base/state-version.ts`). */
 import type { HostEvent } from "../../base/events.ts";
-import { compareStateVersions, type StateVersion, stateVersionOf, withStateVersion } from "../../base/state-version.ts";
+import { compareStateVersions, type StateVersion } from "../../base/state-version.ts";
 import type { Now } from "../../base/time.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
@@ -22,7 +22,7 @@ const massStartMin = 8;
 const batchMs = 2_000;
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
-  return stateVersionOf(ownedClaim(g)?.runId);
+  return ownedClaim(g)?.run.version;
 }
 
 /** An agent that exited during a start, or a start reported as failed, leaves a paused copy without a state record. */
@@ -45,10 +45,10 @@ export function onRecorded(
   noteUnsentDisks(g, false);
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
-  const runId = withStateVersion(claim.runId, event.version);
+  const run = { ...claim.run, version: event.version };
   setClaim(context, g, {
     is: "owned",
-    claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
+    claim: { ...claim, run, ...(event.blocksResume === true && { blocksResume: true }) },
   });
   const isFirst = g.runs.hasExecuted ? before === undefined : (before?.epoch ?? 0) < claim.epoch;
   const { starting, claimPace } = context.here;

@@ -1,7 +1,6 @@
-import { stateVersionOf } from "../../base/state-version.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
-import type { OwnedClaim, ReleasedClaim } from "../../formats/records.ts";
+import type { OwnedClaim, ReleasedClaim } from "../../formats/registers.ts";
 
 export type Claim =
   | { readonly is: "free" }
@@ -73,7 +72,7 @@ export function replaceClaim(g: Fields, claim: Claim): void {
 /** The previous agent run may have ended before a majority had the claim's state version. */
 export function restoreOwnedClaim(g: Fields, claim: OwnedClaim): void {
   g.claim = { is: "owned", claim };
-  g.isVersionPending = claim.by === "quorum" && stateVersionOf(claim.runId) !== undefined;
+  g.isVersionPending = claim.by === "quorum" && claim.run.version !== undefined;
 }
 
 export function noteReplicas(g: Fields, hasSoleReplica: boolean): void {

@@ -1,6 +1,8 @@
 /** How an owned guest leaves this host: by live migration, or by a shutdown and a release. */
+
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
+import type { Run } from "../../formats/run-id.ts";
 
 /** Delay after a failed migration; it doubles with each further failure. */
 const failedPauseMs = 2_000;
@@ -21,7 +23,7 @@ interface Departure {
 interface ReleaseRequest {
   readonly to: HostId | undefined;
   readonly why?: string;
-  readonly word?: string;
+  readonly handover?: Run;
   readonly mayStrand?: true;
   readonly byDrain?: true;
 }

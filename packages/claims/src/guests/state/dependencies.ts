@@ -1,5 +1,6 @@
 import type { Now } from "../../base/time.ts";
 import type { GuestId } from "../../base/types.ts";
+import type { BootStage } from "../../formats/run-id.ts";
 
 interface StartWait {
   sinceMs: number;
@@ -12,7 +13,7 @@ interface Fields {
   /** Set while the start waits for dependencies (`running/start-order.ts`). */
   startWait: Readonly<StartWait> | undefined;
   /** The boot stage that is advertised to dependent guests until this guest is up. */
-  stage: "waits" | "booting" | undefined;
+  stage: BootStage | undefined;
 }
 
 export type DependenciesState = Readonly<Fields>;

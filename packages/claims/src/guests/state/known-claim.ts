@@ -1,7 +1,6 @@
-import { type StateVersion, stateVersionOf } from "../../base/state-version.ts";
+import type { StateVersion } from "../../base/state-version.ts";
 import type { Now } from "../../base/time.ts";
-import type { ClaimValue } from "../../base/types.ts";
-import { runName } from "../../formats/unfenced.ts";
+import { bareClaim, type RegisterValue } from "../../formats/registers.ts";
 
 /**
  * How long the named owner may go without advertising its claim, and the interval between two verifications. @default
@@ -11,7 +10,7 @@ export const verifyIntervalMs = 30_000;
 
 interface Fields {
   /** The newest known claim, from gossip or from the register. */
-  known: ClaimValue | undefined;
+  known: RegisterValue | undefined;
   /** The state record that `known` names, if it was read from the register. Adverts do not carry it. */
   knownVersion: StateVersion | undefined;
   knownSinceMs: number;
@@ -31,25 +30,25 @@ export const initialKnownClaim: KnownClaimState = {
   silenceAskedMs: 0,
 };
 
-export function learnClaim(g: Fields, claim: ClaimValue, now: Now): void {
-  g.known = claim;
+export function learnClaim(g: Fields, claim: RegisterValue, now: Now): void {
+  g.known = bareClaim(claim);
   g.knownVersion = undefined;
   g.knownSinceMs = now.bootMs;
 }
 
 /** Reading the same claim again does not make it newer. */
-export function learnFromRegister(g: Fields, value: ClaimValue, now: Now): void {
+export function learnFromRegister(g: Fields, value: RegisterValue, now: Now): void {
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
-  g.known = { ...value, runId: runName(value.runId) };
+  g.known = bareClaim(value);
   learnVersion(g, value);
 }
 
-export function learnVersion(g: Fields, value: ClaimValue | undefined): void {
-  g.knownVersion = stateVersionOf(value?.runId);
+export function learnVersion(g: Fields, value: RegisterValue | undefined): void {
+  g.knownVersion = value?.run.version;
 }
 
-export function restoreKnownClaim(g: Fields, claim: ClaimValue): void {
-  g.known = claim;
+export function restoreKnownClaim(g: Fields, claim: RegisterValue): void {
+  g.known = bareClaim(claim);
 }
 
 export function forgetKnownClaim(g: Fields): void {

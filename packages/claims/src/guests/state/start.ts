@@ -1,6 +1,6 @@
 import type { HostEvent, LockedDisk, StartAwaits } from "../../base/events.ts";
 import type { HostId } from "../../base/types.ts";
-import type { Unfenced } from "../../formats/unfenced.ts";
+import type { Unfenced } from "../../formats/run-id.ts";
 
 interface Fields {
   startFailures: number;
