@@ -27,7 +27,7 @@ export {
   type StopOrder,
   stopCommandMs,
 } from "./formats/hold-messages.ts";
-export { awaitsSlotTag, hostTags, isCordoned, isDraining } from "./formats/host-tags.ts";
+export { decodeHostAdvert } from "./formats/host-adverts.ts";
 export { type MaintenanceSlot, maintenanceSteps } from "./formats/maintenance-slot.ts";
 export * from "./formats/messages.ts";
 export * from "./formats/records.ts";

@@ -1,4 +1,4 @@
-import type { ShutdownStage } from "../formats/host-tags.ts";
+import type { ShutdownStage } from "../formats/host-adverts.ts";
 import type { GuestId, HostId } from "./types.ts";
 
 /** Times are boot time. */

@@ -14,6 +14,7 @@
  */
 
 import type { GuestId, HostId } from "../base/types.ts";
+import { decodeHostAdvert, type HostReport } from "../formats/host-adverts.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
 import { guestKey } from "../formats/messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
@@ -69,6 +70,12 @@ export class GossipStore {
   constructor({ guestsMax = liveMax, onOverflow = () => {} }: GossipStoreInit = {}) {
     this.#guestsMax = guestsMax;
     this.#onOverflow = onOverflow;
+  }
+
+  /** Returns what the host last advertised about itself. */
+  reportOf(host: HostId): HostReport | undefined {
+    const advert = this.#hosts.get(host);
+    return advert && decodeHostAdvert(advert);
   }
 
   /** Stores an entry, and returns true if it was new. */

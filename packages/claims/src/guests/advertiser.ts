@@ -1,6 +1,6 @@
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
-import { hostTags } from "../formats/host-tags.ts";
+import { decodeHostAdvert } from "../formats/host-adverts.ts";
 import type { GossipEntry } from "../formats/messages.ts";
 import { guestKey } from "../formats/messages.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
@@ -56,9 +56,9 @@ export class Advertiser {
       if (entry.body?.kind === "host") {
         if (entry.origin !== this.#context.self)
           this.#context.startupBarrier.onHost(entry.origin, entry.body.leased, now);
-        this.#onPeerPolicy(entry.origin, hostTags(entry.body).policy, now);
+        this.#onPeerPolicy(entry.origin, decodeHostAdvert(entry.body).policy, now);
         this.#onHostAdvert(entry);
-        if ((hostTags(entry.body).answers?.size ?? 0) > 0) this.#touchRivalsOf(entry.origin);
+        if ((decodeHostAdvert(entry.body).answers?.size ?? 0) > 0) this.#touchRivalsOf(entry.origin);
         continue;
       }
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);

@@ -2,13 +2,11 @@ import type { Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
 import { decodeGuestAdvert, encodeGuestAdvert } from "../formats/guest-adverts.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
-import { answerTags, awaitsSlotTag, cordonTags, encodeTags, shutdownTag, unclaimedTag } from "../formats/host-tags.ts";
+import { encodeHostAdvert } from "../formats/host-adverts.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../formats/messages.ts";
-import { matchesMax } from "../formats/messages.ts";
 import { bareClaim, emptyRegister, type RegisterValue } from "../formats/registers.ts";
 import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
-import { isClosed } from "./leaving/drain-terms.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { ownedClaim } from "./state/claim.ts";
 import { learnClaim } from "./state/known-claim.ts";
@@ -79,25 +77,25 @@ function claimToAdvertise(context: ControllerContext, g: GuestState): RegisterVa
 
 export function hostAdvert(context: ControllerContext, now: Now, answers: readonly string[] = []): HostAdvert {
   const { here, holder, gossip, self } = context;
-  return {
+  return encodeHostAdvert({
     kind: "host",
     inc: holder.identity.inc,
     weight: here.weight,
     memoryFreeKib: Math.floor(memoryLeftKib(here) / memoryStepKib) * memoryStepKib,
     load: here.load,
-    draining: isClosed(here),
     hypervisor: here.hypervisor && here.hypervisorUp,
-    matches: [
-      ...(here.cordon === undefined ? [] : cordonTags(here.draining)),
-      ...(here.shutdown === undefined ? [] : [shutdownTag(here.shutdown.stage)]),
-      ...(here.awaitsSlot ? [awaitsSlotTag] : []),
-      unclaimedTag(gossip.store.unclaimedOn(self).digest),
-      ...answerTags(answers),
-      ...encodeTags(here.memoryForGuestsKib, here.policy, here.prefers),
-      ...here.matches,
-    ].slice(0, matchesMax),
     leased: holder.isLeased(now),
-  };
+    isCordoned: here.cordon !== undefined,
+    isDraining: here.draining || (here.switchingOff && here.cordon === undefined),
+    shutdown: here.shutdown?.stage,
+    awaitsSlot: here.awaitsSlot,
+    unclaimed: gossip.store.unclaimedOn(self).digest,
+    answers: new Set(answers),
+    capacityKib: here.memoryForGuestsKib,
+    policy: here.policy,
+    prefers: new Set(here.prefers),
+    matches: new Set(here.matches),
+  });
 }
 
 /** Replaces the known claim of a guest if the advert has a newer epoch, and returns whether it did. */

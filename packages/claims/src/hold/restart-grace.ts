@@ -15,7 +15,6 @@ import type { DeadManFeed } from "../base/ready.ts";
 import type { Now } from "../base/time.ts";
 import type { HostId, Voter as VoterEntry } from "../base/types.ts";
 import { powerOffSubject, restartSubject } from "../formats/announcements.ts";
-import { shutdownStage } from "../formats/host-tags.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Rules } from "../rules/rules.ts";
@@ -135,7 +134,7 @@ export class RestartGrace {
   #dependents(powersOff: boolean, now: Now): HostId[] {
     const { self, voter, membership, gossip } = this.#deps;
     const sinceMs = now.bootMs - membership.config.profile.fenceMs;
-    const isDone = (host: HostId) => powersOff && shutdownStage(gossip.store.hosts.get(host)) === "done";
+    const isDone = (host: HostId) => powersOff && gossip.store.reportOf(host)?.shutdown === "done";
     return [...(voter?.state.lastRenewalAt ?? [])].flatMap(([host, lastSeen]) =>
       host === self || lastSeen.bootMs < sinceMs || isDone(host) ? [] : host,
     );

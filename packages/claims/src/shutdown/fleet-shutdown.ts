@@ -3,7 +3,6 @@ import type { OperatorCommand } from "../base/events.ts";
 import type { Now } from "../base/time.ts";
 import { fleetPowerOffSubject, fleetShutdownSubject } from "../formats/announcements.ts";
 import { holdMaxMs, skewMs } from "../formats/hold-messages.ts";
-import { shutdownStage } from "../formats/host-tags.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { reachesQuorum } from "./presence.ts";
 
@@ -102,7 +101,7 @@ export class FleetShutdown {
   #isVoterLeaving(now: Now): boolean {
     const { gossip, holder, membership } = this.#context;
     return membership.config.voters.some(
-      ({ host, voter }) => holder.reaches(voter, now) && shutdownStage(gossip.store.hosts.get(host)) !== undefined,
+      ({ host, voter }) => holder.reaches(voter, now) && gossip.store.reportOf(host)?.shutdown !== undefined,
     );
   }
 

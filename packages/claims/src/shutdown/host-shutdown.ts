@@ -9,7 +9,6 @@ import { majority } from "../base/quorum.ts";
 import type { ShutdownState, ShutdownView } from "../base/shutdown-state.ts";
 import type { Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
-import { shutdownStage } from "../formats/host-tags.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { GuestController } from "../guests/guest-controller.ts";
 import type { GuestState } from "../guests/state.ts";
@@ -124,7 +123,7 @@ export class HostShutdown {
   #awaitedHosts({ isFleetWide, sinceMs, deadlineMs }: ShutdownState, now: Now): HostId[] {
     const { context } = this.#guests;
     const { self, gossip, membership, startupBarrier, rules } = context;
-    const stageOf = (host: HostId) => shutdownStage(gossip.store.hosts.get(host));
+    const stageOf = (host: HostId) => gossip.store.reportOf(host)?.shutdown;
     const { voters } = membership.config;
     const staying = voters.filter(({ host }) => host !== self && !stageOf(host) && isPresent(context, host, now));
     const isQuorumLeaving = isFleetWide || staying.length < majority(voters.length);

@@ -3,7 +3,6 @@
 import type { ShutdownState } from "../base/shutdown-state.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId } from "../base/types.ts";
-import { shutdownStage } from "../formats/host-tags.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { destinationOf } from "../guests/leaving/destinations.ts";
@@ -87,7 +86,7 @@ function awaitedDependents(context: ControllerContext, g: GuestState, shutdown: 
   const { store } = context.gossip;
   return (dependents.get(g.guest) ?? []).filter((dependent) =>
     [...store.guest(dependent)].some(([host, { state }]) => {
-      const isStopping = isFleetWide || host === context.self || shutdownStage(store.hosts.get(host)) === "stopping";
+      const isStopping = isFleetWide || host === context.self || store.reportOf(host)?.shutdown === "stopping";
       return state === "running" && isStopping && isPresent(context, host, now);
     }),
   );

@@ -1,4 +1,4 @@
-import { hostTags } from "@berth/claims";
+import { decodeHostAdvert } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -120,7 +120,7 @@ function describeHost(name: string, snapshot: AgentSnapshot, events: readonly Ev
   const advert = reachability.get(name)?.advert;
   return {
     ...host,
-    offers: advert === undefined ? [] : [...hostTags(advert).matches],
+    offers: advert === undefined ? [] : [...decodeHostAdvert(advert).matches],
     copies: copies.filter((copy) => copy.host === name).map((copy) => ({ guest: copy.name, ...copyJson(copy) })),
     heard_here:
       peer === undefined || self

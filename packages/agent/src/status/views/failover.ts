@@ -1,4 +1,11 @@
-import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle, versionHost } from "@berth/claims";
+import {
+  type ClaimValue,
+  decodeHostAdvert,
+  type GuestId,
+  type HostId,
+  type StartObstacle,
+  versionHost,
+} from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
 import { storageOf } from "@berth/records/state-record";
 import { stoppedOf } from "../../membership/stops.ts";
@@ -45,7 +52,8 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
     const { host, isReachable, advert } = on;
     if (host === claim?.claim.owner || !isReachable) continue;
     // A drain is brief, but a cordon may last. It counts as an obstacle, so that a guest without failover is reported.
-    if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
+    if (advert !== undefined && decodeHostAdvert(advert).isCordoned)
+      obstacles.push({ host, why: "it is cordoned", unknown: false });
     if (advert?.draining === true) continue;
     const reported = startObstacle(snapshot, host, guest);
     // Such a replica can take the guest only while its peer is up.

@@ -1,4 +1,4 @@
-import { awaitsSlotTag, brokenRules, type HostSummary, type MaintenanceSlot } from "@berth/claims";
+import { brokenRules, decodeHostAdvert, type HostSummary, type MaintenanceSlot } from "@berth/claims";
 import { timeOfDay } from "../../membership/holds.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { MaintenanceItem, ShutdownItem, SiteStatus } from "../items/site-items.ts";
@@ -46,7 +46,7 @@ const overdueTexts = {
 function maintenanceItem({ dueAtMs, ...slot }: MaintenanceSlot, snapshot: AgentSnapshot): MaintenanceItem {
   const { step, reason } = slot;
   const waiting = [...reachabilityByHost(snapshot).values()]
-    .filter(({ isReachable, advert }) => isReachable && advert?.matches.includes(awaitsSlotTag))
+    .filter(({ isReachable, advert }) => isReachable && advert && decodeHostAdvert(advert).awaitsSlot)
     .map(({ host }) => host);
   const item = { ...slot, due: new Date(dueAtMs).toISOString(), waiting };
   if (step === "failed") return { ...item, problem: reason };

@@ -10,7 +10,7 @@
 
 import type { Now } from "../../base/time.ts";
 import type { GuestId, HostId } from "../../base/types.ts";
-import { hostTags } from "../../formats/host-tags.ts";
+import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import type { GossipEntry } from "../../formats/messages.ts";
 import { guestKey } from "../../formats/messages.ts";
 import { hashText } from "../../placement/rendezvous.ts";
@@ -37,7 +37,7 @@ export function askRivals(context: ControllerContext, g: GuestState, rivals: rea
 /** Releases up to 0.2.0+e1c7737 answer no question. */
 export function runsOlderRelease({ gossip }: ControllerContext, host: HostId): boolean {
   const advert = gossip.store.hosts.get(host);
-  return advert !== undefined && hostTags(advert).answers === undefined;
+  return advert !== undefined && decodeHostAdvert(advert).answers === undefined;
 }
 
 export function hasConfirmed({ gossip: { store }, self }: ControllerContext, g: GuestState, host: HostId): boolean {
@@ -45,7 +45,7 @@ export function hasConfirmed({ gossip: { store }, self }: ControllerContext, g: 
   const report = store.get(host, guestKey(g.guest));
   const advert = store.hosts.get(host);
   if (question === undefined || report === undefined || advert === undefined) return false;
-  return hostTags(advert).answers?.has(answerOf(question, report)) === true;
+  return decodeHostAdvert(advert).answers?.has(answerOf(question, report)) === true;
 }
 
 interface Answer {

@@ -6,7 +6,6 @@
 import type { Outbox } from "../../base/outbox.ts";
 import type { Now } from "../../base/time.ts";
 import type { FleetHost, GuestId, HostId } from "../../base/types.ts";
-import { hostTags } from "../../formats/host-tags.ts";
 import type { DurableRecord } from "../../formats/records.ts";
 import type { Gossip } from "../../gossip/gossip.ts";
 
@@ -52,8 +51,7 @@ export class DomainReports {
   /** Whether the host's advert announces other unclaimed domains than those whose adverts have arrived. */
   isArriving(host: HostId): boolean {
     const { store } = this.#deps.gossip;
-    const advert = store.hosts.get(host);
-    const announced = advert && hostTags(advert).unclaimed;
+    const announced = store.reportOf(host)?.unclaimed;
     return announced !== undefined && announced !== store.unclaimedOn(host).digest;
   }
 

@@ -6,7 +6,7 @@
 
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
-import { hostTags } from "../../formats/host-tags.ts";
+import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import type { ControllerContext } from "../context.ts";
 
 /**
@@ -38,7 +38,8 @@ function lags({ gossip, holder, membership, here }: ControllerContext, host: Hos
   if (hostAdvert === undefined || hostAdvert.draining) return false;
   const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, hostAdvert.inc);
   return (
-    goneMs > now.bootMs && (Number.isFinite(goneMs) || (hostTags(hostAdvert).policy ?? here.policy) !== here.policy)
+    goneMs > now.bootMs &&
+    (Number.isFinite(goneMs) || (decodeHostAdvert(hostAdvert).policy ?? here.policy) !== here.policy)
   );
 }
 
@@ -52,7 +53,7 @@ function mayMatch({ startupBarrier, gossip, self }: ControllerContext, host: Hos
     return hostAdvert.hypervisor && !hostAdvert.draining && hostAdvert.matches.includes(placementKey);
   if (startupBarrier.namedBy(placementKey) !== undefined) return true;
   const advertisedKeys = [...gossip.store.hosts].flatMap(([other, advert]) =>
-    other === self ? [] : [hostTags(advert).matches],
+    other === self ? [] : [decodeHostAdvert(advert).matches],
   );
   return advertisedKeys.some((matches) => matches.has(placementKey)) || advertisedKeys.every(({ size }) => size === 0);
 }

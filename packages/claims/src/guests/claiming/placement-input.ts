@@ -1,6 +1,6 @@
 import type { Now } from "../../base/time.ts";
 import type { AffinityRules, HostId } from "../../base/types.ts";
-import { hostTags, isDraining } from "../../formats/host-tags.ts";
+import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import type { HostAdvert } from "../../formats/messages.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../../placement/snapshot.ts";
 import { hostAdvert } from "../adverts.ts";
@@ -95,14 +95,14 @@ function placementHost(
   promisedKib: number,
 ): PlacementHost {
   const { weight, memoryFreeKib: freeKib } = advert;
-  const { matches, prefers, capacityKib: advertisedKib = freeKib + promisedKib } = hostTags(advert);
+  const { matches, prefers, capacityKib: advertisedKib = freeKib + promisedKib } = decodeHostAdvert(advert);
   const capacityKib = advertisedKib >= unlimitedKib ? Number.POSITIVE_INFINITY : advertisedKib;
   const closed = whyClosed(context, host, advert);
   return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: context.holds.holdsHost(host) };
 }
 
 function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert): string | undefined {
-  if (advert.draining) return isDraining(advert) ? "is being drained" : "is cordoned";
+  if (advert.draining) return decodeHostAdvert(advert).isDraining ? "is being drained" : "is cordoned";
   if (!advert.hypervisor) return "has no responding hypervisor";
   if (host === context.self) return undefined;
   if (!advert.leased) return "has no lease";

@@ -8,7 +8,7 @@
 
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
-import { hostTags, isDraining } from "../../formats/host-tags.ts";
+import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import { type Placement, plan } from "../../placement/plan.ts";
 import { shutdownMsOf } from "../actions.ts";
 import { type ControllerContext, memoryLeftKib } from "../context.ts";
@@ -166,12 +166,8 @@ function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: num
   const advert = context.gossip.store.hosts.get(host);
   if (vacancy === undefined || advert === undefined || advert.inc <= (known?.inc ?? 0) || vacancy.excluded.has(host))
     return false;
-  const { matches, policy } = hostTags(advert);
-  if (
-    isDraining(advert) ||
-    !isFresh(context, host, now) ||
-    !(policy === "" || matches.has(promise?.placementKey ?? ""))
-  )
+  const { matches, policy, isDraining } = decodeHostAdvert(advert);
+  if (isDraining || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
     return false;
   const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
   assignPlan(vacancy, { host, why: "it last ran on that host", sinceMs: now.bootMs, forMs: usualMs + startupMs });

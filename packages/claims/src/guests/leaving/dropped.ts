@@ -5,7 +5,7 @@
  */
 
 import type { Now } from "../../base/time.ts";
-import { hostTags } from "../../formats/host-tags.ts";
+import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { free, ownedClaim } from "../state/claim.ts";
@@ -42,7 +42,7 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
  */
 function isPolicyDifferentElsewhere({ startupBarrier, gossip, here }: ControllerContext): boolean {
   const adverts = startupBarrier.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
-  return adverts.some((advert) => (hostTags(advert).policy ?? here.policy) !== here.policy);
+  return adverts.some((advert) => (decodeHostAdvert(advert).policy ?? here.policy) !== here.policy);
 }
 
 /** Policy promises the guest's UUID or one of its disks under another name, which would start as a second copy. */
