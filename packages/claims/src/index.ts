@@ -28,8 +28,8 @@ export {
   stopCommandMs,
 } from "./formats/hold-messages.ts";
 export { decodeHostAdvert } from "./formats/host-adverts.ts";
-export { type MaintenanceSlot, maintenanceSteps } from "./formats/maintenance-slot.ts";
 export * from "./formats/messages.ts";
+export { decodeSubject, type MaintenanceSlot, maintenanceSteps } from "./formats/orders.ts";
 export * from "./formats/records.ts";
 export { decodeRegister, encodeRegister } from "./formats/registers.ts";
 export { type Copy, compareCopies, survivor } from "./guests/claiming/survivor-order.ts";

@@ -14,4 +14,3 @@ export function createHostWith(init: HostInit, rules: Rules): Host {
 export function createDeadManWith(rules: Rules): DeadMan {
   return new DeadMan({ rules });
 }
-export { fleetShutdownSubject } from "./formats/announcements.ts";

@@ -5,8 +5,8 @@
  */
 
 import type { HoldSubject } from "../formats/hold-messages.ts";
-import type { MaintenanceSlot } from "../formats/maintenance-slot.ts";
 import type { Message } from "../formats/messages.ts";
+import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { ExtenderReport } from "./extender-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";

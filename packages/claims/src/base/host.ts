@@ -6,8 +6,8 @@
  */
 
 import type { HoldOrder, StopOrder } from "../formats/hold-messages.ts";
-import type { MaintenanceSlot } from "../formats/maintenance-slot.ts";
 import type { GossipEntry, GuestAdvert } from "../formats/messages.ts";
+import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { PlacementSnapshot } from "../placement/snapshot.ts";
 import type { HostEvent } from "./events.ts";
 import type { DrainTerms } from "./move-state.ts";

@@ -2,8 +2,9 @@
 
 import type { Now } from "../base/time.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
-import { mayWriteSlot, slotRegister } from "../formats/maintenance-slot.ts";
+import { decodeSlot, slotRegister } from "../formats/orders.ts";
 import type { RunId } from "../formats/run-id.ts";
+import type { Rules } from "../rules/rules.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Proposal } from "./proposal.ts";
 
@@ -34,4 +35,11 @@ function orderToWrite(
   if (intent.kind === "release" && intent.stoppedItself === true && best?.value.owner !== null)
     return { guest, by: "the guest itself", serial: above(stops.highestSerial + 1) };
   return current;
+}
+
+function mayWriteSlot(rules: Rules["shutdown"], order: StopOrder, found: StopOrder | undefined): boolean {
+  const [wanted, current] = [decodeSlot(order), found && decodeSlot(found)];
+  const isFree = current === undefined || current.step === "free";
+  const isSameRun = !isFree && current.host === wanted.host && current.run === wanted.run;
+  return rules.mayWriteSlot(isSameRun, isFree && wanted.step === "draining");
 }

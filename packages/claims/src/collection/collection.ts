@@ -20,7 +20,7 @@ import {
   registersPerRound,
   tombstone,
 } from "../formats/collect-messages.ts";
-import { slotRegister } from "../formats/maintenance-slot.ts";
+import { slotRegister } from "../formats/orders.ts";
 import { decodeRegister } from "../formats/registers.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { forgetLastRuns } from "../guests/leaving/last-runs.ts";

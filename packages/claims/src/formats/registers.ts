@@ -1,7 +1,7 @@
 /** Converts claims between their stored or sent form and the values that the core works with (docs/formats.md). */
 
 import type { ClaimValue, GuestId } from "../base/types.ts";
-import { slotRegister } from "./maintenance-slot.ts";
+import { slotRegister } from "./orders.ts";
 import type { StoredClaim, StoredRelease } from "./records.ts";
 import { decodeRunId, encodeRunId, noRun, type Run, type RunId } from "./run-id.ts";
 

@@ -9,13 +9,6 @@ import type { Outbox } from "../base/outbox.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import {
-  fleetPowerOffSubject,
-  fleetShutdownSubject,
-  isAnnouncement,
-  isPowerOff,
-  restartSubject,
-} from "../formats/announcements.ts";
-import {
   type HoldOrder,
   type HoldSubject,
   holdMaxMs,
@@ -23,11 +16,13 @@ import {
   persistIntervalMs,
   skewMs,
 } from "../formats/hold-messages.ts";
+import { decodeSubject, encodeSubject, isAnnouncement, type OrderSubject } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { Rules } from "../rules/rules.ts";
 import { StopOrders } from "./stop-orders.ts";
 
 export interface TrackedOrder extends Omit<HoldOrder, "remainingMs"> {
+  readonly about: OrderSubject;
   /** When the hold ends (boot time); 0 once it has ended. */
   readonly untilMs: number;
 }
@@ -73,44 +68,47 @@ export class HoldOrders {
   /** Returns until when (boot time) the host is held, individually or with the fleet; 0 if it is not. */
   hostUntilMs(host: HostId): number {
     if (this.isEmpty) return 0;
-    return Math.max(this.#orders.get("fleet")?.untilMs ?? 0, this.#orders.get(`host/${host}`)?.untilMs ?? 0);
+    return Math.max(
+      this.inForce({ kind: "fleet" })?.untilMs ?? 0,
+      this.inForce({ kind: "host", name: host })?.untilMs ?? 0,
+    );
   }
 
   holdsHost(host: HostId): boolean {
     return this.hostUntilMs(host) > 0;
   }
 
-  inForce(subject: HoldSubject): TrackedOrder | undefined {
-    const found = this.#orders.get(subject);
+  inForce(about: OrderSubject): TrackedOrder | undefined {
+    const found = this.#orders.get(encodeSubject(about));
     return found !== undefined && found.untilMs > 0 ? found : undefined;
   }
 
   ofGuest(guest: GuestId): Pick<HoldOrder, "owner"> | undefined {
-    return this.isEmpty ? undefined : this.inForce(`guest/${guest}`);
+    return this.isEmpty ? undefined : this.inForce({ kind: "guest", name: guest });
   }
 
   restartOf(host: HostId): TrackedOrder | undefined {
-    return this.isEmpty ? undefined : this.inForce(restartSubject(host));
+    return this.isEmpty ? undefined : this.inForce({ kind: "restart", name: host });
   }
 
   /** The announcements of voters that took the quorum with them when they powered off. */
   get quorumLosses(): readonly TrackedOrder[] {
     return [...this.#orders.values()].filter(
-      (order) => order.owner !== undefined && order.untilMs > 0 && isPowerOff(order),
+      (order) => order.owner !== undefined && order.untilMs > 0 && order.about.kind === "power-off",
     );
   }
 
   /** Ends the order in force, but no later one that this host has yet to receive. */
-  expire(subject: HoldSubject, now: Now): void {
-    const order = this.inForce(subject);
-    if (order !== undefined) this.merge([{ subject, serial: order.serial, remainingMs: 0 }], now);
+  expire(about: OrderSubject, now: Now): void {
+    const order = this.inForce(about);
+    if (order !== undefined) this.merge([{ subject: order.subject, serial: order.serial, remainingMs: 0 }], now);
   }
 
   /** Returns until when (boot time) another voter's restart may leave `host` without a quorum; 0 if none may. */
   quorumGapUntilMs(host: HostId): number {
     let untilMs = 0;
     for (const order of this.#orders.values())
-      if (order.owner !== undefined && order.owner !== host && isAnnouncement(order))
+      if (order.owner !== undefined && order.owner !== host && isAnnouncement(order.about))
         untilMs = Math.max(untilMs, order.untilMs);
     return untilMs;
   }
@@ -120,16 +118,16 @@ export class HoldOrders {
   }
 
   list(now: Now): readonly HoldOrder[] {
-    return [...this.#orders.values()].map(({ untilMs, ...order }) => ({
+    return [...this.#orders.values()].map(({ untilMs, about: _, ...order }) => ({
       ...order,
       remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs),
     }));
   }
 
   /** Numbers the order above all known ones, so that no host takes it for an evicted one if this clock is slow. */
-  order(order: HoldOrder, now: Now): void {
+  order(about: OrderSubject, order: Omit<HoldOrder, "subject">, now: Now): void {
     const highest = Math.max(0, ...[...this.#orders.values()].map(({ serial }) => serial));
-    this.merge([{ ...order, serial: Math.max(order.serial, highest + 1) }], now);
+    this.merge([{ subject: encodeSubject(about), ...order, serial: Math.max(order.serial, highest + 1) }], now);
   }
 
   /** Returns the ends of the holds that their sender believes to be in force, and that were evicted here. */
@@ -184,10 +182,10 @@ export class HoldOrders {
     this.#schedule();
   }
 
-  #onChanged({ subject, serial, untilMs }: TrackedOrder, before: TrackedOrder | undefined, now: Now): void {
+  #onChanged({ about, serial, untilMs }: TrackedOrder, before: TrackedOrder | undefined, now: Now): void {
     this.#version += 1;
-    if (isAnnouncement({ subject })) return;
-    const what = subject === "fleet" ? "the fleet" : subject.replace("/", " ");
+    if (isAnnouncement(about)) return;
+    const what = "name" in about ? `${about.kind} ${about.name}` : "the fleet";
     if (untilMs > 0 && serial !== before?.serial) {
       const text = `${what} is held for ${Math.ceil((untilMs - now.bootMs) / 60_000)} min`;
       this.#outbox.log({ level: "info", code: "HOLD_BEGINS", text });
@@ -202,17 +200,21 @@ export class HoldOrders {
   }
 }
 
-function isFleetShutdown({ subject }: TrackedOrder): boolean {
-  return subject === fleetShutdownSubject || subject === fleetPowerOffSubject;
+function isFleetShutdown({ about: { kind } }: TrackedOrder): boolean {
+  return kind === "fleet-shutdown" || kind === "fleet-power-off";
 }
 
 /** Announcements never displace an operator's hold, however many hosts restart at once. */
 function evictionRank(order: TrackedOrder): number {
-  return Number(isAnnouncement(order));
+  return Number(isAnnouncement(order.about));
 }
 
 function toTracked({ remainingMs, ...order }: HoldOrder, now: Now): TrackedOrder {
-  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + Math.min(holdMaxMs, remainingMs) : 0 };
+  return {
+    ...order,
+    about: decodeSubject(order.subject),
+    untilMs: remainingMs > 0 ? now.bootMs + Math.min(holdMaxMs, remainingMs) : 0,
+  };
 }
 
 function replaces(received: TrackedOrder, own: TrackedOrder | undefined): boolean {

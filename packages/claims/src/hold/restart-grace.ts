@@ -14,7 +14,6 @@ import { majority } from "../base/quorum.ts";
 import type { DeadManFeed } from "../base/ready.ts";
 import type { Now } from "../base/time.ts";
 import type { HostId, Voter as VoterEntry } from "../base/types.ts";
-import { powerOffSubject, restartSubject } from "../formats/announcements.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Rules } from "../rules/rules.ts";
@@ -96,7 +95,7 @@ export class RestartGrace {
     const { self, holds, membership, longLease } = this.#deps;
     if (stop.coversAll) {
       // A host that has just booted takes the announcement for an old one, and ends it.
-      if (stop.powersOff && holds.inForce(powerOffSubject(self)) === undefined) this.#announce(stop, now);
+      if (stop.powersOff && holds.inForce({ kind: "power-off", name: self }) === undefined) this.#announce(stop, now);
       if (!this.#areAllCovered(stop, now)) stop.quiet = undefined;
       else if (stop.quiet?.version !== holds.version) stop.quiet = { version: holds.version, sinceMs: now.bootMs };
       return;
@@ -110,9 +109,9 @@ export class RestartGrace {
 
   #announce({ untilMs, stamp, powersOff, coversAll }: Stop, now: Now): void {
     const { self, holds } = this.#deps;
-    const subject = powersOff ? powerOffSubject(self) : restartSubject(self);
-    const order = { subject, serial: stamp, remainingMs: powersOff && !coversAll ? exitMs : untilMs - now.bootMs };
-    holds.order({ ...order, ...(coversAll && { owner: self }) }, now);
+    const kind = powersOff ? "power-off" : "restart";
+    const order = { serial: stamp, remainingMs: powersOff && !coversAll ? exitMs : untilMs - now.bootMs };
+    holds.order({ kind, name: self }, { ...order, ...(coversAll && { owner: self }) }, now);
   }
 
   #quorumRemains(responds: (voter: VoterEntry) => boolean): boolean {
@@ -120,7 +119,8 @@ export class RestartGrace {
     if (!rules.coversLostQuorum(voter?.active === true)) return true;
     const { voters } = membership.config;
     const staying = voters.filter(
-      ({ host }) => host !== self && (holds.restartOf(host) ?? holds.inForce(powerOffSubject(host))) === undefined,
+      ({ host }) =>
+        host !== self && (holds.restartOf(host) ?? holds.inForce({ kind: "power-off", name: host })) === undefined,
     );
     const serving = staying.filter((other) => rules.shutdown.reliesOnVoter(longLease.withholdsLeases(other.voter)));
     return serving.filter(responds).length >= majority(voters.length);
@@ -150,6 +150,6 @@ export class RestartGrace {
       voter?.state.lastRenewalAt.has(host) === false && holds.restartOf(host) === undefined;
     if (announced?.owner !== undefined && voter?.state.long.holders(now).some(isAwaited) === true) return;
     this.#isReturning = false;
-    if (announced !== undefined) holds.order({ subject: announced.subject, serial: 0, remainingMs: 0 }, now);
+    if (announced !== undefined) holds.order(announced.about, { serial: 0, remainingMs: 0 }, now);
   }
 }

@@ -10,7 +10,7 @@ import type { Outbox } from "../base/outbox.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, VoterId } from "../base/types.ts";
 import { fittingStops, persistIntervalMs, type StopOrder, skewMs, type WithStops } from "../formats/hold-messages.ts";
-import { slotRegister } from "../formats/maintenance-slot.ts";
+import { slotRegister } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 
 interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {

@@ -11,6 +11,7 @@ import type { LogEvent, Ready } from "../base/ready.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { GuestAdvert } from "../formats/messages.ts";
+import { decodeSubject } from "../formats/orders.ts";
 import { buildPlacementSnapshot } from "../guests/claiming/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "../guests/claiming/readiness.ts";
 import { beginDrain, endDrain, offerTerms, setCordon } from "../guests/leaving/drain-terms.ts";
@@ -221,10 +222,9 @@ export class HostMachine implements Host {
         return;
       case "hold": {
         const { subject, forMs: remainingMs, stamp: serial } = command;
-        const owner = subject.startsWith("guest/")
-          ? guests.context.all.get(subject.slice("guest/".length))?.known?.owner
-          : undefined;
-        agentRun.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
+        const about = decodeSubject(subject);
+        const owner = about.kind === "guest" ? guests.context.all.get(about.name)?.known?.owner : undefined;
+        agentRun.holds.order(about, { serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
         return;
       }
       case "stop": {

@@ -2,9 +2,8 @@ import type { GuestView, HostSummary, HostView } from "../base/host.ts";
 import { majority } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
 import { bothPassed } from "../base/time.ts";
-import { isAnnouncement } from "../formats/announcements.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
-import { slotRegister } from "../formats/maintenance-slot.ts";
+import { decodeSubject, isAnnouncement, slotRegister } from "../formats/orders.ts";
 import { encodeRegister } from "../formats/registers.ts";
 import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
@@ -88,7 +87,9 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     leaseRemainingMs: holder.remainingMs(now),
     ...(!holds.isEmpty && {
       holds: {
-        orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isAnnouncement({ subject })),
+        orders: holds
+          .list(now)
+          .filter(({ subject, remainingMs }) => remainingMs > 0 && !isAnnouncement(decodeSubject(subject))),
         isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
       },
     }),

@@ -1,8 +1,9 @@
 /** The order to shut the whole fleet down, and the end of all announcements once the power is back. */
+
 import type { OperatorCommand } from "../base/events.ts";
 import type { Now } from "../base/time.ts";
-import { fleetPowerOffSubject, fleetShutdownSubject } from "../formats/announcements.ts";
 import { holdMaxMs, skewMs } from "../formats/hold-messages.ts";
+import type { OrderSubject } from "../formats/orders.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { reachesQuorum } from "./presence.ts";
 
@@ -19,7 +20,9 @@ const exitMs = 15_000;
 export const powerOffDelayMs = 30_000;
 /** Every command that waits for the shutdown has seen its result within this time. */
 const resultMs = 5_000;
-const subjects = [fleetPowerOffSubject, fleetShutdownSubject];
+const shutdown: OrderSubject = { kind: "fleet-shutdown" };
+const powerOff: OrderSubject = { kind: "fleet-power-off" };
+const subjects = [powerOff, shutdown];
 
 export class FleetShutdown {
   readonly #context: ControllerContext;
@@ -38,12 +41,12 @@ export class FleetShutdown {
   /** `deadlineMs` is boot time. */
   order(now: Now): { readonly deadlineMs: number; readonly powersOff: boolean } | undefined {
     const { holds } = this.#context;
-    const order = holds.inForce(fleetShutdownSubject);
+    const order = holds.inForce(shutdown);
     if (order === undefined) return undefined;
     const deadlineMs = order.untilMs - beyondDeadlineMs;
     return {
       deadlineMs: deadlineMs - now.bootMs > shutdownWithinMaxMs ? Number.POSITIVE_INFINITY : deadlineMs,
-      powersOff: holds.inForce(fleetPowerOffSubject) !== undefined,
+      powersOff: holds.inForce(powerOff) !== undefined,
     };
   }
 
@@ -53,20 +56,20 @@ export class FleetShutdown {
    */
   begin({ withinMs, powersOff, stamp: serial }: Extract<OperatorCommand, { kind: "shutdown" }>, now: Now): void {
     const { holds } = this.#context;
-    const currentMs = (holds.inForce(fleetShutdownSubject)?.untilMs ?? Number.POSITIVE_INFINITY) - now.bootMs;
+    const currentMs = (holds.inForce(shutdown)?.untilMs ?? Number.POSITIVE_INFINITY) - now.bootMs;
     const remainingMs = beyondDeadlineMs + (withinMs ?? beyondDeadlineMs);
     const order = { serial, remainingMs: Math.min(currentMs, remainingMs) };
     // The power-off of an earlier shutdown may outlast that shutdown's shortened order.
-    if (!Number.isFinite(currentMs)) holds.expire(fleetPowerOffSubject, now);
-    if (powersOff && this.order(now)?.powersOff !== true) holds.order({ subject: fleetPowerOffSubject, ...order }, now);
-    if (remainingMs < currentMs - skewMs) holds.order({ subject: fleetShutdownSubject, ...order }, now);
+    if (!Number.isFinite(currentMs)) holds.expire(powerOff, now);
+    if (powersOff && this.order(now)?.powersOff !== true) holds.order(powerOff, order, now);
+    if (remainingMs < currentMs - skewMs) holds.order(shutdown, order, now);
     this.#inherited = undefined;
     this.#awaitsFirstLease = false;
   }
 
   /** Also outranks an order that has not reached this host. */
   cancel(stamp: number, now: Now): void {
-    for (const subject of subjects) this.#context.holds.order({ subject, serial: stamp, remainingMs: 0 }, now);
+    for (const subject of subjects) this.#context.holds.order(subject, { serial: stamp, remainingMs: 0 }, now);
   }
 
   /** @param completeMs since when (boot time) every guest of the fleet has been off, or infinity */
@@ -75,7 +78,7 @@ export class FleetShutdown {
     const hasJustBooted = this.#awaitsFirstLease && holder.isLeased(now);
     if (hasJustBooted) this.#awaitsFirstLease = false;
     if (!holds.holdsAnything) return;
-    const serial = holds.inForce(fleetShutdownSubject)?.serial;
+    const serial = holds.inForce(shutdown)?.serial;
     if (hasJustBooted) this.#inherited = serial;
     // This host was off when the order was given. It may have booted on battery, so it lets the shutdown finish.
     const waitMs = resultMs + (this.order(now)?.powersOff ? powerOffDelayMs : 0);
@@ -95,7 +98,7 @@ export class FleetShutdown {
     if (this.#quorum?.serial !== serial) this.#quorum = { sinceMs: now.bootMs, serial };
     const isLasting = now.bootMs >= this.#quorum.sinceMs + exitMs + membership.config.profile.fenceMs;
     const isBack = hasJustBooted && rules.shutdown.trustsFirstLease(this.#isVoterLeaving(now));
-    if (rules.shutdown.endsCover(isBack || isLasting)) for (const { subject } of losses) holds.expire(subject, now);
+    if (rules.shutdown.endsCover(isBack || isLasting)) for (const { about } of losses) holds.expire(about, now);
   }
 
   #isVoterLeaving(now: Now): boolean {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { restartSubject } from "../../src/formats/announcements.ts";
+import { encodeSubject } from "../../src/formats/orders.ts";
 import type { OperatorCommand } from "../../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
@@ -69,7 +69,12 @@ test("restarts of very many hosts do not displace an operator's hold", () => {
   const { fleet, owner, tell: runCommand } = settled();
   runCommand(owner, { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 });
   for (let n = 0; n < 70; n++)
-    runCommand(owner, { kind: "hold", subject: restartSubject(`x${n}`), forMs: 60_000, stamp: 2 });
+    runCommand(owner, {
+      kind: "hold",
+      subject: encodeSubject({ kind: "restart", name: `x${n}` }),
+      forMs: 60_000,
+      stamp: 2,
+    });
   fleet.advance(3_000);
   expect(fleet.view(owner)?.holds?.orders).toMatchObject([{ subject: "guest/g" }]);
 });

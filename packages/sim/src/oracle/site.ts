@@ -1,5 +1,5 @@
 import type { DurableRecord } from "@berth/claims";
-import { fleetShutdownSubject } from "@berth/claims/testing";
+import { decodeSubject } from "@berth/claims";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
@@ -18,7 +18,11 @@ export class SiteOracle {
   written(machine: Machine, record: DurableRecord): void {
     if (record.kind !== "holds") return;
     const { nowMs } = this.#fleet.queue;
-    if (record.value.some(({ subject, remainingMs }) => subject === fleetShutdownSubject && remainingMs > 0))
+    if (
+      record.value.some(
+        ({ subject, remainingMs }) => decodeSubject(subject).kind === "fleet-shutdown" && remainingMs > 0,
+      )
+    )
       this.#orderedUntilMs.set(machine, Number.POSITIVE_INFINITY);
     else if (this.wasOrdered(machine, nowMs)) this.#orderedUntilMs.set(machine, nowMs);
   }

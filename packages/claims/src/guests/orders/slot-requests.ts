@@ -1,6 +1,6 @@
 import type { OperatorCommand } from "../../base/events.ts";
 import type { Now } from "../../base/time.ts";
-import { type MaintenanceSlot, slotOf, slotOrder, slotRegister } from "../../formats/maintenance-slot.ts";
+import { decodeSlot, encodeSlot, type MaintenanceSlot, slotRegister } from "../../formats/orders.ts";
 import type { GuestController } from "../guest-controller.ts";
 import type { StopCommands } from "./stop-commands.ts";
 
@@ -21,14 +21,14 @@ export class SlotRequests {
   /** The last slot that the voters are known to have chosen. */
   slot(now: Now): MaintenanceSlot | undefined {
     const order = this.#guests.context.holds.stops.latest(slotRegister, undefined, now);
-    return order && slotOf(order);
+    return order && decodeSlot(order);
   }
 
   request({ slot, stamp }: Extract<OperatorCommand, { kind: "maintenance" }>, now: Now): void {
     this.#waiting = slot.step === "draining" ? { run: slot.run, untilMs: now.bootMs + waitingMs } : undefined;
     // Replacing a ballot in progress could keep a slow fleet from ever completing one.
     if (this.#commands.pending.some(({ guest }) => guest === slotRegister)) return;
-    this.#commands.begin(slotOrder(slot, stamp), now);
+    this.#commands.begin(encodeSlot(slot, stamp), now);
   }
 
   tick(now: Now): void {

@@ -7,7 +7,7 @@ import type { Now } from "../../base/time.ts";
 import type { GuestId } from "../../base/types.ts";
 import type { Outcome } from "../../claimant/proposal.ts";
 import { type StopOrder, stopCommandMs } from "../../formats/hold-messages.ts";
-import { slotRegister } from "../../formats/maintenance-slot.ts";
+import { slotRegister } from "../../formats/orders.ts";
 import { type ControllerContext, stateOf } from "../context.ts";
 import { refreshAt } from "../state/claim.ts";
 
