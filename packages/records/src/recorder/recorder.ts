@@ -1,6 +1,6 @@
 /** Records an owned guest's definition, disks and firmware state at each start and after each change. */
 
-import { type GuestId, isRecordCurrent, type RecordedReplicas, versionHost } from "@berth/claims";
+import { type GuestId, type RecordedReplicas, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/model/reason-of";
 import type { HistoryPorts } from "../ports.ts";
 import { type ExtensionChange, extended, type GuestHistory } from "../record-extension.ts";
@@ -8,45 +8,28 @@ import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedFirmware } from "../state-record.ts";
-import { all, attempt, run, type Task, TaskQueues, unwrap } from "../task.ts";
-import { type Definitions, describe } from "./describe.ts";
+import { attempt, run, type Task, TaskQueues } from "../task.ts";
+import { describe } from "./describe.ts";
 import type { RunningJobs } from "./describe-images.ts";
 import { HistoryKeeper } from "./history-keeper.ts";
 import { type HomePorts, HomeRecorder } from "./home-recorder.ts";
+import { isGuestLive, type Occasion, type OwnedDefinitions, readDefinitions } from "./read-definitions.ts";
 import { RecordWriter } from "./record-writer.ts";
+import { type GatePorts, type PolledGuest, RecordingGate } from "./recording-gate.ts";
 
-export interface RecorderPorts extends HomePorts, HistoryPorts {
+export interface RecorderPorts extends HomePorts, GatePorts, HistoryPorts {
   readonly records: Pick<RecordStore, "get" | "offer" | "guests">;
   /** Whether policy promises the guest, and it runs on the fleet's hosts. */
   isHosted(guest: GuestId): boolean;
-  /** All guests for which `isHosted` holds. */
-  promisedGuests(): readonly GuestId[];
-  /** Whether policy allows the guest to start from other data than it last wrote. */
-  isDisposable(guest: GuestId): boolean;
   /** Whether policy names the guest without defining it. */
   needsDefinition(guest: GuestId): boolean;
   runningJobs(guest: GuestId): Task<RunningJobs | undefined>;
 }
 
-/** An active guest in a poll of the hypervisor. */
-export interface PolledGuest {
-  readonly guest: GuestId;
-  readonly isPaused: boolean;
-}
-
 /** The inputs of the last recording. While they are unchanged, nothing is parsed or inspected. */
-interface Inputs extends Definitions {
-  readonly epoch: number;
-  readonly isLive: boolean;
+interface Inputs extends OwnedDefinitions {
   readonly history?: ExtensionChange;
 }
-
-/**
- * `start`: the guest was started paused. `stop`: it is off. `end of run`: it is off, after it ran here under this
- * host's claim, so that the hypervisor has its newest state whatever the record says. `surrender`: it is frozen for
- * good, because its storage is lost.
- */
-type Occasion = "start" | "change" | "stop" | "end of run" | "surrender";
 
 /** Interval of the scan for changes that raise no event. */
 export const recorderTickMs = 30_000;
@@ -59,6 +42,7 @@ export class Recorder {
   readonly history: HistoryKeeper;
   readonly #ports: RecorderPorts;
   readonly #writer: RecordWriter;
+  readonly #gate: RecordingGate;
   readonly #inputs = new Map<GuestId, Inputs>();
   readonly #watches = new Map<GuestId, () => void>();
   readonly #queues = new TaskQueues<GuestId>();
@@ -66,18 +50,10 @@ export class Recorder {
   readonly #incomplete = new Set<GuestId>();
   readonly #due = new Set<GuestId>();
   readonly #problems = new Map<GuestId, string>();
-  /** The guests that need a last record when they stop, and whether each was seen running. */
-  readonly #active = new Map<GuestId, boolean>();
-  /** For each guest: the newest recording in progress that the protocol waits for. */
-  readonly #awaited = new Map<GuestId, { readonly occasion: Occasion }>();
-  /** Paused guests that the protocol holds back because their start could not be recorded. */
-  readonly #failedStarts = new Set<GuestId>();
   /** For a guest whose record does not describe its process here yet: how that process came to be. */
   readonly #origins = new Map<GuestId, "start" | "migration">();
   /** For each guest: its latest commit, until the resulting disks are recorded. */
   readonly #merged = new Map<GuestId, object>();
-  #surrendered: ReadonlySet<GuestId> = new Set();
-  #hasPolled = false;
   #workers = 0;
   #isStopped = false;
 
@@ -89,6 +65,15 @@ export class Recorder {
       onAmending: (guest) => this.#inputs.delete(guest),
       report,
     });
+    this.#gate = new RecordingGate(ports, {
+      problems: this.#problems,
+      isRecorded: (guest) => this.#isRecorded(guest),
+      tryRecord: (guest, occasion) => this.#tryRecord(guest, occasion),
+      onGuestStopped: (guest) => {
+        this.#forget(guest);
+        this.#origins.set(guest, "start");
+      },
+    });
     this.history = new HistoryKeeper(ports, report);
     this.home = new HomeRecorder(ports, {
       queues: this.#queues,
@@ -98,7 +83,7 @@ export class Recorder {
         this.#inputs.delete(guest);
         this.request(guest);
       },
-      isRunning: () => this.#hasPolled && !this.#isStopped,
+      isRunning: () => this.#gate.hasPolled && !this.#isStopped,
       report,
     });
   }
@@ -107,7 +92,7 @@ export class Recorder {
   request(guest: GuestId): void {
     this.home.request(guest);
     if (this.#isStopped || !this.#isRecorded(guest)) return;
-    if (this.#isLive(guest)) this.#active.set(guest, true);
+    if (isGuestLive(this.#ports, guest)) this.#gate.active.set(guest, true);
     this.#due.add(guest);
     if (this.#workers >= concurrency) return;
     this.#workers += 1;
@@ -173,13 +158,7 @@ export class Recorder {
    */
   *recordStart(guest: GuestId): Task {
     this.#origins.set(guest, "start");
-    yield* this.#recordPaused(guest);
-  }
-
-  *#recordPaused(guest: GuestId): Task {
-    if (!this.#isRecorded(guest)) return;
-    this.#active.set(guest, this.#active.get(guest) === true);
-    yield* this.#recordAwaited(guest, "start");
+    yield* this.#gate.recordPaused(guest);
   }
 
   /**
@@ -187,23 +166,7 @@ export class Recorder {
    * protocol would resume or release them immediately. A shutdown changes TPM state, for example.
    */
   beforePoll(active: readonly PolledGuest[]): void {
-    // The guests that stopped while no agent ran are unknown. The policy may not have loaded yet.
-    const unknown = this.#hasPolled ? [] : [...this.#ports.promisedGuests(), ...this.#ports.records.guests];
-    for (const guest of unknown) this.#active.set(guest, false);
-    this.#hasPolled = true;
-    const names = new Set(active.map(({ guest }) => guest));
-    for (const [guest, hasRun] of this.#active) {
-      if (names.has(guest)) continue;
-      this.#forget(guest);
-      this.#origins.set(guest, "start");
-      if (this.#isRecorded(guest)) run(this.#recordAwaited(guest, hasRun ? "end of run" : "stop"));
-      else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
-    }
-    for (const { guest, isPaused } of active) {
-      if (isPaused && this.#isRecorded(guest)) {
-        if (this.#needsStartRecord(guest)) run(this.#recordPaused(guest));
-      } else if (this.#failedStarts.delete(guest)) this.#endWait(guest);
-    }
+    this.#gate.beforePoll(active);
   }
 
   /**
@@ -211,47 +174,7 @@ export class Recorder {
    * protocol learns of them, because it would release them immediately.
    */
   beforeSurrender(guests: readonly GuestId[]): void {
-    const before = this.#surrendered;
-    if (before.size > 0 || guests.length > 0) this.#surrendered = new Set(guests);
-    for (const guest of guests) {
-      if (before.has(guest) || !this.#isRecorded(guest)) continue;
-      const hasLocalFirmware = this.#ports.records.get(guest)?.firmware.some(({ shared }) => !shared) === true;
-      if (hasLocalFirmware) run(this.#recordAwaited(guest, "surrender"));
-      else this.#endWait(guest);
-    }
-  }
-
-  #needsStartRecord(guest: GuestId): boolean {
-    if (this.#surrendered.has(guest)) return false;
-    const awaited = this.#awaited.get(guest);
-    // A poll that began before the start has reported the guest as off.
-    if (awaited !== undefined) return awaited.occasion !== "start";
-    // A guest that has already run here gains nothing by staying paused until its record is written.
-    if (this.#active.get(guest) === true) return false;
-    // The agent may have exited before it recorded the start.
-    return this.#failedStarts.has(guest) || this.#ports.guest(guest)?.needsRecord === true;
-  }
-
-  *#recordAwaited(guest: GuestId, occasion: Occasion): Task {
-    const ports = this.#ports;
-    const awaited = { occasion };
-    this.#awaited.set(guest, awaited);
-    const problem = this.#failedStarts.has(guest) ? this.#problems.get(guest) : undefined;
-    ports.handle({ kind: "recording", guest, awaits: problem ?? "its state is being recorded" });
-    const isRecorded = yield* this.#tryRecord(guest, occasion);
-    // Without a record of this start, a failover would not know which data the guest writes from now on.
-    const risksData = this.#active.get(guest) !== true && ports.hasMemory(guest) && !ports.isDisposable(guest);
-    const isHeldBack = occasion === "start" && !isRecorded && risksData;
-    if (isHeldBack) this.#failedStarts.add(guest);
-    else if (occasion === "start") this.#failedStarts.delete(guest);
-    if (this.#awaited.get(guest) !== awaited) return;
-    if (isHeldBack) this.#awaited.delete(guest);
-    else this.#endWait(guest);
-  }
-
-  #endWait(guest: GuestId): void {
-    this.#awaited.delete(guest);
-    this.#ports.handle({ kind: "recording", guest });
+    this.#gate.beforeSurrender(guests);
   }
 
   /**
@@ -303,7 +226,11 @@ export class Recorder {
 
   *#record(guest: GuestId, occasion: Occasion): Task {
     const merged = this.#merged.get(guest);
-    const found = yield* this.#read(guest, occasion);
+    const found = yield* readDefinitions(
+      { ports: this.#ports, writer: this.#writer, gate: this.#gate },
+      guest,
+      occasion,
+    );
     if (found === undefined) return;
     const wasMerging = merged !== undefined || this.#ports.records.get(guest)?.extension?.isCommitting === true;
     const read = wasMerging && occasion !== "surrender" ? { ...found, active: found.active ?? found.inactive } : found;
@@ -329,7 +256,7 @@ export class Recorder {
       if (inputs.isLive) this.#watch(guest, changing);
       yield* this.#writer.commit(guest, content, inputs.epoch, occasion === "start");
       if (this.#merged.get(guest) === merged) this.#merged.delete(guest);
-      if (inputs.isLive && this.#active.has(guest)) this.#origins.delete(guest);
+      if (inputs.isLive && this.#gate.active.has(guest)) this.#origins.delete(guest);
     } catch (error) {
       this.#inputs.delete(guest);
       throw error;
@@ -342,48 +269,6 @@ export class Recorder {
     if (origin === "migration") return occasion === "change" || occasion === "start";
     if (origin !== undefined || occasion !== "change") return false;
     return held?.host === versionHost(this.#ports.self) && held.epoch >= epoch;
-  }
-
-  /** Returns undefined while the hypervisor's copy may be older than the record. */
-  *#read(guest: GuestId, occasion: Occasion): Task<Inputs | undefined> {
-    const ports = this.#ports;
-    const view = ports.guest(guest);
-    if (view?.owned !== true) return undefined;
-    const isStart = occasion === "start";
-    const isLive = isStart || (occasion === "change" && this.#isLive(guest));
-    const held = ports.records.get(guest);
-    // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
-    const epoch = view.claim?.owner === ports.self ? view.claim.epoch : 0;
-    const isOwn = held?.host === versionHost(ports.self);
-    if (!isStart && this.#writer.isSuperseded(guest, epoch)) return undefined;
-    if (!isLive) {
-      const isSettled = isOwn && held.applied && isRecordCurrent(held, view.record?.version);
-      // A restarted agent may have lost its last record. Any record of its own under this claim shows that the guest
-      // ran here, even one that a peer has sent back, unless it only marks a replica before the start.
-      const ranHere = isOwn && held.epoch === epoch && (held.applied || held.replicas === undefined);
-      const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
-      if (!isSettled && !hasRun) return undefined;
-      // Neither the frozen process nor its lost disks would respond.
-      if (isSettled && occasion === "surrender") return { epoch, isLive, inactive: held.xml, active: undefined };
-      const read = yield* attempt(ports.definition(guest, "inactive"));
-      // The last firmware state is worth recording even if the hypervisor has stopped responding.
-      const inactive = !read.ok && isSettled && occasion !== "change" ? held.xml : unwrap(read);
-      if (inactive === undefined) return undefined;
-      // A change that was queued while the guest ran is recorded before its stop.
-      const hasRunSince = hasRun || this.#awaited.get(guest)?.occasion === "end of run";
-      return { epoch, isLive, inactive, active: isSettled ? undefined : inactive, hasRunSince };
-    }
-    const [inactive, active] = yield* all([ports.definition(guest, "inactive"), ports.definition(guest, "active")]);
-    // For a domain that has just stopped, libvirt returns the inactive definition, which has no `id`.
-    const running = /^<domain\b[^>]*\sid=/.test(active ?? "") ? active : undefined;
-    if (running === undefined && !isOwn && ports.hasMemory(guest)) return undefined;
-    return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running, hasRunSince: true };
-  }
-
-  /** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */
-  #isLive(guest: GuestId): boolean {
-    const phase = this.#ports.isActive(guest) ? this.#ports.guest(guest)?.phase : undefined;
-    return phase !== undefined && !["starting", "isolated", "unknown"].includes(phase);
   }
 
   #watch(guest: GuestId, firmware: readonly RecordedFirmware[]): void {
@@ -408,7 +293,7 @@ export class Recorder {
   #forget(guest: GuestId): void {
     this.#watches.get(guest)?.();
     this.#watches.delete(guest);
-    this.#active.delete(guest);
+    this.#gate.active.delete(guest);
     this.#problems.delete(guest);
     this.#inputs.delete(guest);
   }
