@@ -11,7 +11,7 @@ export interface FileStamp {
   readonly modifiedMs: number;
 }
 
-/** What a host finds at a disk's path. */
+/** The result of inspecting a disk's path on one host. */
 export interface FoundDisk extends DiskFingerprint {
   readonly status:
     | { readonly is: "present" | "denied" }
@@ -32,7 +32,7 @@ export interface FoundFirmware extends FoundDisk {
 }
 
 export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
-  // A device's path counts only if one side knows nothing better.
+  // A device path identifies a disk only if one of the fingerprints has no other id.
   const isWeak = (id: string) => id.startsWith("/") && one.ids.length > 1 && other.ids.length > 1;
   if (one.ids.some((id) => other.ids.includes(id) && !isWeak(id))) return true;
   // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.

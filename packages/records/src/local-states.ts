@@ -52,7 +52,7 @@ export class LocalStates {
     this.#ports = ports;
   }
 
-  /** The domains may have changed. What a failed start of Berth's own leaves behind is not state, and is skipped. */
+  /** Schedules a read of domains that may have changed. Skips those left by a failed start under Berth. */
   request(guests: Iterable<GuestId>): void {
     const ports = this.#ports;
     for (const guest of guests)
@@ -66,11 +66,11 @@ export class LocalStates {
     this.request([...defined.keys()].filter((guest) => !before.has(guest)));
   }
 
-  /** Withdraws the reports that a record has superseded, or a run on a release that keeps no records. */
+  /** Withdraws the reports of guests that now have a record, or run elsewhere on a release that keeps no records. */
   tick(): void {
     const ports = this.#ports;
     const superseded = [...this.#own.keys()].filter((guest) => ports.hasRecord(guest) || ports.runsElsewhere(guest));
-    // Each change sends the whole report to every peer, so a long one collects its withdrawals for some ticks.
+    // A long report batches its withdrawals over several ticks, because each change sends all of it to every peer.
     this.#waited = superseded.length === 0 ? 0 : this.#waited + 1;
     if (this.#waited * guestsPerTick >= this.#own.size - superseded.length) {
       this.#waited = 0;

@@ -39,7 +39,7 @@ export interface DiskPorts {
   backingChain(path: string): Task<readonly string[] | undefined>;
   /** A hash of the whole file, computed once for each version of it. Undefined until it is known. */
   imageDigest(path: string): Task<string | undefined>;
-  /** Atomic and durable. */
+  /** Writes the firmware files atomically and durably. */
   installFirmware(firmware: RecordedFirmware): Task;
 }
 

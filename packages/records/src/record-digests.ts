@@ -1,7 +1,7 @@
 import { type GuestId, hashText } from "@berth/claims";
 import type { StateRecord } from "./state-record.ts";
 
-/** Part of the notice `state-digests`, as are both hashes. */
+/** The bucket count and both hashes below are fixed, because they are part of the notice `state-digests`. */
 export const bucketCount = 32;
 
 export function bucketOf(guest: GuestId): number {

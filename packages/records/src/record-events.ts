@@ -1,4 +1,4 @@
-/** Tells the machines of this package what has happened on their host, in the same way in the agent and the simulator. */
+/** Routes a host's events to the machines of this package, in the same way in the agent and the simulator. */
 
 import type { DurableRecord, GuestId, HostId, LogEvent } from "@berth/claims";
 import type { Readiness } from "./readiness/readiness.ts";
@@ -23,7 +23,7 @@ export class RecordEvents {
     this.#machines = machines;
   }
 
-  /** The protocol's records are durable. A guest is recorded as soon as this host owns it. */
+  /** Schedules a recording of a guest as soon as the protocol has persisted this host's ownership of it. */
   onPersisted(records: readonly DurableRecord[]): void {
     for (const record of records) if (record.kind === "owned") this.#machines.recorder.request(record.guest);
   }

@@ -23,7 +23,7 @@ interface DefinitionNotice extends Pick<StateRecord, "guest" | "uuid" | "epoch" 
   readonly kind: "definition";
 }
 
-/** Without `digests`, it asks for those of the receiver. */
+/** A notice without `digests` requests the receiver's digests. */
 export interface DigestsNotice {
   readonly kind: "state-digests";
   readonly version: 1;
@@ -88,7 +88,7 @@ export class RecordExchange {
     for (const host of this.#ports.reachablePeers()) this.#requestFrom(host, names);
   }
 
-  /** The records of guests that were not promised have been ignored so far. */
+  /** Requests the records of newly promised guests, because this host has ignored them so far. */
   onPolicyChanged(): void {
     const [before, wanted] = [this.#promised, this.#wanted()];
     this.#promised = new Set(wanted);
@@ -113,7 +113,7 @@ export class RecordExchange {
   /** Requests newer records from each guest's owner, or from any peer if the owner is unreachable. */
   tick(): void {
     const ports = this.#ports;
-    // Otherwise a power cut, long after the disks had space again, would lose a record that the voters require.
+    // Retry failed writes, or a power cut long after a full disk was cleared would lose a record that voters require.
     run(ports.records.retryFailed());
     const peers = ports.reachablePeers();
     const any = peers[Math.floor(ports.random() * peers.length)];
@@ -207,7 +207,10 @@ export class RecordExchange {
     this.#queued.delete(to);
   }
 
-  /** After a crash this host would reuse the version for other content. The recorder publishes it once written. */
+  /**
+   * Whether this host's own record is still being written. Such a record must not be sent, because after a crash this
+   * host would reuse its version for other content. The recorder publishes it once it is written.
+   */
   #isDraft(record: StoredRecord): boolean {
     return record.host === versionHost(this.#ports.self) && this.#ports.records.isBeingWritten(record);
   }
@@ -243,11 +246,11 @@ export class RecordExchange {
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
     const held = ports.records.get(guest);
-    // A returning host gets each record from many peers.
+    // Skip duplicates before parsing, because a returning host receives each record from many peers.
     if (held !== undefined && compareStateVersions(record, held) === 0 && isComplete(held)) return;
     if (!defines(record))
       return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);
-    // A home that could not write its last record before a restart is still the home.
+    // A home's own record counts as applied when a peer returns it: the home may have failed to write it.
     const isSameRun = held?.applied === true && held.host === record.host && held.epoch === record.epoch;
     const applied = isSameRun && record.host === versionHost(ports.self) && record.extension?.off !== undefined;
     try {

@@ -60,10 +60,10 @@ export interface RecordExtension {
 
 export type ExtensionChange = { readonly [Key in keyof RecordExtension]?: RecordExtension[Key] | undefined };
 
-/** The length of the lists that would otherwise grow for as long as a guest lives. */
+/** Maximum length of the lists that would otherwise grow for as long as a guest exists. */
 export const rememberedMax = 16;
 
-/** Empty values are dropped, so that equal records compare as equal. */
+/** Applies `change` to a copy of the record's extension. Drops empty values, so that equal records compare equal. */
 export function extended<Base extends { readonly guest: string; readonly extension?: RecordExtension }>(
   record: Base,
   change: ExtensionChange,

@@ -10,19 +10,18 @@ export interface StoreEntry extends StoredRecord {
 }
 
 export interface StorePorts {
-  /** Atomic and durable. The records of a batch are passed together, and so can share a directory sync. */
+  /** Writes atomically and durably. The writes of a batch run concurrently, so they can share a directory sync. */
   write(entry: StoreEntry): Task;
-  /** Durable. */
+  /** Removes the records durably. */
   remove(guests: readonly GuestId[]): Task;
 }
 
-/** A start may have to wait for one batch of other hosts' records. */
+/** Maximum records per batch. It bounds the delay of a start, which may wait for one batch of other hosts' records. */
 const batchMax = 32;
 
 /**
  * Stores the newest state record of each guest. This host may have the last copy of a record, so only the records of
- * former guests are discarded. One batch is written at a time. A record that cannot be written is kept in memory until it
- * can.
+ * former guests are discarded. One batch is written at a time. A record whose write fails stays in memory for a retry.
  */
 export class RecordStore {
   readonly #ports: StorePorts;
@@ -103,7 +102,7 @@ export class RecordStore {
     return true;
   }
 
-  /** Writes the records again whose last write failed. Stops at the first failure, which was reported before. */
+  /** Retries the failed writes. Stops silently at the first failure, because that has already been reported. */
   retryFailed(): Task {
     return this.#changes.inTurn("disk", this.#rewrite());
   }
@@ -113,12 +112,12 @@ export class RecordStore {
     return this.#writing.has(record);
   }
 
-  /** Skips replaced records. A record stays visible until its removal is durable. Errors of the removal propagate. */
+  /** Removes records that are still current. Each stays visible until its removal is durable. Errors propagate. */
   *discard(records: readonly StoredRecord[]): Task {
     if (records.length > 0) yield* this.#afterBacklog(this.#remove(records));
   }
 
-  /** In memory only: the following start writes a new record, and after a crash the definition is restored again. */
+  /** Sets `applied` in memory only: the start writes a new record, and a crash only repeats the restore. */
   markApplied(record: StoredRecord): void {
     if (this.#records.get(record.guest) === record) this.#records.set(record.guest, { ...record, applied: true });
   }
@@ -158,7 +157,7 @@ export class RecordStore {
     }
   }
 
-  /** Also writes other waiting records of the same urgency. If one of those fails, it is tried again in its own turn. */
+  /** Writes the guest's record in a batch with others of the same priority. Their own tasks retry those that fail. */
   *#writeNewest(guest: GuestId): Task {
     const record = this.#records.get(guest);
     if (!this.#unwritten.delete(guest) || record === undefined) return;

@@ -71,7 +71,7 @@ export class Renames {
     return this.#ports.wantedState(guest) === "removed" || (this.#ports.promisedUuid(guest) ?? uuid) !== uuid;
   }
 
-  /** Earlier releases began the versions again after a rename, so a higher version alone proves nothing. */
+  /** Whether `former` supersedes the guest's record. Versions do not suffice: earlier releases reset them on rename. */
   #isNewer(former: StoredRecord, guest: GuestId): boolean {
     const ports = this.#ports;
     const [held, view] = [ports.records.get(guest), ports.guest(guest)];

@@ -41,7 +41,7 @@ export interface StateRecord extends StateVersion {
   readonly addresses?: readonly string[];
   /** Set only if a disk is replicated between two hosts. */
   readonly replicas?: readonly RecordedReplicas[];
-  /** Outside this process it is a comment at the end of `xml`, which every release stores and forwards. */
+  /** Stored and sent as a comment at the end of `xml`, which every release keeps and forwards. */
   readonly extension?: RecordExtension;
 }
 

@@ -26,9 +26,9 @@ const newForMs = 60_000;
 const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
 /** Delay for batching requests: state records arrive by the hundred, and each check costs a child process. */
 const batchMs = 100;
-/** The least time between two such batches, which follow each other closely while a large fleet starts its guests. */
+/** Minimum interval between batches, which would follow each other closely while a large fleet starts its guests. */
 const spacingMs = (guests: number) => Math.min(2_000, 2 * guests);
-/** More new guests than this are reported to the peers only with their results, or after `deferredMs`. */
+/** If more guests than this are unchecked, the report to the peers waits for their results, or for `deferredMs`. */
 const reportedAtOnceMax = 32;
 const deferredMs = (guests: number) => Math.min(120_000, 60 * guests);
 const refreshMs = 2_000;
@@ -42,7 +42,7 @@ export class Readiness {
   readonly #unchecked = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
   #storeObstacles: ReadonlyMap<GuestId, StartObstacle> = new Map();
-  /** The record versions that the protocol was last told. */
+  /** The record versions that were last reported to the protocol. */
   readonly #held = new Map<GuestId, StateVersion>();
   readonly #changedMs = new Map<GuestId, number>();
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
@@ -112,7 +112,7 @@ export class Readiness {
     this.#cancelTimer = this.#ports.after(delayMs && Math.max(delayMs, spacedMs), () => this.checkRequested());
   }
 
-  /** Storage probes notice lost storage sooner than the checks do, and cover storage that the checks cannot see. */
+  /** Publishes the storage probes' obstacles. Probes detect a loss sooner than the checks, and cover more storage. */
   onStoreObstacles(obstacles: readonly StartObstacle[]): void {
     const before = this.#storeObstacles;
     this.#storeObstacles = new Map(obstacles.map((each) => [each.guest, each]));
@@ -167,7 +167,7 @@ export class Readiness {
     }
   }
 
-  /** A guest that started or stopped since the last call needs a new check: a running guest has no obstacle. */
+  /** Returns the guests that started or stopped since the last call, because only a stopped guest has obstacles. */
   #startedOrStopped(): GuestId[] {
     const before = this.#active;
     this.#active = this.#ports.activeGuests();
@@ -240,7 +240,7 @@ export class Readiness {
     this.#feed(this.#ports.self, obstacles);
   }
 
-  /** Lets a claim compare this host's record with the register's version before it fences the owner. */
+  /** Reports record versions to the protocol, which compares them with the register's before it fences an owner. */
   #feedHeld(checked: readonly GuestId[]): void {
     const guests = checked.flatMap((guest) => {
       const version = this.#guests.has(guest) ? this.#ports.startCheck.heldVersion(guest) : undefined;

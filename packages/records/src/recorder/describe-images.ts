@@ -79,7 +79,7 @@ export function* describeImages(
   };
 }
 
-/** A file that has appeared because its file system is no longer mounted is not a restored one. */
+/** Whether the file is on its recorded mount. A file that an unmount has exposed must not count as a restored one. */
 export function isOnSameMount(held: StateRecord | undefined, place: string, { mount }: FoundDisk): boolean {
   return mount !== undefined && mount === held?.extension?.mounts?.[place];
 }
@@ -88,7 +88,7 @@ export function isUnchanged(base: RecordedBase, here: FoundDisk): boolean {
   return isSameDisk(base, here) && (here.stamp === undefined || isSameValue(base.stamp ?? here.stamp, here.stamp));
 }
 
-/** An image that was replaced under the guest keeps its recorded identity, so that the next start notices. */
+/** Describes a backing image. One that was replaced keeps its recorded identity, so that the next start detects it. */
 function baseAt(
   path: string,
   here: FoundDisk,

@@ -111,7 +111,7 @@ export function* describe(
   const isHiding = ({ path, shared }: RecordedFirmware) =>
     !shared && before.some((at) => at.path === path && at.shared);
   const read = occasion === "at home" ? found.filter((each) => !isHiding(each)) : found;
-  // libvirt removes the source's copy after a migration, before the destination has recorded its own.
+  // Keep missing firmware state: after a migration, libvirt removes it before the destination has recorded its own.
   const gone = before.filter(
     ({ path }) => firmwareAt.some((at) => at.path === path) && !read.some((at) => at.path === path),
   );
@@ -142,7 +142,7 @@ function identifyInRun(held: StoredRecord | undefined, isSameRun: boolean): Iden
   };
 }
 
-/** A file that an operator has put in the place of the disk becomes the disk. */
+/** Identifies a stopped guest's disks. A file with which an operator has replaced a disk becomes that disk. */
 function identifyAtHome(held: StoredRecord | undefined): Identify {
   return (place, found) => {
     const earlier = diskAt(held, place) ?? held?.extension?.bases?.find(({ path }) => path === place);
@@ -180,15 +180,15 @@ function* inspect(
   return { disks, found, isIncomplete };
 }
 
-/** libvirt lists every backing image only while the guest runs. */
+/** Whether the definition may omit backing images of the disk. libvirt lists all of them only while the guest runs. */
 function mayOmitChain(definition: XmlElement, { target }: WrittenDisk): boolean {
   if (definition.attributes.has("id")) return false;
   return imageFormat(disksByTarget(definition).get(target) ?? definition) === "qcow2";
 }
 
 /**
- * Adds the disks that a snapshot or block copy put into the definition after the guest's last record. The recorded disks
- * are kept, because the change may also have been an edit for the next start, whose disk need not exist yet. A disk
+ * Adds the disks that a snapshot or block copy put into the definition after the guest's last record. The recorded
+ * disks are kept, because the change may have been an edit for the next start, whose disk need not exist yet. A disk
  * that cannot be inspected is added without a fingerprint, so that no other host starts from a local file of that name.
  */
 function* withLateDisks(ports: DescribePorts, defined: XmlElement, held: StateRecord): Task<Inspection | undefined> {

@@ -27,7 +27,7 @@ export interface HomePorts extends RecordWriterPorts, PolicyPorts {
   watch(paths: readonly string[], changed: () => void): () => void;
 }
 
-interface RecorderParts {
+interface Dependencies {
   readonly queues: TaskQueues<GuestId>;
   readonly writer: RecordWriter;
   readonly history: HistoryKeeper;
@@ -37,22 +37,22 @@ interface RecorderParts {
   report(guest: GuestId, error: unknown): void;
 }
 
-/** Longer than for a running guest, because an operator's tools write files in several steps. */
+/** Delay before recording. It is longer than for a running guest, because operators' tools write files in steps. */
 const debounceMs = 100;
 const concurrency = 4;
 
 export class HomeRecorder {
   readonly #ports: HomePorts;
-  readonly #parts: RecorderParts;
+  readonly #deps: Dependencies;
   readonly #due = new Set<GuestId>();
   /** Guests whose removal awaits its record. Policy may name a new guest of that name before the record is made. */
   readonly #removed = new Set<GuestId>();
   readonly #watches = new Map<GuestId, () => void>();
   #workers = 0;
 
-  constructor(ports: HomePorts, parts: RecorderParts) {
+  constructor(ports: HomePorts, deps: Dependencies) {
     this.#ports = ports;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   request(guest: GuestId): void {
@@ -73,7 +73,7 @@ export class HomeRecorder {
       const off = this.#offState(guest);
       if (off === undefined) this.#removed.delete(guest);
       else if (off === "removed" && off !== recorded) this.#removed.add(guest);
-      if ((off !== recorded || this.#removed.has(guest)) && !this.#parts.queues.has(guest)) this.request(guest);
+      if ((off !== recorded || this.#removed.has(guest)) && !this.#deps.queues.has(guest)) this.request(guest);
     }
   }
 
@@ -85,7 +85,7 @@ export class HomeRecorder {
 
   /** Records the guest now, if this host is its home. */
   record(guest: GuestId): Task {
-    return this.#parts.queues.inTurn(guest, this.#record(guest));
+    return this.#deps.queues.inTurn(guest, this.#record(guest));
   }
 
   stop(): void {
@@ -98,7 +98,7 @@ export class HomeRecorder {
     for (const guest of this.#due) {
       this.#due.delete(guest);
       const outcome = yield* attempt(this.record(guest));
-      if (!outcome.ok) this.#parts.report(guest, outcome.error);
+      if (!outcome.ok) this.#deps.report(guest, outcome.error);
     }
     this.#workers -= 1;
   }
@@ -109,7 +109,7 @@ export class HomeRecorder {
     const held = ports.records.get(guest);
     if (held?.applied !== true || held.host !== versionHost(ports.self) || ports.isActive(guest)) return undefined;
     const [view, wanted] = [ports.guest(guest), ports.wantedState(guest)];
-    if (wanted === undefined || !this.#parts.isRunning() || ports.isRenamed(guest)) return undefined;
+    if (wanted === undefined || !this.#deps.isRunning() || ports.isRenamed(guest)) return undefined;
     if (!isRecordCurrent(held, view?.record?.version ?? view?.requiredRecord)) return undefined;
     const { off, renamedFrom } = held.extension ?? {};
     if (renamedFrom !== undefined && off === undefined && !this.#hasEndedHere(renamedFrom, held)) return undefined;
@@ -139,9 +139,9 @@ export class HomeRecorder {
     const wasRemoved = this.#removed.has(guest);
     const content = yield* this.#describe(held, off);
     if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
-    yield* this.#parts.writer.commitAtHome(held, content);
+    yield* this.#deps.writer.commitAtHome(held, content);
     if (wasRemoved || content.extension?.off === "deleted") this.#removed.delete(guest);
-    // The stop was meant for the deleted guest, and not for the next one of its name.
+    // Lift the stop, because it applied to the deleted guest and not to the next guest of that name.
     if (content !== held && content.extension?.off === "deleted") ports.endStop(guest);
     for (const disk of content.disks) {
       if (disk.ids.length === 0 || held.disks.some((earlier) => isSameDisk(earlier, disk))) continue;
@@ -157,12 +157,12 @@ export class HomeRecorder {
     if (inactive === undefined) return yield* this.#withoutDefinition(held, off);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
-    const history = yield* this.#parts.history.read(name);
+    const history = yield* this.#deps.history.read(name);
     const { content } = yield* describe(ports, guest, { inactive, active: inactive }, { images: "at home" });
     return extended(content, { ...history, off });
   }
 
-  /** A renamed guest is defined under its former name until its next start. */
+  /** Reads the inactive definition. A renamed guest is defined under its former name until its next start. */
   *#definitionOf({ guest, uuid, extension }: StoredRecord): Task<{ name: GuestId; inactive?: string | undefined }> {
     const inactive = yield* this.#ports.definition(guest, "inactive");
     if (inactive !== undefined) return { name: guest, inactive };
@@ -173,14 +173,14 @@ export class HomeRecorder {
     return { name: guest };
   }
 
-  /** A guest whose disks still exist can be promised again, so it keeps its state. */
+  /** Describes an undefined guest. It keeps its state while its disks exist, because policy may promise it again. */
   *#withoutDefinition(held: StoredRecord, off: OffState): Task<Content> {
     const { guest, uuid, xml, disks, extension } = held;
     if (extension?.off === "deleted") return held;
     const isRemoved = this.#removed.has(guest) || [off, extension?.off].includes("removed");
     if (!isRemoved || disks.length === 0) return extended(held, { off });
     const found = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
-    // A new guest's disks may already be at the same paths. They may also be restored ones, which need their firmware.
+    // Replaced disks count as gone, as they may be a new guest's, unless a restore of them would need firmware state.
     const isGone = disks.every((disk, index) => {
       const here = found[index] as FoundDisk;
       const isReplaced = here.status.is === "present" && here.shared === disk.shared && !isSameDisk(disk, here);
@@ -196,7 +196,7 @@ export class HomeRecorder {
     );
   }
 
-  /** Watches the firmware state of a guest that is off. A replaced file loses its watch, so each recording calls this. */
+  /** Watches a stopped guest's firmware state. Each recording calls this, because a replaced file loses its watch. */
   watch(guest: GuestId): void {
     const firmware = this.#ports.records.get(guest)?.firmware ?? [];
     this.#unwatch(guest);
@@ -205,7 +205,7 @@ export class HomeRecorder {
       if (paths.length > 0)
         this.#watches.set(
           guest,
-          this.#ports.watch(paths, () => this.#parts.onFirmwareChanged(guest)),
+          this.#ports.watch(paths, () => this.#deps.onFirmwareChanged(guest)),
         );
     } catch {
       // The file is being replaced. The next tick finds the new one, and so does a start.

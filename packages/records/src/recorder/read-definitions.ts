@@ -22,7 +22,7 @@ interface Dependencies {
   readonly gate: { awaitsEndOfRun(guest: GuestId): boolean };
 }
 
-/** Reads an owned guest's definitions from the hypervisor. Returns undefined while they may be older than the record. */
+/** Reads an owned guest's definitions from the hypervisor. Returns undefined if they may be older than the record. */
 export function* readDefinitions(
   deps: Dependencies,
   guest: GuestId,
@@ -34,7 +34,7 @@ export function* readDefinitions(
   const isStart = occasion === "start";
   const isLive = isStart || (occasion === "change" && isGuestLive(ports, guest));
   const held = ports.records.get(guest);
-  // A fenced owner may know its successor's claim. A record under that epoch could outrank the successor's.
+  // Use only this host's own epoch. A fenced owner's record under its successor's could outrank the successor's.
   const epoch = view.claim?.owner === ports.self ? view.claim.epoch : 0;
   const isOwn = held?.host === versionHost(ports.self);
   if (!isStart && writer.isSuperseded(guest, epoch)) return undefined;
@@ -45,7 +45,7 @@ export function* readDefinitions(
     const ranHere = isOwn && held.epoch === epoch && (held.applied || held.replicas === undefined);
     const hasRun = occasion === "end of run" || (occasion === "stop" && ranHere);
     if (!isSettled && !hasRun) return undefined;
-    // Neither the frozen process nor its lost disks would respond.
+    // Use the recorded definition, because neither the frozen process nor its lost disks would respond.
     if (isSettled && occasion === "surrender") return { epoch, isLive, inactive: held.xml, active: undefined };
     const read = yield* attempt(ports.definition(guest, "inactive"));
     // The last firmware state is worth recording even if the hypervisor has stopped responding.
@@ -62,7 +62,7 @@ export function* readDefinitions(
   return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running, hasRunSince: true };
 }
 
-/** A paused copy in phase `starting` may be a stale one that is about to be destroyed. */
+/** Whether the guest's process here is current. A paused one in phase `starting` may be stale and soon destroyed. */
 export function isGuestLive(ports: Dependencies["ports"], guest: GuestId): boolean {
   const phase = ports.isActive(guest) ? ports.guest(guest)?.phase : undefined;
   return phase !== undefined && !["starting", "isolated", "unknown"].includes(phase);

@@ -80,7 +80,7 @@ export class RecordWriter {
     this.#announce(record, isStart && hasState && isOtherData);
   }
 
-  /** No claim carries the version of this record, so a start asks the home for it. */
+  /** Stores a stopped guest's record unannounced. No claim carries its version, so a start queries the home. */
   *commitAtHome(held: StoredRecord, content: Content): Task {
     const { epoch, serial, host, replicas } = held;
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };

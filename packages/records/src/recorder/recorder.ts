@@ -50,9 +50,9 @@ export class Recorder {
   readonly #incomplete = new Set<GuestId>();
   readonly #due = new Set<GuestId>();
   readonly #problems = new Map<GuestId, string>();
-  /** For a guest whose record does not describe its process here yet: how that process came to be. */
+  /** How each guest's process on this host was created, until its record describes that process. */
   readonly #origins = new Map<GuestId, "start" | "migration">();
-  /** For each guest: its latest commit, until the resulting disks are recorded. */
+  /** A token for each guest's latest block commit, kept until the resulting disks are recorded. */
   readonly #merged = new Map<GuestId, object>();
   #workers = 0;
   #isStopped = false;
@@ -125,17 +125,17 @@ export class Recorder {
     if (this.history.migrating.delete(guest)) yield* this.#tryRecord(guest, "change");
   }
 
-  /** The guest has migrated live to this host. A shared disk is never copied, so it is still the recorded one. */
+  /** Notes a live migration to this host. Shared disks are never copied, so they keep their identity. */
   onArrived(guest: GuestId): void {
     this.#origins.set(guest, "migration");
   }
 
-  /** A commit has ended. If the guest stops before it is recorded, its definition is rightly below the overlay. */
+  /** Notes the end of a block commit, so that a definition below the overlay is valid if the guest stops unrecorded. */
   onMerged(guest: GuestId): void {
     if (this.#isRecorded(guest)) this.#merged.set(guest, {});
   }
 
-  /** The caller then requests a recording of every promised guest. */
+  /** Drops outdated and incomplete cache entries. The caller then requests a recording of every promised guest. */
   tick(): void {
     for (const guest of this.#incomplete) this.#inputs.delete(guest);
     this.#incomplete.clear();
@@ -153,8 +153,8 @@ export class Recorder {
   }
 
   /**
-   * The guest was started paused. It resumes only after it has been recorded and, if its data changed, a majority has
-   * the record's version. A failed recording is repeated at each poll.
+   * Records a guest that was started paused. It resumes only after it has been recorded and, if its data changed, a
+   * majority has the record's version. A failed recording is repeated at each poll.
    */
   *recordStart(guest: GuestId): Task {
     this.#origins.set(guest, "start");

@@ -21,7 +21,6 @@ interface RecorderHooks {
   onGuestStopped(guest: GuestId): void;
 }
 
-/** An active guest in a poll of the hypervisor. */
 export interface PolledGuest {
   readonly guest: GuestId;
   readonly isPaused: boolean;
@@ -59,7 +58,7 @@ export class RecordingGate {
   }
 
   beforePoll(polled: readonly PolledGuest[]): void {
-    // The guests that stopped while no agent ran are unknown. The policy may not have loaded yet.
+    // At the first poll, any guest may have stopped unseen. Recorded guests count, as policy may not have loaded yet.
     const unknown = this.#hasPolled ? [] : [...this.#ports.promisedGuests(), ...this.#ports.records.guests];
     for (const guest of unknown) this.active.set(guest, false);
     this.#hasPolled = true;
@@ -91,7 +90,7 @@ export class RecordingGate {
   #needsStartRecord(guest: GuestId): boolean {
     if (this.#surrendered.has(guest)) return false;
     const awaited = this.#awaited.get(guest);
-    // A poll that began before the start has reported the guest as off.
+    // An awaited stop of a paused guest comes from a poll that began before the start, so record the start again.
     if (awaited !== undefined) return awaited.occasion !== "start";
     // A guest that has already run here gains nothing by staying paused until its record is written.
     if (this.active.get(guest) === true) return false;

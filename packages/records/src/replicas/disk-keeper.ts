@@ -28,9 +28,9 @@ export interface DiskBackends<Disk> {
   has(guest: GuestId): boolean;
   /** A definition's disks that a back end may have to acquire. */
   disksOf(xml: string): readonly Disk[];
-  /** Lists the guest first. Waits for every disk even after a failure, because a release must not overlap. */
+  /** First adds the guest to `guests`. Awaits every disk even after a failure, as a release must not overlap. */
   acquire(disks: readonly Disk[], request: DiskRequest): Task;
-  /** Lists a running guest, whose disks may have been activated manually. */
+  /** Adds a running guest to `guests`, because its disks may have been activated manually. */
   adopt(guest: GuestId): void;
   /** Returns whether all disks are released and the guest is no longer listed. Never fails. */
   release(guest: GuestId): Task<boolean>;
@@ -60,7 +60,7 @@ const releaseRetryMs = 10_000;
 
 export class DiskKeeper<Disk extends { readonly place: string }> {
   readonly #ports: DiskKeeperPorts<Disk>;
-  /** Only one guest may write to a disk, so this also serializes the calls per disk. */
+  /** Serializes the calls per guest, and thus per disk, because only one guest may write to a disk. */
   readonly #queues = new TaskQueues<GuestId>();
   readonly #uses = new Set<Use>();
   /** Per guest: only a poll that began after this time may trigger a release. */
@@ -129,7 +129,7 @@ export class DiskKeeper<Disk extends { readonly place: string }> {
     if (fresh.length > 0) yield* this.#queues.inTurn(use.guest, this.#acquireInTurn(use, fresh));
   }
 
-  /** A guest that leaves policy during its start or migration still runs under its claim. */
+  /** Whether to acquire the guest's disks. A guest that leaves policy during a start or migration keeps its claim. */
   #isManaged(guest: GuestId): boolean {
     const view = this.#ports.guest(guest);
     return this.#ports.isPromised(guest) || view?.owned === true || view?.arrival !== undefined;

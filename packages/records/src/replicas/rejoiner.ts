@@ -13,7 +13,7 @@ export interface RejoinerPorts<Disk> extends ReplicaPorts<Disk> {
   readonly replicaKeeper: { readonly guests: Iterable<GuestId>; usersOf(resource: string): readonly GuestId[] };
 }
 
-/** A rejoining replica discards its data only if no guest uses it here and the state record shows it as stale. */
+/** Reconnects replicas. One discards its data only if no guest uses it here and the state record shows it as stale. */
 export class Rejoiner<Disk> {
   readonly tickMs = 2_000;
   readonly #ports: RejoinerPorts<Disk>;

@@ -46,9 +46,9 @@ export type PeerFenceResponse =
 const responseTimeoutMs = 2_000;
 const confirmMs = 10_000;
 const pollMs = 10;
-/** The kernel's timers for such periods are coarse. */
+/** Margin added to DRBD's link timeout, because the kernel's timers for such periods are coarse. */
 const linkMarginMs = 3_000;
-/** Leaves a start enough of the protocol's 60 s for one action. */
+/** Maximum wait for a link timeout. It leaves a start enough of the 60 s that the protocol allows for one action. */
 const linkWaitMaxMs = 40_000;
 
 const needsQuorum =
@@ -104,7 +104,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     }
   }
 
-  /** A guest loses its claim some time after it has left policy, and the handler refuses from then on. */
+  /** Warns about a running guest that has left policy. It later loses its claim, and `fence-peer` is then refused. */
   #warnIfDropped(guest: GuestId): void {
     const ports = this.#ports;
     const subject = `dropped ${guest}`;
@@ -116,7 +116,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
       );
   }
 
-  /** Runs a storage tool only if the record does not show this host's replica as current. Never fails. */
+  /** Returns replica obstacles. Runs a storage tool unless the record shows this replica as current. Never fails. */
   *obstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, string | undefined>> {
     const replicated = guests.filter((guest) => this.#watched.has(guest));
     const obstacles = yield* all(replicated.map((guest) => this.#obstacle(guest)));
@@ -172,8 +172,8 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
   }
 
   /**
-   * A replica looks in sync until it notices that its link has failed. Berth's own promotion tests the link, and so does
-   * one under DRBD's quorum. Any other replica must still look in sync after its link would have timed out.
+   * A replica looks in sync until it notices that its link has failed. Berth's own promotion tests the link, and so
+   * does one under DRBD's quorum. Any other replica must still look in sync after its link would have timed out.
    */
   *#readForStart(guest: GuestId, disks: readonly Disk[]): Task<ObservedPairs<Disk>> {
     const { storage, records, startCheck } = this.#ports;
@@ -196,7 +196,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     return yield* storage.read(disks);
   }
 
-  /** DRBD has lost the resource's peer and is holding back writes or a promotion. Responds within a few seconds. */
+  /** Handles `fence-peer` within a few seconds. DRBD has lost the peer, and is holding back writes or a promotion. */
   *fencePeer(resource: string): Task<PeerFenceResponse> {
     const beganMs = this.#ports.nowMs();
     for (;;) {
@@ -242,7 +242,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     };
   }
 
-  /** A guest's resources may be unknown just after the agent starts, or while the guest is being adopted. */
+  /** Whether a guest's resources may be unknown, as they are just after the agent starts or during an adoption. */
   #hasUnrecordedGuest(): boolean {
     const { records } = this.#ports;
     const active = this.#ports.activeGuests();
@@ -311,7 +311,7 @@ export class ReplicaKeeper<Disk extends ReplicatedDisk> {
     const record = records.get(guest);
     if (record === undefined || !this.#owns(guest) || this.#ports.modeOf(guest) !== "quorum") return;
     if (this.#observing.has(guest) || this.#promoting.has(guest)) return;
-    // A record under this claim would outrank the changes that the guest's home has yet to report.
+    // Skip a stopped guest of another home: a record under this claim would outrank the home's unreported changes.
     const isAtHome = record.extension?.off !== undefined && record.host !== versionHost(this.#ports.self);
     if (isAtHome && !this.#ports.isActive(guest)) return;
     this.#observing.add(guest);

@@ -15,7 +15,7 @@ export interface ObservedPair<Disk> extends ObservedReplicas {
   readonly linkTimeoutMs?: number | undefined;
 }
 
-/** By resource. A resource that is down has no device, and is missing. */
+/** The observed pairs by resource name. A resource that is down has no device, and is omitted. */
 export type ObservedPairs<Disk> = ReadonlyMap<string, ObservedPair<Disk>>;
 
 export interface ReplicaStorage<Disk> {

@@ -42,8 +42,8 @@ export function* baseObstacles(
 }
 
 /**
- * A definition may name a disk that its record has not identified, in the place of one that it has. The recorded disk
- * still counts if the new one is an overlay on it, or if that is unknown.
+ * Adds the backing chain to each disk that replaces a recorded disk and that the record has not identified. The
+ * recorded disk is then still checked if the new one is an overlay on it, or if that is unknown.
  */
 export function* withUnrecordedChains(
   ports: Pick<DiskPorts, "inspectDisks" | "backingChain">,

@@ -24,7 +24,7 @@ export interface Overlay {
   readonly path: string;
 }
 
-/** QEMU may still update an overlay's header while it closes the file. */
+/** Tolerance for a retired overlay's modification time: QEMU may update the header while it closes the file. */
 const closingMs = 2_000;
 
 /**
@@ -102,7 +102,7 @@ function revertedDisks(
   return disks.filter(({ backing }) => targets.some((place) => backing.includes(place)));
 }
 
-/** An overlay that the guest has left is no obstacle, unless it was written again, as by the next night's backup. */
+/** Finds newer overlays of `path`. Skips those that the guest has left, unless written again, as by a later backup. */
 function* newerOverlays(
   ports: ChainPorts,
   record: StateRecord | undefined,

@@ -50,7 +50,7 @@ export function dataObstacle(facts: StartFacts): string | undefined {
   return [...ofDisks, ofBases, ...ofFirmware].find((obstacle) => obstacle !== undefined);
 }
 
-/** A disk under an overlay counts as in use. An operator may have detached or replaced a recorded disk. */
+/** Whether the start uses the recorded disk, even below an overlay. An operator may have detached or replaced it. */
 function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
   return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
 }

@@ -1,4 +1,4 @@
-/** libvirt refuses a definition whose name or UUID another domain has. Such a domain is often a leftover of Berth's. */
+/** Finds other domains with a guest's name or UUID, which make libvirt refuse its definition. Berth often left them. */
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
 import { operands } from "@berth/model";
 import type { PolicyPorts } from "../ports.ts";

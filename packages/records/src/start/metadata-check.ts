@@ -17,7 +17,7 @@ export interface MetadataPorts extends Pick<BasePorts, "self"> {
   cachedMetadata(source: WrittenDisk["source"]): CachedMetadata | undefined;
 }
 
-/** Must be called before the start acquires the disks, since what it activates itself is current. */
+/** Must be called before the start acquires the disks, because metadata that the start itself loads is current. */
 export function metadataObstacle(
   ports: MetadataPorts,
   record: StateRecord | undefined,

@@ -4,16 +4,14 @@ import { extended } from "../record-extension.ts";
 import type { StateRecord } from "../state-record.ts";
 import { disksOf } from "../written-disks.ts";
 
-/**
- * The local disks that a completed live migration has copied to this host, from the run that `epoch` and `host` name.
- */
+/** The local disks that a completed live migration copied to this host, from the run that `epoch` and `host` name. */
 export interface ReceivedDisks extends Pick<StateVersion, "epoch" | "host"> {
   readonly copies: readonly (DiskFingerprint & { readonly path: string })[];
 }
 
 /**
- * A destination that fails just after the handover has not recorded its copies, so the record still names the
- * originals, which the source has set aside. Returns the record with the copies in their place.
+ * Returns the record with the received copies in place of their originals. A destination that fails just after the
+ * handover has not recorded its copies, so the record still names the originals, which the source has set aside.
  */
 export function withReceivedDisks<Held extends StateRecord>(record: Held, received: ReceivedDisks | undefined): Held {
   if (received?.host !== record.host || received.epoch !== record.epoch) return record;

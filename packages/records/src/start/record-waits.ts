@@ -46,7 +46,7 @@ export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => Store
   const home = () => (["stopped", "removed"].includes(record()?.extension?.off ?? "") ? record()?.host : undefined);
   const pendingHome = () => (home() === versionHost(ports.self) ? undefined : home());
   const beganMs = ports.nowMs();
-  // Another peer may have a later record from a home that is unreachable.
+  // Wait briefly even if the home is unreachable, because another peer may have a later record from it.
   const limitMs = () =>
     ports.reachablePeers().some((host) => versionHost(host) === pendingHome()) ? homeWaitMs : recordWaitMs;
   for (let polls = 0; pendingHome() !== undefined && ports.nowMs() - beganMs < limitMs(); polls += 1) {
@@ -55,7 +55,7 @@ export function* awaitHome(ports: WaitPorts, guest: GuestId, record: () => Store
     if (ports.wantedState(guest) !== "running") throw new Refusal("policy no longer wants it to run");
   }
   const [host, isOwn] = [home(), pendingHome() === undefined];
-  // A home whose record came back from a peer cannot tell a repair from an old copy.
+  // Warn on the home too if its record came back from a peer: it cannot distinguish a repair from an old copy.
   if (host === undefined || (isOwn && record()?.applied === true)) return;
   const cause = isOwn ? "has lost its own record" : "does not respond";
   const text = `${guest} starts from the last state that ${host} reported. ${host} ${cause}, so any later change to the stopped guest there is not included`;

@@ -111,13 +111,13 @@ export class StartCheck {
     return awaitHome(this.#ports, guest, () => this.recordOf(guest));
   }
 
-  /** Serves a live migration, which opens the backing images of the disks that it does not copy. */
+  /** Checks the backing images for a live migration, which opens those of the disks that it does not copy. */
   *baseObstacles(guest: GuestId): Task<readonly BaseObstacle[]> {
     const record = this.recordOf(guest);
     return record?.extension?.bases === undefined ? [] : ((yield* this.#gather([{ record }]))[0]?.bases ?? []);
   }
 
-  /** Serves the readiness check and live migrations. */
+  /** Checks the guest's shared directories for the readiness check and for live migrations. */
   *shareObstacle(guest: GuestId): Task<ShareObstacle | undefined> {
     const record = this.waiver(guest) === undefined ? this.recordOf(guest) : undefined;
     return record && (yield* shareObstacle(this.#ports, record));
@@ -149,7 +149,7 @@ export class StartCheck {
     return this.recordOf(guest)?.applied === false || !isRecordCurrent(this.#ports.records.get(guest), required);
   }
 
-  /** Only logs an obstacle that is waived. @throws Refusal if it is not waived */
+  /** Enforces a verdict. A waived obstacle is only logged. @throws Refusal if the obstacle is not waived */
   enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { self } = this.#ports;
@@ -177,7 +177,7 @@ export class StartCheck {
     return { epoch, serial, host };
   }
 
-  /** Serves the readiness check. Costs one child process per mount. */
+  /** Returns the guests' data obstacles for the readiness check. Costs one child process per mount. */
   *dataObstacles(guests: readonly GuestId[]): Task<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
     const recorded = yield* this.#gather(records.map((record) => ({ record })));
@@ -204,13 +204,13 @@ export class StartCheck {
     }
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
-    // An owner may be activating the disks just now, and its start has made this check.
+    // Skip the metadata check on the owner: it may be activating the disks now, and its start has made that check.
     for (const guest of guests) {
       const why = obstacles.has(guest) ? undefined : this.#metadataObstacle(guest);
       if (why !== undefined && this.#ports.guest(guest)?.owned !== true)
         obstacles.set(guest, { why, isUnknown: false });
     }
-    // Otherwise the hosts pass the guest around, and may never reach the one whose definition names the overlay.
+    // Report overlays, or the hosts may pass the guest around and never reach the one whose definition names them.
     for (const { guest, xml } of records) {
       if (obstacles.has(guest) || (this.#overlaidUntilMs.get(guest) ?? 0) <= this.#ports.nowMs()) continue;
       const { obstacle, overlays = [] } = yield* this.checkChain(guest, xml);
@@ -228,7 +228,7 @@ export class StartCheck {
       );
   }
 
-  /** Disposable data is no excuse, because other guests may share the metadata. */
+  /** Checks for stale metadata even if the guest's data is disposable, because other guests may share the metadata. */
   #metadataObstacle(guest: GuestId, xml?: string): string | undefined {
     if (this.acceptanceOf(guest) !== undefined) return undefined;
     const record = this.recordOf(guest);
@@ -352,7 +352,7 @@ export class StartCheck {
     for (const { held, record, moves } of expected) {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
-      // Marking a replica before a start gives another host's description of the disks this host's name.
+      // A record that only marks a replica before a start has this host's name, but describes another host's disks.
       const isOwn = record.host === versionHost(this.#ports.self) && (record.applied || record.replicas === undefined);
       facts.push({
         record: held,

@@ -57,7 +57,7 @@ export class StartSequence {
     return this.#ports.diskAccess.use(guest, "start", (acquire) => this.#start(guest, required, acquire, start));
   }
 
-  /** Must end before the guest executes its first instruction. */
+  /** Records the start and consumes its waiver. Must end before the guest executes its first instruction. */
   *onStarted(guest: GuestId): Task {
     const formerName = this.#ports.startCheck.recordOf(guest)?.extension?.renamedFrom;
     yield* this.#ports.recorder.recordStart(guest);
@@ -101,7 +101,10 @@ export class StartSequence {
     if (ports.runsLocally(guest)) yield* this.#checkChain(guest, acquire);
   }
 
-  /** The definition under the former name may be newer than the record. libvirt 9 renames no domain with snapshots. */
+  /**
+   * Redefines a domain under its new name, because its definition may be newer than the record. The domain is undefined
+   * first, because libvirt 9 cannot rename one that has snapshots.
+   */
   *#rename(domain: DefinedDomain, guest: GuestId): Task {
     const ports = this.#ports;
     const [xml, record] = [yield* ports.definitionOf(domain.name), ports.startCheck.recordOf(guest)];
@@ -152,9 +155,7 @@ export class StartSequence {
     yield* this.#checkChain(guest, acquire);
   }
 
-  /**
-   * Also restores the recorded policy text, so that convergence applies only later changes, as on the previous host.
-   */
+  /** Restores the recorded definition with its policy text, so that convergence applies only later policy changes. */
   *#define(record: StoredRecord): Task {
     const ports = this.#ports;
     const { guest, uuid, policy, xml } = record;
