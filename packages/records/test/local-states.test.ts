@@ -64,7 +64,7 @@ test.each([
 });
 
 test.each([{ hasRecord: true }, { elsewhere: new Set(["db1"]) }])(
-  "a report ends with a record or a run elsewhere (%#)",
+  "a report is withdrawn when the guest gets a record or runs elsewhere (%#)",
   (change) => {
     const { world, machines, obstacles } = hosts({ variables: "one" }, {});
     Object.assign(world, change);
@@ -73,7 +73,7 @@ test.each([{ hasRecord: true }, { elsewhere: new Set(["db1"]) }])(
   },
 );
 
-test("a report ends with its host's membership", () => {
+test("a report is dropped when its host leaves the fleet", () => {
   const { machines, obstacles } = hosts({ variables: "one" }, {});
   machines[1]?.onMembersChanged(new Set(["h2"]));
   expect(obstacles()).toEqual([undefined, undefined]);

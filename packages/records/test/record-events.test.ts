@@ -55,7 +55,7 @@ test("a guest is recorded as soon as a change of this host's claim is durable", 
   expect(recorder.request.mock.calls).toEqual([["claimed"]]);
 });
 
-test("a hypervisor that is lost or back has every guest checked without delay", () => {
+test("every guest is checked immediately when a hypervisor is lost or returns", () => {
   const { events, readiness } = setUp();
   events.onHypervisorsChanged();
   expect(readiness.request.mock.calls).toEqual([[undefined, 0]]);

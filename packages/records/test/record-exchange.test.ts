@@ -55,16 +55,19 @@ const whole = record({ firmware: [tpm({ files: { permall: "secret" } })] });
 const version = { epoch: 1, serial: 1, host: "h1" };
 const definition = { kind: "definition", guest: "db1", uuid, epoch: 1, xml: whole.xml } as const;
 
-it.each([true, false])("sends each peer what it may have and understands (policy lacks the XML: %s)", (lacks) => {
-  const { exchange, sent, world } = exchangeOn("h2");
-  world.needsDefinition = lacks;
-  exchange.publish(whole);
-  expect(sent).toEqual([
-    ["h1", noticeOf(whole)],
-    ["witness", noticeOf(record({ firmware: [tpm()] }))],
-    ...(lacks ? [["old", definition]] : []),
-  ]);
-});
+it.each([true, false])(
+  "sends each peer the form that suits its role and release (policy lacks the XML: %s)",
+  (lacks) => {
+    const { exchange, sent, world } = exchangeOn("h2");
+    world.needsDefinition = lacks;
+    exchange.publish(whole);
+    expect(sent).toEqual([
+      ["h1", noticeOf(whole)],
+      ["witness", noticeOf(record({ firmware: [tpm()] }))],
+      ...(lacks ? [["old", definition]] : []),
+    ]);
+  },
+);
 
 describe("a request", () => {
   it.each([
@@ -72,7 +75,7 @@ describe("a request", () => {
     ["a complete record", "h2", [whole], { held: version }],
     ["a witness's copy", "h2", [record({ firmware: [tpm()] })], {}],
     ["its own copy as a witness", "witness", [record({ firmware: [tpm()] })], { held: version }],
-  ])("from a host with %s names what it need not be sent", (_, self, stored, held) => {
+  ])("from a host with %s names a held version only if that copy is sufficient", (_, self, stored, held) => {
     const { exchange, sent } = exchangeOn(self, stored);
     exchange.request(["db1"]);
     expect(sent[0]).toEqual(["h1", { kind: "state-want", guests: [{ guest: "db1", ...held }] }]);
@@ -120,7 +123,7 @@ describe("a request", () => {
     expect(sent.map(([, notice]) => notice)).toEqual([noticeOf(whole), noticeOf(whole), definition]);
   });
 
-  it("for many records is answered in portions that do not overflow the send queue", () => {
+  it("for many records is answered in batches that do not overflow the send queue", () => {
     const large = [1, 2, 3, 4, 5].map((index) => record({ guest: `g${index}`, xml: "x".repeat(150_000) }));
     const { exchange, sent, advance } = exchangeOn("h2", large);
     const want = (...guests: string[]) =>
@@ -163,7 +166,7 @@ describe("a received record", () => {
     expect([records.get("db1"), logged]).toMatchObject([undefined, [{ guest: "db1", level: "warning" }]]);
   });
 
-  it("that cannot be written is reported, and takes effect all the same", () => {
+  it("that cannot be written is reported, but still takes effect", () => {
     const { exchange, world, logged, changed } = exchangeOn("h2");
     world.isDiskFull = true;
     exchange.onNotice("h1", noticeOf(whole));
@@ -177,7 +180,7 @@ it.each([
   ["a change by another host", "old", { epoch: 4 }, undefined],
   ["no change", "h1", { epoch: 4, xml: whole.xml }, undefined],
   ["an earlier epoch", "h1", { epoch: 3 }, undefined],
-])("an older release's definition with %s", (_, from, change, expected) => {
+])("stores an older release's definition only if it is known to be newer: %s", (_, from, change, expected) => {
   const held = record({ epoch: 4, serial: 3, host: "h0" });
   const { exchange, records } = exchangeOn("h2", [held]);
   const notice = { ...definition, xml: `${whole.xml}\n`, ...change };
@@ -194,7 +197,7 @@ it("ignores an older release's definition of a guest that policy defines", () =>
 
 it.each([
   ["its own record only once it is written", "h2", 0],
-  ["another host's record at once", "h1", 1],
+  ["another host's record immediately", "h1", 1],
 ])("serves %s", (_, host, early) => {
   const { exchange, records, sent, world, advance } = exchangeOn("h2");
   const request = () => exchange.onNotice("witness", { kind: "state-want", guests: [{ guest: "db1" }] });
@@ -298,7 +301,7 @@ describe("a host that catches up", () => {
     expect(asked()).toEqual(["state-digests", "state-digests", 18]);
   });
 
-  it("forgets its question to a peer that has become unreachable", () => {
+  it("drops its pending request to a peer that has become unreachable", () => {
     const { exchange, world, asked, differs } = catchingUp(9);
     exchange.onPeerUp("h1");
     world.peers = [];

@@ -41,7 +41,7 @@ it("takes only newer versions", () => {
   expect(changes).toEqual([record({ serial: 2 }), record({ epoch: 2 })]);
 });
 
-it("uses a record at once, writes one at a time, and skips those that were replaced meanwhile", () => {
+it("uses a record immediately, writes one at a time, and skips those that were replaced meanwhile", () => {
   const { begin, finish, store, changes } = slowStore();
   const results = [1, 2, 3].map((serial) => begin(record({ serial })));
   let isSettled = false;
@@ -78,7 +78,7 @@ it("writes its own record before those of other hosts that are waiting", () => {
   expect(changes).toMatchObject(["a", "own", "b", "c"].map((guest) => ({ guest })));
 });
 
-it("has digests that depend on the versions that it holds, and not on how they came", () => {
+it("has digests that depend on the versions that it holds, and not on earlier changes", () => {
   const { store, offer, finish } = slowStore([record(), record({ guest: "db2" })]);
   offer(record({ serial: 2 }));
   run(store.discard([store.get("db2") as StoredRecord]));
@@ -107,7 +107,7 @@ describe("a discarded record", () => {
     expect([store.guests, store.earlierFirmware("db1")]).toEqual([[], []]);
   });
 
-  it.each(["before", "during"])("leaves a successor that arrived %s its removal", (when) => {
+  it.each(["before", "during"])("does not affect a newer record that arrived %s its removal", (when) => {
     const { store, finish, offer, begin, changes } = slowStore([record()]);
     const old = store.get("db1") as StoredRecord;
     if (when === "before") offer(record({ serial: 2 }));

@@ -54,7 +54,7 @@ test("an earlier release's record is used if the new name's register requires it
   expect(follow([record({ guest: "old", epoch: 7 })], { view }).renamed?.epoch).toBe(7);
 });
 
-test("only the home puts its guest in the place of a stopped one that had the name", () => {
+test("only the home replaces the record of a stopped guest that had the new name", () => {
   const other = (extension: object) =>
     record({ guest: "new", uuid: "other", epoch: 9, serial: 4, host: "h3", extension });
   expect(follow([former, other({ off: "stopped" })]).renamed).toMatchObject({

@@ -31,7 +31,7 @@ test.each([
   ["an export that release 0.3.0 has not recorded", undefined, "h2", nas, undefined],
   ["another host's directory that release 0.3.0 has not recorded", undefined, "h2", other, "is not the one"],
   ["the last host's directory that release 0.3.0 has not recorded", undefined, "h1", local, undefined],
-])("judges a start on %s", (_, recorded, self, found, problem) => {
+])("checks the shared directory for a start on %s", (_, recorded, self, found, problem) => {
   const held = record({ xml: xmlWith(), extension: { shares: recorded ? [recorded] : [] } });
   const { value } = shareObstacle(host(self, found), held).next();
   expect(value).toEqual(problem && { why: expect.stringContaining(problem), isUnknown: found === hung, isShare: true });

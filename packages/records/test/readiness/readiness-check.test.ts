@@ -63,7 +63,7 @@ it("refreshes a group's storage before it inspects the disks", () => {
   expect(host.reportsOf("db1")).toStrictEqual([[["db1"], { db1: undefined }]]);
 });
 
-it("gives no verdict where the hypervisor fails, and does not hold others up where storage hangs", () => {
+it("gives no verdict if the hypervisor fails, and reports the other groups if one group's storage hangs", () => {
   const fail = () => {
     throw new Error("no response");
   };

@@ -126,12 +126,12 @@ describe("the report", () => {
   });
 });
 
-describe("the protocol learns which record a start would use", () => {
+describe("the record version that a start would use", () => {
   const heldOf = (fed: HostEvent[]) =>
     fed.splice(0).flatMap((event) => (event.kind === "records-held" ? event.guests : []));
   const none = { guest: "db1", version: { epoch: 0, serial: 0, host: "" } };
 
-  it("before a new guest is ready, and then only of changes", () => {
+  it("is reported to the protocol before a new guest is ready, and then only when it changes", () => {
     const { fed, checksWithin } = readyHost(["db1"]);
     expect(fed.map(({ kind }) => kind)).toEqual(["readiness", "records-held", "readiness"]);
     expect(heldOf(fed)).toEqual([none]);
@@ -139,7 +139,7 @@ describe("the protocol learns which record a start would use", () => {
     expect(fed).toEqual([]);
   });
 
-  it("when a check begins and when it ends", () => {
+  it("is reported when a check begins and when it ends", () => {
     const { fed, starting, world, readiness, advance } = readyHost(["db1"]);
     fed.length = 0;
     world.checkMs = 500;
@@ -154,7 +154,7 @@ describe("the protocol learns which record a start would use", () => {
     }
   });
 
-  it("that any will do while a waiver lasts, or once the guest is no longer checked", () => {
+  it("is withdrawn while a waiver lasts, or once the guest is no longer checked", () => {
     const { fed, check, world, readiness, checksWithin } = readyHost(["db1"]);
     const any = { guest: "db1", version: undefined };
     fed.length = 0;
@@ -186,7 +186,7 @@ describe("a guest is checked", () => {
     expect(later).toEqual(["7 at 110100", "all at 120100"]);
   });
 
-  it("at once when it is added, without postponing the others", () => {
+  it("immediately when it is added, without postponing the others", () => {
     const { checksWithin, world, readiness } = readyHost(["db1"]);
     checksWithin(10);
     world.guests = ["db1", "web"];
@@ -230,7 +230,7 @@ describe("a guest is checked", () => {
     expect(checksWithin(1)).toEqual(["db1 at 1100"]);
   });
 
-  it("in one batch with other requests, which an urgent one ends", () => {
+  it("in one batch with other requests, until an urgent request flushes the batch", () => {
     const { checksWithin, readiness, advance } = readyHost();
     readiness.request(["db1"]);
     advance(60);
@@ -243,7 +243,7 @@ describe("a guest is checked", () => {
     expect(checksWithin(1)).toEqual(["db1,web at 100", "db1,web at 120", "db1 at 280"]);
   });
 
-  it("again if it was requested during its check, but never twice at once", () => {
+  it("again if it was requested during its check, but never concurrently", () => {
     const { checksWithin, readiness, advance, world } = readyHost();
     world.checkMs = 500;
     readiness.request(["db1"]);
@@ -314,7 +314,7 @@ describe("the report of many new guests", () => {
     expect(["g0", "g1"].map(unanswered(34).check)).toEqual([0, 1]);
   });
 
-  it("does not wait with an obstacle, or with the end of one", () => {
+  it("is sent immediately when an obstacle appears or clears", () => {
     const { world, check } = unanswered(50);
     world.obstacles.set("g0", noBridge("g0"));
     expect(check("g0")).toBe(1);

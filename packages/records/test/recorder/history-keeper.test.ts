@@ -46,7 +46,7 @@ test("snapshots stay out of the hypervisor until the migration has ended", () =>
   expect([read(), world.steps]).toEqual([{ history }, ["add"]]);
 });
 
-test("an unknown history replaces none, in either direction", () => {
+test("an unknown history overwrites neither the record's nor the hypervisor's", () => {
   const { restore, read, world } = keeperOf({});
   world.isKnown = false;
   restore();

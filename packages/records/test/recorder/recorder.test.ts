@@ -50,7 +50,7 @@ describe("a start", () => {
     expect(records.get("db1")?.applied).toBe(true);
   });
 
-  it("that cannot be recorded keeps the guest paused, says why, and is tried again at each poll", () => {
+  it("that cannot be recorded keeps the guest paused, reports why, and is tried again at each poll", () => {
     const { start, poll, seen, world } = recordingHost();
     world.failing.add("libvirt");
     start();
@@ -205,7 +205,7 @@ describe("a stop", () => {
 });
 
 describe("a running guest", () => {
-  it("has a disk that was missing at its first record inspected again", () => {
+  it("is inspected again if a disk was missing at its first record", () => {
     const { world, poll, recorder, change, records } = recordingHost();
     const present = world.disk;
     world.disk = { status: { is: "missing" }, shared: false, ids: [] };
@@ -261,7 +261,7 @@ describe("a running guest", () => {
     expect(records.get("db1")?.serial).toBe(21);
   });
 
-  it("has its local firmware state watched", () => {
+  it("is recorded when its local firmware state changes", () => {
     const { seen, world, settle, variables, recorder } = running();
     world.variables = "second";
     for (const changed of seen.watches.keys()) changed();
@@ -310,7 +310,7 @@ describe("a running guest", () => {
     expect(records.get("db1")?.serial).toBe(2);
   });
 
-  it("has a failure logged once, and again only after it has left and returned", () => {
+  it("causes one warning if it cannot be recorded, and another only after it has left and returned", () => {
     const { change, recorder, world, seen } = recordingHost();
     world.failing.add("libvirt");
     for (const owned of [true, true, false, true]) {
@@ -321,7 +321,7 @@ describe("a running guest", () => {
     expect(seen.logged).toHaveLength(2);
   });
 
-  it("has a definition reported that cannot be parsed", () => {
+  it("causes a warning if its definition cannot be parsed", () => {
     const { change, world, seen } = running();
     world.inactive = "<domain";
     change();
@@ -414,7 +414,7 @@ describe("nothing is recorded", () => {
   });
 });
 
-describe("the content", () => {
+describe("a record's content", () => {
   it("names the disks, and the firmware state with its digest", () => {
     expect(running().records.get("db1")).toEqual({
       ...record({ epoch: 4, xml: domainXml(), applied: true }),

@@ -145,7 +145,7 @@ describe("snapshots and checkpoints", () => {
 });
 
 describe("the home of a stopped guest", () => {
-  test("records a restored disk under the epoch of the last run, and says so", () => {
+  test("records a restored disk under the epoch of the last run, and logs the change", () => {
     const { world, tick, seen } = stopped();
     world.files.set("/vm/db", file("restored"));
     tick();
@@ -177,7 +177,7 @@ describe("the home of a stopped guest", () => {
   });
 
   test.each([{ wanted: "running" }, { view: { claim: { owner: "h2", epoch: 6 } } }])(
-    "confirms its last changes at %j",
+    "records its last changes when the guest is to run again (%j)",
     (change) => {
       const { world, poll, extension, variables } = stopped();
       Object.assign(world, change, { variables: "repaired" });
@@ -197,7 +197,7 @@ describe("the home of a stopped guest", () => {
     ["removed", "/vm", "deleted"],
     ["removed", "/", "removed"],
     ["down", "/vm", "stopped"],
-  ])("takes a guest that is %s, undefined and without its disk on %s as %s", (wanted, mount, off) => {
+  ])("records a guest that is %s, undefined and without its disk on %s as %s", (wanted, mount, off) => {
     const { world, tick, extension, seen } = stopped();
     Object.assign(world, { wanted, inactive: undefined });
     world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount });
@@ -209,7 +209,7 @@ describe("the home of a stopped guest", () => {
   test.each([
     ["before its removal is recorded", 0, "deleted"],
     ["long before its disk goes missing", 500, "stopped"],
-  ])("handles a name that policy promises again %s", (_, ms, off) => {
+  ])("detects a deletion only until the removal is recorded: the name is promised again %s", (_, ms, off) => {
     const { world, recorder, advance, tick, extension } = stopped();
     Object.assign(world, { wanted: "removed", inactive: undefined });
     recorder.onPolled([]);
@@ -267,7 +267,7 @@ test.each([
   ["is over", { owned: false }, "stopped"],
   ["still has its claim", { owned: true }, undefined],
   ["was followed by another host's claim", { claim: { owner: "h2", epoch: 9 } }, undefined],
-])("a renamed guest whose run under its former name %s", (_, view, off) => {
+])("a home records a renamed guest only after its run under the former name: that run %s", (_, view, off) => {
   const held = running().record() as StoredRecord;
   const { world, records, poll } = recordingHost([
     { ...held, extension: { renamedFrom: "old", formerNames: ["old"] } },
@@ -451,7 +451,7 @@ test("a start after a stop waits for a majority if the voters still lack the hom
   expect(seen.recorded.at(-1)?.blocksResume).toBe(true);
 });
 
-test("a recorded commit does not excuse a later definition below an overlay", () => {
+test("a commit that is already recorded does not retire a later overlay", () => {
   const { world, recorder, use, poll, record } = running(chain("/vm/overlay", "/vm/db"));
   recorder.onMerged("db1");
   use(domainXml());

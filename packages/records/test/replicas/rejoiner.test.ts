@@ -70,7 +70,7 @@ test.each<[string, (host: Host) => unknown]>([
   expect([host.rejoined, host.logged]).toEqual([[], []]);
 });
 
-test("a guest has one attempt at a time", () => {
+test("only one rejoin per guest runs at a time", () => {
   const host = secondary({});
   host.state.onRejoin = () => sleep(host.timers, 100);
   host.rejoiner.tick();

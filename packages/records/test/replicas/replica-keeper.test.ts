@@ -177,7 +177,7 @@ describe("the fence-peer handler", () => {
   const unknownUser = { kind: "pending", why: "a guest that may use it has no claim or state record here yet" };
   const unused = { kind: "refused", why: "no guest of the fleet uses it" };
 
-  test("is told to ask again after 2 s without a majority", () => {
+  test("is told to retry after 2 s without a majority", () => {
     const host = replicaHost({});
     host.runs();
     host.state.hasQuorum = false;
@@ -209,7 +209,7 @@ describe("the fence-peer handler", () => {
     expect([host.fence().kind, host.recorded()]).toEqual(["pending", [both]]);
   });
 
-  test("waits while the record cannot be written, and says so once", () => {
+  test("waits while the record cannot be written, and logs the failure once", () => {
     const host = replicaHost({});
     host.state.writeError = "no space left";
     expect(host.fence().kind).toBe("pending");
@@ -217,7 +217,7 @@ describe("the fence-peer handler", () => {
     expect(host.logged).toEqual([{ level: "warning", code: "REPLICA", text }]);
   });
 
-  test("is refused at once for an unused resource, in gossip mode, and for another host's guest", () => {
+  test("is refused immediately for an unused resource, in gossip mode, and for another host's guest", () => {
     const host = replicaHost({});
     expect(begin(host.keeper.fencePeer("other")).outcome).toEqual({ ok: true, value: unused });
     host.state.mode = "gossip";
@@ -227,7 +227,7 @@ describe("the fence-peer handler", () => {
     expect(host.records.get("db")?.host).toBe("h1");
   });
 
-  test("has a refusal logged once, and again after a success", () => {
+  test("causes one warning for repeated refusals, and another after a success", () => {
     const host = replicaHost({});
     for (const owned of [false, false, true, false]) {
       host.setView({ owned });
@@ -306,7 +306,7 @@ describe("the fence-peer handler", () => {
   });
 });
 
-describe("the periodic reading", () => {
+describe("the periodic poll of replicas", () => {
   test("marks a peer that fails without a handler, and clears the mark after the resync", () => {
     const host = replicaHost({});
     host.runs();
@@ -378,7 +378,7 @@ describe("the periodic reading", () => {
     expect(host.recorded()).toEqual([both]);
   });
 
-  test("has a failure logged once, and again after a success", () => {
+  test("logs a failure once, and again after a success", () => {
     const host = replicaHost({});
     for (const toolError of ["r is down", "r is down", undefined, "r is down"]) {
       host.state.toolError = toolError;
@@ -388,7 +388,7 @@ describe("the periodic reading", () => {
     expect(host.logged.map((entry) => entry.text)).toEqual([text, text]);
   });
 
-  test("happens at once for a new record with a replicated disk that lists no replicas", () => {
+  test("happens immediately for a new record with a replicated disk that lists no replicas", () => {
     const host = replicaHost();
     host.runs({ isPeerInSync: true });
     host.setRecord({});

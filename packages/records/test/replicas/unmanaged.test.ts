@@ -34,7 +34,7 @@ test.each([
   expect(host.timers.nowMs()).toBe(ms);
 });
 
-test("a replica that only has not noticed its dead link starts nothing", () => {
+test("a start is refused on a replica that appears in sync only until its link times out", () => {
   const host = unmanaged({}, { isPeerInSync: true });
   host.timers.after(5_000, () => host.observe({ isPeerInSync: false }));
   expect(host.start).toThrow("may be out of date");
@@ -47,7 +47,7 @@ test("a guest restarts without its peer where it last ran", () => {
   expect(host.recorded()).toMatchObject([{ only: "h2" }]);
 });
 
-test("the record does not vouch for the peer, whose own settings may look safe", () => {
+test("an unmanaged pair is recorded as unverified, because the peer's own settings may look safe", () => {
   const host = unmanaged({});
   host.runs({ isPeerInSync: true });
   host.keeper.tick();

@@ -23,7 +23,7 @@ test("a guest stays off a pool that was active while another host wrote, even wi
 test.each([
   ["h2", true],
   ["h1", false],
-])("a guest that last ran on %s starts on h2 if its metadata is loaded: %s", (host, isLoaded) => {
+])("a guest that last ran on %s starts on h2 (metadata loaded: %s)", (host, isLoaded) => {
   const { start, forecast } = onPool(host, isLoaded);
   expect(forecast()).toBeUndefined();
   expect(start).not.toThrow();

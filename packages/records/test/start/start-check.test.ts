@@ -64,7 +64,7 @@ describe("a waiver", () => {
   });
 });
 
-describe("the forecast", () => {
+describe("the data check for readiness", () => {
   it("judges each guest by its own disks and firmware state, in one inspection of each kind", () => {
     const { check, world, finish, seen } = startingHost(onDisk({ firmware: [tpm()] }));
     for (const guest of ["lost", "hung"])
@@ -173,7 +173,7 @@ it.each([
   ["an earlier run", { epoch: 0 }, "copy", false],
   ["a run on another host", { host: "h3" }, "copy", false],
   ["a file that has been replaced", {}, "other", false],
-])("judges a migrated disk by the receipt of %s", (_title, change, id, isReady) => {
+])("accepts a migrated disk only with a matching receipt: %s", (_title, change, id, isReady) => {
   const { check, world, finish } = startingHost(onDisk());
   world.files.set("/vm/db", present(id));
   world.received = { host: "h1", epoch: 1, copies: [{ path: "/vm/db", shared: false, ids: ["copy"] }], ...change };

@@ -83,7 +83,7 @@ describe("the definition", () => {
     { here: missing, needsDefinition: false, isRestored: false },
     { here: missing, needsDefinition: true, isRestored: true },
     { here: present("old copy"), needsDefinition: false, isRestored: true },
-  ])("yields to policy's if a waived start lacks the recorded disks (%j)", ({ here, needsDefinition, isRestored }) => {
+  ])("comes from policy if a waived start lacks the recorded disks (%j)", ({ here, needsDefinition, isRestored }) => {
     const { start, seen, world } = startingHost(onDisk());
     Object.assign(world, { isDisposable: true, needsDefinition }).files.set("/vm/db", here);
     start();
@@ -254,7 +254,7 @@ describe("a disk whose path policy has changed", () => {
     expect(start).toThrow("/vm/db is not the disk that it last wrote");
   });
 
-  it("does not excuse another disk", () => {
+  it("does not exempt the other disks from the check", () => {
     const xml = definition("/vm/db", "/vm/log");
     const { start, world } = moved(present("a"), {
       xml,

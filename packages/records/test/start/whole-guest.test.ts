@@ -41,7 +41,7 @@ describe("a backing image", () => {
     ],
     ["no file", template, missing, undefined, "is missing"],
     ["on hung storage", template, silent, undefined, "cannot be checked"],
-  ])("is %s", (_, base, found, digest, problem) => {
+  ])("is checked against the record if it is %s", (_, base, found, digest, problem) => {
     const { world, start, seen, check, finish } = startingHost(
       onDisk({ disks: [disk("/vm/db", { backing: ["/vm/base"] })], extension: { bases: [base] } }),
     );
@@ -62,7 +62,7 @@ describe("a newer overlay", () => {
     ["that was committed", { retired: [{ path: "/vm/overlay", modifiedMs: 50_000 }] }, false],
     ["that was committed and written again", { retired: [{ path: "/vm/overlay", modifiedMs: 1 }] }, true],
     ["that a backup left", { backupFiles: ["/vm/overlay"] }, false],
-  ])("%s", (_, extension, blocks) => {
+  ])("blocks a start only if it may hold newer data: one %s", (_, extension, blocks) => {
     const { world, check, finish } = startingHost(onDisk({ extension }));
     world.overlays.set("/vm/db", ["/vm/overlay"]);
     world.files.set("/vm/overlay", file("overlay", 50_000));
@@ -126,7 +126,7 @@ describe("a guest that was stopped on another host", () => {
 test.each([
   [true, []],
   [false, [expect.stringContaining("h2 has lost its own record")]],
-])("a start at home, which has kept its record (%s), warns %j", (applied, warnings) => {
+])("a start at home warns only if the home has lost its record (kept: %s)", (applied, warnings) => {
   const { start, seen } = startingHost(onDisk({ host: "h2", applied, extension: { off: "stopped" } }));
   start();
   expect(seen.logs.map(({ text }) => text)).toEqual(warnings);
