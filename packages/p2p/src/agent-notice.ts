@@ -1,107 +1,22 @@
 /** Messages outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
 
-import type {
-  GuestId,
-  HoldOrder,
-  HostId,
-  OperatorCommand,
-  StartObstacle,
-  StateVersion,
-  StoreReport,
-  StoreStamp,
-  VoterId,
-} from "@berth/claims";
-import type { LocalState } from "@berth/records/local-states";
+import type { GuestId, HostId, OperatorCommand, StateVersion, VoterId } from "@berth/claims";
 import type { StateRecord } from "@berth/records/state-record";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
+import type { Report, ReportNotice } from "./schemas/host-reports.ts";
 
-/** A host's facts. They are used for status output only, never for a decision about ownership. */
-export interface HostFactsNotice {
-  readonly release: string;
-  /** Digest of the policy in force, in hexadecimal. Empty if no valid policy was ever loaded. */
-  readonly policyDigest: string;
-  /** Why the newest policy is not in force. */
-  readonly policyProblem?: string;
-  readonly configNumber: number;
-  readonly profile: string;
-  /** Why guarantees are weakened on this host, such as an unresponsive dead-man. */
-  readonly degraded: readonly string[];
-  readonly cpus: number;
-  readonly memoryKib: number;
-  readonly hypervisors: readonly { readonly type: string; readonly reachable: boolean }[];
-  /** The sender's wall clock. It is used to show clock skew, never to compare deadlines. */
-  readonly wallClockMs: number;
-  /** The sender's row of the reachability matrix. `heardAgeMs` is the time since the last frame from that host. */
-  readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
-}
+export { maxNoticeLength } from "./notice-length.ts";
 
-export interface WatchdogReport {
-  readonly state: "fed" | "stopped" | "failed" | "absent";
-  /** Absent where the kernel does not report it. */
-  readonly timeoutMs?: number;
-}
-
-export interface HostHealth {
-  readonly host: readonly string[];
-  readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
-  readonly pending?: readonly DeferredChange[];
-  readonly signs?: boolean;
-  readonly ailing?: readonly HealthCondition[];
-  /** Guests for which no other host has enough free memory: their number, and the largest of them. */
-  readonly roomless?: { readonly guests: number; readonly largest: GuestId; readonly largestKib: number };
-  readonly overbooked?: { readonly promisedKib: number; readonly capacityKib: number };
-}
-
-/** A guest that is in a crash loop, is preserved after a crash, or is paused on an I/O error. */
-export interface HealthCondition {
-  readonly guest: GuestId;
-  readonly condition: "crashing" | "crashed" | "io-error";
-  readonly why: string;
-}
-
-export interface GuestNetworkReport {
-  readonly guest: GuestId;
-  readonly addresses: readonly string[];
-  /** Set if the guest's bridge has no working uplink. Names the bridge and its NICs. */
-  readonly deadUplink?: string;
-}
-
-export interface FailedPromise {
-  /** The promise's name, prefixed with its kind, such as `network/default`. */
-  readonly name: string;
-  readonly outcome: "failed" | "denied";
-  readonly reason: string;
-}
-
-/** A host's own replica of one of a guest's mirrored resources. For status output only. */
-export interface ReplicaReport {
-  readonly guest: GuestId;
-  readonly resource: string;
-  /** `unknown`: the state cannot be read, and `summary` says why. */
-  readonly role: "primary" | "secondary" | "unknown";
-  /** Whether the replicas are connected and both up to date. */
-  readonly isInSync: boolean;
-  readonly summary: string;
-  readonly resyncPercent?: number;
-  /** Why Berth leaves the resource to its operator. */
-  readonly unmanaged?: string;
-}
-
-/** The holds in force on a host, and whether its lease has been extended to match them. */
-export interface HoldReport {
-  readonly orders: readonly Pick<HoldOrder, "subject" | "serial">[];
-  readonly isSettled: boolean;
-}
-
-/** A change that takes effect at a running guest's next start. */
-export interface DeferredChange {
-  readonly name: GuestId;
-  readonly what: string;
-  readonly why: string;
-  readonly tag: string;
-}
+export type HostFactsNotice = Report<"facts">["facts"];
+export type HostHealth = Omit<Report<"troubles">, "disk">;
+export type HealthCondition = NonNullable<HostHealth["ailing"]>[number];
+export type DeferredChange = NonNullable<HostHealth["pending"]>[number];
+export type StorePosition = Report<"troubles">["disk"];
+export type GuestNetworkReport = Report<"guest-networks">["guests"][number];
+export type FailedPromise = Report<"failed-promises">["promises"][number];
+export type ReplicaReport = Report<"replication">["replicas"][number];
 
 /** Tag of a {@link DeferredChange} that needs a policy update instead of a restart. Its `why` is the remedy. */
 export const driftTag = "policy drift";
@@ -118,13 +33,6 @@ export interface ReportedEvent {
   readonly host?: HostId;
 }
 
-/** A store and its commit index, which never decreases. */
-export interface StorePosition {
-  /** The store's `RecordStore.diskId`. */
-  readonly id: string;
-  readonly commit: number;
-}
-
 /** Operator commands that only the owner of a claim can execute, and that are therefore forwarded to it. */
 export type RemoteCommand =
   | Extract<OperatorCommand, { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }>
@@ -136,37 +44,8 @@ export interface RebootCommand {
   readonly force: boolean;
 }
 
-/** Size limit of a notice, in characters of JSON. The definition of a guest with 100 disks takes a tenth of it. */
-export const maxNoticeLength = 512_000;
-
 export type AgentNotice =
-  | { readonly kind: "facts"; readonly facts: HostFactsNotice }
-  | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
-  | ({ readonly kind: "watchdog" } & WatchdogReport)
-  /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
-  | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
-  | { readonly kind: "local-states"; readonly version: 1; readonly guests: readonly LocalState[] }
-  /** What each of the sender's notification receivers has been told, as counters that only grow. */
-  | {
-      readonly kind: "notified";
-      readonly version: 1;
-      /** When the sender's agent started, by its wall clock. It only ranks the senders. */
-      readonly startedMs: number;
-      readonly receivers: readonly { readonly id: string; readonly marks: readonly (readonly [string, number])[] }[];
-    }
-  | { readonly kind: "guest-networks"; readonly guests: readonly GuestNetworkReport[] }
-  | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
-  /** Guests that policy allows on the sender, but that the sender could not start. */
-  | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }
-  /** The results of the sender's storage probes, and its guests that have lost their store. */
-  | {
-      readonly kind: "stores";
-      readonly stores: readonly StoreReport[];
-      readonly stamp?: StoreStamp;
-      readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
-    }
-  | { readonly kind: "replication"; readonly replicas: readonly ReplicaReport[] }
-  | ({ readonly kind: "holds" } & HoldReport)
+  | ReportNotice
   /** The receiver's store was rolled back: it once reached position `disk`, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }
   /** Entries of the sender's event log. `wallClockMs` is read when the notice is sent. */

@@ -1,10 +1,10 @@
 import type { HostId } from "@berth/claims";
-import type { AgentNotice } from "@berth/p2p/agent-notice";
+import type { ReportKind } from "@berth/p2p/schemas/host-reports";
 import type { HostContext } from "./host-context.ts";
 import { type NoticeHandlers, type NoticeOf, retainMembers, type Service } from "./service.ts";
 
 /** Each host publishes its own value and caches its peers'. Delivery is best effort; no guarantee may depend on it. */
-export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Service {
+export class ReplicatedValue<Kind extends ReportKind> implements Service {
   readonly handlers: NoticeHandlers;
   readonly #context: Pick<HostContext, "clock" | "network">;
   readonly #own: () => NoticeOf<Kind> | undefined;

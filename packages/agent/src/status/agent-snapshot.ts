@@ -1,21 +1,13 @@
-import type { Action, GossipEntry, HostId, HostView, PlacementSnapshot, StartObstacle } from "@berth/claims";
+import type { Action, GossipEntry, HostId, HostView, PlacementSnapshot } from "@berth/claims";
 import type { GuestType, Observation } from "@berth/model";
-import type {
-  FailedPromise,
-  HoldReport,
-  HostFactsNotice,
-  HostHealth,
-  ReplicaReport,
-  ReportedEvent,
-  WatchdogReport,
-} from "@berth/p2p/agent-notice";
+import type { HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
+import type { hostReports, Report, ReportKindWith } from "@berth/p2p/schemas/host-reports";
 import type { StateRecord } from "@berth/records/state-record";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
-import type { NoticeOf } from "../core/service.ts";
 import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
@@ -27,8 +19,16 @@ export interface Aged<T> {
   readonly ageMs: number;
 }
 
+/** Each host's latest report, including this host's. Hosts and agents of releases without a report lack its entry. */
+export type SnapshotReports = {
+  readonly [Kind in ReportKindWith<"snapshot"> as (typeof hostReports)[Kind]["snapshot"]]?: ReadonlyMap<
+    HostId,
+    Report<Kind>
+  >;
+};
+
 /** Everything that the local API shows. A new CLI reads it as JSON from an older agent, so field names are fixed. */
-export interface AgentSnapshot {
+export interface AgentSnapshot extends SnapshotReports {
   readonly fleet: string;
   readonly self: HostId;
   readonly release: string;
@@ -64,24 +64,8 @@ export interface AgentSnapshot {
   readonly places?: ReadonlyMap<GuestType, string>;
   /** The health conditions that each host reports, including this one. */
   readonly troubles?: ReadonlyMap<HostId, HostHealth>;
-  /** The promises that each host did not keep, including this host. Hosts of older releases are missing. */
-  readonly failedPromises?: ReadonlyMap<HostId, { readonly promises: readonly FailedPromise[] }>;
-  /** Promised guests whose state a host's hypervisor cannot determine, by host, including this one. */
-  readonly unknownGuests?: ReadonlyMap<HostId, Omit<NoticeOf<"unknown-guests">, "kind">>;
-  /** The addresses and dead uplinks of each host's guests. Hosts of older releases are missing. */
-  readonly guestNetworks?: ReadonlyMap<HostId, Omit<NoticeOf<"guest-networks">, "kind">>;
-  /** The guests that each host could not start, including this host. Hosts of older releases are missing. */
-  readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
-  /** Each host's store probe results, and its guests that have lost their store. */
-  readonly stores?: ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">>;
-  /** Each host's replicas of mirrored disks, including this host's. Hosts without replicas are missing. */
-  readonly replication?: ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }>;
   /** Recent events from the event logs of other hosts, oldest first. The last events of unreachable hosts are kept. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
-  /** Each host's latest report on holds, including this host's. */
-  readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
-  /** Covers each host whose dead-man runs, including this one. Absent from releases up to 0.2.0+500fbbe. */
-  readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
   readonly failingReceivers?: readonly ReceiverItem[];
   /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;

@@ -72,7 +72,7 @@ describe("a host's status", () => {
     const published = h.run(4, "unknown-guests", (second) => {
       h.reconciler.lastReport.promises = second === 1 ? [{ name: "vm1", type: "esx", failure, pending: [] }] : [];
       if (second !== 1) return;
-      const notice = noticeSchema.parse(h.status.unknownGuests.values().get("h0"));
+      const notice = noticeSchema.parse(h.status.snapshotReports().unknownGuests?.get("h0"));
       expect(notice).toMatchObject({ guests: [{ guest: "vm1", why: failure.message }] });
       expect(featureOfNotice(notice)).toBe("unknown-guests");
     });
@@ -102,12 +102,13 @@ describe("a host's status", () => {
 
   it("is dropped when its host reconnects or leaves, and a reconnecting host receives the local status", () => {
     const { status, sent } = host();
-    for (const from of ["h1", "h2"]) deliver(status.failedPromises, from, { kind: "failed-promises", promises: [] });
-    status.failedPromises.onPeerUp("h1");
+    const failed = status.reports.get("failed-promises") ?? expect.fail();
+    for (const from of ["h1", "h2"]) deliver(failed, from, { kind: "failed-promises", promises: [] });
+    failed.onPeerUp("h1");
     expect(sent.map(({ to }) => to)).toEqual(["h1"]);
-    expect([...status.failedPromises.values().keys()]).toEqual(["h0", "h2"]);
-    status.failedPromises.onMembersChanged(new Set(["h0", "h1"]));
-    expect([...status.failedPromises.values().keys()]).toEqual(["h0"]);
+    expect([...failed.values().keys()]).toEqual(["h0", "h2"]);
+    failed.onMembersChanged(new Set(["h0", "h1"]));
+    expect([...failed.values().keys()]).toEqual(["h0"]);
   });
 
   it("counts a policy as in force everywhere only while each host is reachable and has recently reported it", () => {

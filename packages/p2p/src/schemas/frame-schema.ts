@@ -1,7 +1,7 @@
 /** Frames are the wire format, so their field names are fixed. */
 import type { HostId, Message } from "@berth/claims";
 import { z } from "zod";
-import { maxNoticeLength } from "../agent-notice.ts";
+import { maxNoticeLength } from "../notice-length.ts";
 import { counter, hostId, id } from "./common-schema.ts";
 import { messageSchema } from "./message-schema.ts";
 import { type PathReport, pathReportSchema } from "./path-schema.ts";

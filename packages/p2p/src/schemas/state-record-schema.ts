@@ -1,6 +1,6 @@
 import type { StateRecord } from "@berth/records/state-record";
 import { z } from "zod";
-import { maxNoticeLength } from "../agent-notice.ts";
+import { maxNoticeLength } from "../notice-length.ts";
 import { count, counter, guestId, id } from "./common-schema.ts";
 
 const path = z.string().max(4_096);

@@ -8,6 +8,7 @@
 import type { HostId } from "@berth/claims";
 import type { AgentNotice } from "../agent-notice.ts";
 import { type NoticeFrame, noticePartChars } from "../schemas/frame-schema.ts";
+import { reportsByKind } from "../schemas/host-reports.ts";
 import { noticeSchema } from "../schemas/notice-schema.ts";
 import type { Decoded } from "../schemas/wire-codec.ts";
 
@@ -81,8 +82,6 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "policy-part",
   "policy-part-want",
   "state-want",
-  "local-states",
-  "notified",
   "order",
   "order-answer",
   "move-call",
@@ -96,26 +95,24 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
 ] as const);
 
 export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: AgentNotice): boolean {
-  return role !== "observer" || !membersOnly.has(notice.kind);
+  return role !== "observer" || !(membersOnly.has(notice.kind) || reportsByKind.get(notice.kind)?.isMembersOnly);
 }
 
 /** A peer needs this feature in addition to `notices`, or it would reject the notice as malformed. */
 export function featureOfNotice(notice: AgentNotice): string {
   const { kind } = notice;
-  if (kind === "holds" || kind === "failed-promises" || kind === "readiness" || kind === "stores") return kind;
+  const report = reportsByKind.get(kind);
+  if (report !== undefined) return report.feature;
   if (kind === "order" && notice.command.kind === "retry") return "retry";
   if (kind === "order" && ["cordon", "uncordon"].includes(notice.command.kind)) return "cordon";
   if (kind === "order" && notice.command.kind === "reboot") return "guest-power";
-  if (kind === "troubles" || kind === "set-back") return "troubles";
+  if (kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
   if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "state-record" || kind === "state-want") return "state-records";
-  if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
-  if (kind === "guest-networks" || kind === "local-states" || kind === "notified") return kind;
+  if (kind === "powered-off" || kind === "state-digests") return kind;
   if (kind === "console-call" || kind === "console-answer") return "consoles";
-  if (kind === "state-digests") return kind;
   if (kind === "policy-part" || kind === "policy-part-want") return "policy-parts";
-  if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";
 }

@@ -6,12 +6,13 @@
  * nothing that its peer has not announced.
  */
 import { AgentError } from "@berth/runtime/agent-error";
+import { reportsByKind } from "../schemas/host-reports.ts";
 
 /** Major protocol versions of this release, in order of preference. */
 export const protocolMajors: readonly number[] = [1];
 
 /**
- * The features of this release.
+ * Features in the order in which releases announce them. A new host report needs no entry.
  *
  * `gap-pull`: resends lost gossip batches. `probe`: responds to probes. `moves`: takes part in live migration. `holds`:
  * grants and accepts long leases. The others name what a host accepts: `notices` (messages outside the protocol),
@@ -19,7 +20,7 @@ export const protocolMajors: readonly number[] = [1];
  * `retry` (that command) and `failed-promises` (that notice). `paths`: accepts standby connections and reports about
  * them.
  */
-export const protocolFeatures: readonly string[] = [
+const listedFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
   "state-records",
@@ -54,6 +55,10 @@ export const protocolFeatures: readonly string[] = [
   "policy-parts",
   // Accepts the field `withholdsLeases` in the message `hold-reply`.
   "withheld-leases",
+];
+
+export const protocolFeatures: readonly string[] = [
+  ...new Set([...listedFeatures, ...[...reportsByKind.values()].map(({ feature }) => feature)]),
 ];
 
 /** A pseudo-feature that requests small packets before the peer sends anything large. See `mtu-probes.ts`. */

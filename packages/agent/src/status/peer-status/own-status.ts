@@ -1,6 +1,7 @@
 import { availableParallelism, totalmem } from "node:os";
 import { isManagedType, whyUnknown } from "@berth/model";
 import { driftTag, type HostHealth } from "@berth/p2p/agent-notice";
+import type { ReportKindWith } from "@berth/p2p/schemas/host-reports";
 import { diskOwnerProblem } from "@berth/storage";
 import { failedPromises, type PassReport } from "../../converge/pass-report.ts";
 import type { Reconciler } from "../../converge/reconciler.ts";
@@ -43,6 +44,13 @@ const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, chang
 const clip = (text: string) => text.slice(0, limits.text);
 
 export class OwnStatus {
+  /** Builds each report that is declared with `publish`. Nothing is sent while the result is undefined. */
+  readonly reports: { readonly [Kind in ReportKindWith<"publish">]: () => NoticeOf<Kind> | undefined } = {
+    "failed-promises": () => this.#failedPromises(),
+    "unknown-guests": () => this.#unknownGuests(),
+    holds: () => this.#holds(),
+    watchdog: () => this.#watchdog(),
+  };
   readonly #sources: StatusSources;
   readonly #keyCopies: KeyCopyWatch;
   #hadUnknownGuests = false;
@@ -81,7 +89,7 @@ export class OwnStatus {
     return { kind: "facts", facts };
   }
 
-  watchdog(): NoticeOf<"watchdog"> | undefined {
+  #watchdog(): NoticeOf<"watchdog"> | undefined {
     const { heartbeat } = this.#sources.deadMan;
     if (heartbeat === undefined) return undefined;
     const { watchdog: state, watchdogTimeoutMs: timeoutMs } = heartbeat;
@@ -112,7 +120,7 @@ export class OwnStatus {
     };
   }
 
-  failedPromises(): NoticeOf<"failed-promises"> {
+  #failedPromises(): NoticeOf<"failed-promises"> {
     const failed = summaryOf(this.#sources.reconciler.lastReport).failed.slice(0, limits.guests);
     const promises = failed.map(({ name, outcome, reason }) => ({
       name: name.slice(0, limits.changeText),
@@ -123,7 +131,7 @@ export class OwnStatus {
   }
 
   /** Returns undefined until a guest's state has been unknown. Managed guests are observed only by convergence runs. */
-  unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
+  #unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
     const { domains, policy, reconciler } = this.#sources;
     const local = [...domains.byName.values()]
       .filter(({ name, state }) => state === "unknown" && policy.promises.has(name))
@@ -135,7 +143,7 @@ export class OwnStatus {
   }
 
   /** Only acknowledges holds, which spread through the voters. Returns undefined if this host never knew one. */
-  holds(): NoticeOf<"holds"> | undefined {
+  #holds(): NoticeOf<"holds"> | undefined {
     const { holds } = this.#sources.ownership.standing();
     if (holds === undefined) return undefined;
     return { kind: "holds", ...holds, orders: holds.orders.map(({ subject, serial }) => ({ subject, serial })) };

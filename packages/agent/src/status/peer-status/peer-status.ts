@@ -1,9 +1,11 @@
 import type { HostId } from "@berth/claims";
+import { hostReports, type ReportKindWith } from "@berth/p2p/schemas/host-reports";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { Service } from "../../core/service.ts";
 import { fleetHosts } from "../../membership/fleet-hosts.ts";
+import type { SnapshotReports } from "../agent-snapshot.ts";
 import { ClockSkew } from "./clock-skew.ts";
 import { EventFeed } from "./event-feed.ts";
 import type { OwnStatus } from "./own-status.ts";
@@ -18,16 +20,14 @@ export function publishPeriodTicks(hosts: number): number {
   return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
 }
 
+type Published = ReportKindWith<"publish">;
 type Context = Pick<HostContext, "clock" | "network" | "home" | "policy">;
 
 /** Replicates each host's status to all others, so that an operator can ask any host about the fleet. */
 export class PeerStatus implements Service {
   readonly facts: ReplicatedValue<"facts">;
   readonly problems: ReplicatedValue<"troubles">;
-  readonly failedPromises: ReplicatedValue<"failed-promises">;
-  readonly unknownGuests: ReplicatedValue<"unknown-guests">;
-  readonly holds: ReplicatedValue<"holds">;
-  readonly watchdog: ReplicatedValue<"watchdog">;
+  readonly reports = new Map<Published, ReplicatedValue<Published>>();
   readonly eventFeed: EventFeed;
   readonly clockSkew = new ClockSkew();
   readonly #context: Context;
@@ -56,24 +56,17 @@ export class PeerStatus implements Service {
       () => own.problems(),
       (problems) => ({ ...problems, disk: undefined }),
     );
-    this.failedPromises = new ReplicatedValue(context, "failed-promises", () => own.failedPromises());
-    this.unknownGuests = new ReplicatedValue(context, "unknown-guests", () => own.unknownGuests());
-    this.holds = new ReplicatedValue(context, "holds", () => own.holds());
-    this.watchdog = new ReplicatedValue(context, "watchdog", () => own.watchdog());
+    for (const kind of Object.keys(own.reports) as Published[])
+      this.reports.set(kind, new ReplicatedValue<Published>(context, kind, own.reports[kind]));
     this.eventFeed = new EventFeed({ channel: context.network, wallMs: () => Date.now() });
   }
 
   get services(): readonly Service[] {
-    return [
-      this.facts,
-      this.problems,
-      this.failedPromises,
-      this.unknownGuests,
-      this.holds,
-      this.watchdog,
-      this.eventFeed,
-      this,
-    ];
+    return [this.facts, this.problems, ...this.reports.values(), this.eventFeed, this];
+  }
+
+  snapshotReports(): SnapshotReports {
+    return Object.fromEntries([...this.reports].map(([kind, report]) => [hostReports[kind].snapshot, report.values()]));
   }
 
   hypervisorDownMs(host: HostId): number | undefined {
@@ -87,20 +80,22 @@ export class PeerStatus implements Service {
     const period = publishPeriodTicks(this.#membership.members.members.length);
     const isDue = this.#ticks++ % period === 0;
     const { digest } = this.#context.policy.inForce;
-    // These are not throttled, because `berth hold` and a policy rollout wait for them in a fleet of any size.
-    this.holds.publish();
-    this.watchdog.publish();
-    this.unknownGuests.publish();
+    this.#publish("urgent");
+    // A policy rollout waits for the new digest in a fleet of any size.
     if (isDue || digest !== this.#publishedDigest) this.facts.publish(refreshMs * period);
     this.#publishedDigest = digest;
     if (isDue) {
       this.#own.refresh();
       this.problems.publish(refreshMs);
-      this.failedPromises.publish();
+      this.#publish("throttled");
       this.eventFeed.publish();
     }
     // The protocol leaves a running guest to libvirt some time after every host has dropped it from its policy.
     this.#protocol.handle({ kind: "same-policy", everywhere: this.#allHavePolicy(freshPeriods * refreshMs * period) });
+  }
+
+  #publish(cadence: "urgent" | "throttled"): void {
+    for (const [kind, report] of this.reports) if (hostReports[kind].publish === cadence) report.publish();
   }
 
   #trackHypervisors(): void {

@@ -1,0 +1,46 @@
+import { expect, it } from "vitest";
+import { z } from "zod";
+import type { AgentNotice } from "../../src/agent-notice.ts";
+import { reportsByKind, resolveReport } from "../../src/schemas/host-reports.ts";
+import { featureOfNotice, isNoticeAllowed } from "../../src/transport/notice-parts.ts";
+import { protocolFeatures, smallPacketsRequest } from "../../src/transport/protocol-names.ts";
+
+const released = [
+  ["facts", "notices", true],
+  ["troubles", "troubles", true],
+  ["failed-promises", "failed-promises", true],
+  ["unknown-guests", "unknown-guests", true],
+  ["holds", "holds", true],
+  ["watchdog", "profiles", true],
+  ["readiness", "readiness", true],
+  ["stores", "stores", true],
+  ["replication", "replication", true],
+  ["guest-networks", "guest-networks", true],
+  ["local-states", "local-states", false],
+  ["notified", "notified", false],
+] as const;
+
+it.each(released)("keeps the released feature and audience of the report %s", (kind, feature, reachesObservers) => {
+  const notice = { kind } as AgentNotice;
+  expect(featureOfNotice(notice)).toBe(feature);
+  expect(protocolFeatures).toContain(feature);
+  expect(isNoticeAllowed("observer", notice)).toBe(reachesObservers);
+});
+
+it("gives a new report its own feature, and ignores its unknown fields", () => {
+  const { feature, schema } = resolveReport("load", { shape: { percent: z.number() } });
+  expect(feature).toBe("load");
+  expect(schema.parse({ kind: "load", percent: 5, later: true })).toEqual({ kind: "load", percent: 5 });
+  expect(schema.safeParse({ kind: "load", percent: "5" }).success).toBe(false);
+});
+
+it("has strict objects, at any depth, only in the reports that were released with them", () => {
+  const strict = [...reportsByKind].filter(([, { schema }]) =>
+    JSON.stringify(z.toJSONSchema(schema, { io: "input" })).includes('"additionalProperties":false'),
+  );
+  expect(strict.map(([kind]) => kind)).toEqual(released.map(([kind]) => kind));
+});
+
+it("announces no more features than released versions accept in a hello", () => {
+  expect([...protocolFeatures, smallPacketsRequest].length).toBeLessThanOrEqual(64);
+});
