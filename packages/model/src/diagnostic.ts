@@ -17,6 +17,8 @@ export interface Diagnostic {
   readonly hint?: string;
   /** With `promise`, only one promise fails and the rest of the policy remains usable. @default the whole policy */
   readonly harms?: "promise";
+  /** The guest that a finding about storage concerns. */
+  readonly guest?: string;
   /** Other positions involved, such as the first of two contradictory promises. */
   readonly related?: readonly RelatedPosition[];
 }

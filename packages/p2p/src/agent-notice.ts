@@ -81,7 +81,13 @@ export type AgentNotice =
   | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
   /** A live migration request. The agent's `migration/calls.ts` has the schemas of the bodies. */
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
-  | { readonly kind: "move-answer"; readonly id: string; readonly body: unknown; readonly refusal?: string }
+  | {
+      readonly kind: "move-answer";
+      readonly id: string;
+      readonly body: unknown;
+      readonly refusal?: string;
+      readonly condition?: string;
+    }
   /** A console request. The agent's `console/console-calls.ts` has the schemas of the bodies. */
   | {
       readonly kind: "console-call";

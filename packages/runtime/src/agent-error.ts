@@ -51,20 +51,43 @@ export type AgentErrorCode =
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 
+/** Distinguishes errors that share a released code. Conditions are sent to peers and API clients. */
+export const errorConditions = [
+  /** A peer's release lacks the RPC call. */
+  "CALL_UNKNOWN",
+  /** The agent's release lacks the API route, or (FIELD_UNKNOWN) a field or command in the request. */
+  "ROUTE_UNKNOWN",
+  "FIELD_UNKNOWN",
+  "FLEET_KEY_ABSENT",
+] as const;
+
+export type ErrorCondition = (typeof errorConditions)[number];
+
+/** Returns the condition of an error or a response, unless only a later release knows it. */
+export function conditionOf(error: unknown): ErrorCondition | undefined {
+  return errorConditions.find((known) => known === (error as { condition?: unknown } | undefined)?.condition);
+}
+
 export class AgentError extends Error {
   readonly code: AgentErrorCode;
   /** What the operator can do, as an imperative clause. */
   readonly remedy?: string;
+  readonly condition?: ErrorCondition;
 
   constructor(
     code: AgentErrorCode,
     message: string,
-    options: { readonly cause?: unknown; readonly remedy?: string } = {},
+    options: {
+      readonly cause?: unknown;
+      readonly remedy?: string;
+      readonly condition?: ErrorCondition | undefined;
+    } = {},
   ) {
     super(message, "cause" in options ? { cause: options.cause } : undefined);
     this.name = "AgentError";
     this.code = code;
     if (options.remedy !== undefined) this.remedy = options.remedy;
+    if (options.condition !== undefined) this.condition = options.condition;
   }
 }
 

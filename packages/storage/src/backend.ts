@@ -72,6 +72,8 @@ export interface ReplicationState {
     /** The peer is connected, and no write is acknowledged without it. */
     readonly isInSync: boolean;
   };
+  /** The storage holds back all I/O. */
+  readonly isSuspended?: boolean;
   /** The state in the storage system's own terms. */
   readonly summary: string;
   /** Fraction of the resync that is complete, from 0 to 1. */

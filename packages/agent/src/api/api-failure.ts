@@ -1,21 +1,27 @@
-import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
+import { AgentError, type AgentErrorCode, type ErrorCondition, reasonOf } from "@berth/runtime/agent-error";
 
 /** The `error` object in the body of a non-2xx response. */
 export interface ApiFailure {
   readonly code: string;
   readonly message: string;
   readonly remedy?: string;
+  readonly condition?: ErrorCondition;
 }
 
 export class RefusedRequest extends Error {
   readonly status: number;
   readonly failure: ApiFailure;
 
-  constructor(status: number, code: AgentErrorCode, message: string, remedy?: string) {
+  constructor(
+    status: number,
+    code: AgentErrorCode,
+    message: string,
+    details: Pick<ApiFailure, "remedy" | "condition"> = {},
+  ) {
     super(message);
     this.name = "RefusedRequest";
     this.status = status;
-    this.failure = { code, message, ...(remedy === undefined ? {} : { remedy }) };
+    this.failure = { code, message, ...details };
   }
 }
 
@@ -32,8 +38,13 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
 export function failureOf(error: unknown): { readonly status: number; readonly failure: ApiFailure } {
   if (error instanceof RefusedRequest) return { status: error.status, failure: error.failure };
   if (error instanceof AgentError) {
-    const { code, remedy } = error;
-    const failure = { code, message: reasonOf(error), ...(remedy === undefined ? {} : { remedy }) };
+    const { code, remedy, condition } = error;
+    const failure = {
+      code,
+      message: reasonOf(error),
+      ...(remedy === undefined ? {} : { remedy }),
+      ...(condition && { condition }),
+    };
     return { status: statusOf[code] ?? 500, failure };
   }
   return { status: 500, failure: { code: "OPERATION_FAILED", message: `the agent failed: ${reasonOf(error)}` } };

@@ -91,7 +91,9 @@ export async function serveRoute(
   const issue = parsed?.error?.issues[0];
   if (issue !== undefined) {
     const problem = `${issue.path.join(".") || "the request"}: ${issue.message}`;
-    throw new RefusedRequest(route.invalidStatus ?? 400, "OPERATION_INVALID", problem);
+    const isUnknown = issue.code === "unrecognized_keys" || "discriminator" in issue;
+    const status = route.invalidStatus ?? 400;
+    throw new RefusedRequest(status, "OPERATION_INVALID", problem, isUnknown ? { condition: "FIELD_UNKNOWN" } : {});
   }
   const reply = await route.handle({ ...services, name, query, response }, parsed?.data);
   if (reply === undefined) return;

@@ -1,6 +1,7 @@
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
-import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
+import { AgentError, type AgentErrorCode, conditionOf } from "@berth/runtime/agent-error";
+import { legacyErrorCondition } from "../core/legacy-text.ts";
 
 export interface SocketTarget {
   readonly socketPath: string;
@@ -154,7 +155,8 @@ function refusal(status: number, text: string, { socketPath }: SocketTarget): Ag
   const body = parseErrorBody(text);
   const code = preservedCodes.find((candidate) => candidate === body?.code) ?? codes[status] ?? "OPERATION_FAILED";
   const message = body?.message ?? `the agent at ${socketPath} responded with status ${status}`;
-  return new AgentError(code, message, body?.remedy === undefined ? {} : { remedy: body.remedy });
+  const condition = conditionOf(body) ?? legacyErrorCondition(message);
+  return new AgentError(code, message, { condition, ...(body?.remedy !== undefined && { remedy: body.remedy }) });
 }
 
 function parseErrorBody(

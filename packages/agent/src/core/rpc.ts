@@ -108,7 +108,8 @@ export class Rpc<Calls extends Schemas, Request extends Kind, Response extends K
   #serve(from: HostId, call: string, body: unknown): Promise<unknown> {
     const serve = async () => {
       const handler = this.#callHandlers[call];
-      if (handler === undefined) throw new AgentError("NOT_FOUND", `its release does not support "${call}"`);
+      if (handler === undefined)
+        throw new AgentError("NOT_FOUND", `its release does not support "${call}"`, { condition: "CALL_UNKNOWN" });
       return handler(from, this.#parse("request", call, from, body));
     };
     return this.#protocol.intercept?.(from, call, serve) ?? serve();

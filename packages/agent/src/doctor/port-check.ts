@@ -5,6 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { agentClient } from "../api/client.ts";
 import { openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { listed } from "../status/findings/finding.ts";
+import { suspectsFirewall } from "../status/findings/port-findings.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
@@ -40,7 +41,7 @@ export function portResults({ checked_by: peers, faults }: PortCheck, self: stri
     if (fault === undefined) return [];
     const isFatal = fault.firewall && fault.purpose === "peers" && fault.host === self;
     const text = `from ${listed([...new Set(group.map(({ from }) => from))])}: ${fault.text}`;
-    const remedy = fault.text.includes("firewall")
+    const remedy = suspectsFirewall(fault)
       ? openingAdvice(fault.host, fault)
       : `check ${fault.host}'s power, network and address`;
     return (isFatal ? failure : warning)(text, remedy);

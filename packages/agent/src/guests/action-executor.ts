@@ -242,12 +242,7 @@ export class ActionExecutor {
     const run = async () => work(await this.#deps.hypervisorOf(guest, which));
     const ms = deadlines[kind];
     const timeoutMessage = `the hypervisor did not respond for ${ms / 1000} s`;
-    try {
-      await withDeadline(run(), ms, timeoutMessage);
-    } catch (error) {
-      if (error instanceof AgentError && error.message === timeoutMessage) this.#deps.retire(guest, which);
-      throw error;
-    }
+    await withDeadline(run(), ms, timeoutMessage, () => this.#deps.retire(guest, which));
   }
 }
 

@@ -72,6 +72,7 @@ export function fleetKeyOf(stateDir: string, members: MemberDocument): FleetKey 
   const key = loadFleetKey(stateDir);
   if (key === undefined) {
     throw new AgentError("NOT_AUTHORISED", "this host does not have the fleet key, so it cannot sign for the fleet", {
+      condition: "FLEET_KEY_ABSENT",
       remedy:
         "run this on a host with the fleet key (SIGNS in `berth fleet members`), or import a copy with `berth fleet key import FILE`",
     });

@@ -18,6 +18,7 @@ import { callHost, type JsonStream, type Received } from "@berth/p2p/transport/j
 import { AgentError } from "@berth/runtime/agent-error";
 import { defaultPorts, diagnosePort, openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { isAnswer, isLoopback, probePort } from "../core/host-facts/port-probe.ts";
+import { decodeRoleRefusal } from "../core/legacy-text.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
 import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
 import {
@@ -31,7 +32,6 @@ import {
 import { fleetKeyHash } from "./fleet-key.ts";
 import { hasMember } from "./member-changes.ts";
 import { verifyMembers } from "./member-signing.ts";
-import { admittedRole } from "./token-store.ts";
 import { type JoinToken, parseToken } from "./token-text.ts";
 
 export interface JoinAttempt {
@@ -68,7 +68,7 @@ export async function joinFleet(stateDir: string, init: JoinInit): Promise<Fleet
   try {
     refuseSecondFleet(stateDir);
     return await joinAs(stateDir, token, init).catch((error: unknown) => {
-      const role = error instanceof AgentError ? admittedRole(error.message) : undefined;
+      const role = error instanceof TokenRefusal ? error.admittedRole : undefined;
       if (role === undefined || init.role !== undefined || init.hypervisor === false) throw error;
       return joinAs(stateDir, token, { ...init, role, hypervisor: role !== "observer" });
     });
@@ -163,7 +163,7 @@ async function exchange(stream: JsonStream, token: JoinToken, member: FleetMembe
   const addresses = [...member.addresses];
   await stream.write({ t: "knock", secret, host, role, disk, hypervisor, addresses, release } satisfies JoinRequest);
   const response = valid(await stream.read(joinResponseSchema));
-  if (response.t === "refused") throw refused(response.why);
+  if (response.t === "refused") throw refused(response.why, decodeRoleRefusal(response.why));
   const verdict = verifyMembers(response.document, { fleet, pinnedKey: offer.fleetKey });
   if (!verdict.ok) throw new AgentError("FLEET_INVALID", `the inviting host's member list is invalid: ${verdict.why}`);
   if (!hasMember(response.document, host, peerId)) {
@@ -187,11 +187,14 @@ function unreachableError({ addresses, inviter }: JoinToken, why: string): Agent
   return new AgentError("OPERATION_FAILED", message, { remedy });
 }
 
-function refused(why: string): AgentError {
-  const role = admittedRole(why);
+class TokenRefusal extends AgentError {
+  admittedRole: "member" | "observer" | undefined;
+}
+
+function refused(why: string, role?: TokenRefusal["admittedRole"]): AgentError {
   const create = "create a new token with `berth token create` on a host of the fleet";
   const remedy = role === undefined ? create : `use it with \`berth fleet join --${role}\`, or ${create}`;
-  return new AgentError("TOKEN_REFUSED", why, { remedy });
+  return Object.assign(new TokenRefusal("TOKEN_REFUSED", why, { remedy }), { admittedRole: role });
 }
 
 /** Returns undefined if the token's addresses are reachable or the cause is unknown. */

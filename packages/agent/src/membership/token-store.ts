@@ -4,6 +4,7 @@ import type { MemberRole } from "@berth/p2p/peer-network";
 import { plainName } from "@berth/p2p/schemas/fleet-schema";
 import { AgentError } from "@berth/runtime/agent-error";
 import { z } from "zod";
+import { encodeRoleRefusal } from "../core/legacy-text.ts";
 import { fleetPaths, lockFleetFiles, readJson, writeJson } from "./fleet-files.ts";
 import { secretHash, tokenId } from "./token-text.ts";
 
@@ -140,15 +141,8 @@ export function checkSecret(tokens: readonly TokenRecord[], secret: string, who:
   if (token.forHost !== undefined && token.forHost !== who.host) {
     return refuse(`the token is for ${token.forHost} only`);
   }
-  if (rank[who.role] > rank[token.role]) return refuse(`the token admits a host as ${token.role}, not as ${who.role}`);
+  if (rank[who.role] > rank[token.role]) return refuse(encodeRoleRefusal(token.role, who.role));
   return { kind: "granted", token };
-}
-
-/**
- * Parses a refusal by {@link checkSecret}, because neither the token nor the join protocol has a field for the role.
- */
-export function admittedRole(refusal: string): "member" | "observer" | undefined {
-  return /^the token admits a host as (member|observer), /.exec(refusal)?.[1] as "member" | "observer" | undefined;
 }
 
 const rank: Readonly<Record<MemberRole, number>> = { observer: 0, member: 1, voter: 2 };

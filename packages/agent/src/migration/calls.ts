@@ -18,7 +18,9 @@ const path = text.startsWith("/");
 const operator = text.min(1).max(256);
 const nothing = z.object({});
 
-const obstacle = z.object({ why: text, remedy: text });
+/** Absent from older releases. It is no enum, because later releases may add codes. */
+const code = text.max(128).optional();
+const obstacle = z.object({ why: text, remedy: text, code });
 const endpoint = z.object({ port: z.int().min(1).max(65_535), address: text });
 const directEndpoint = endpoint.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
 /** Sent by a host that has opted in to the direct transport. `version` is its hypervisor's version. */
@@ -152,6 +154,7 @@ export const moveCalls = {
           z.object({
             purpose: z.enum(["peers", "lease", "join", "migration"]),
             port: z.number().int(),
+            code,
             isFirewall: z.boolean(),
             text: z.string().max(1_000),
           }),

@@ -1,6 +1,6 @@
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
-import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { Rpc } from "../core/rpc.ts";
 import { type Call, moveCalls } from "./calls.ts";
 import { lastingPeerDowns } from "./link/lost-peers.ts";
@@ -48,7 +48,10 @@ export function createMigrationRpc(
       endOnPeerDown: endsWithPeer.has(call) ? lastingPeerDowns(network) : undefined,
     }),
     encodeResponse: (body) => ({ body }),
-    encodeError: (error) => ({ body: null, refusal: reasonOf(error).slice(0, 1_000) }),
+    encodeError(error) {
+      const condition = conditionOf(error);
+      return { body: null, refusal: reasonOf(error).slice(0, 1_000), ...(condition && { condition }) };
+    },
     decodeOutcome(outcome, host) {
       if (outcome.kind === "unanswered") throw new AgentError("AGENT_UNREACHABLE", `${host} is not responding`);
       if (outcome.kind === "dropped") {
@@ -59,7 +62,10 @@ export function createMigrationRpc(
         throw new AgentError(code, `the request to ${host} failed (${reason})`);
       }
       const { refusal, body } = outcome.response;
-      if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", `${host} refused: ${refusal}`);
+      if (refusal !== undefined)
+        throw new AgentError("OPERATION_INVALID", `${host} refused: ${refusal}`, {
+          condition: conditionOf(outcome.response),
+        });
       return body;
     },
   });

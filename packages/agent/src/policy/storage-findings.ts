@@ -53,7 +53,8 @@ export function storageFindings(
       if (fault === undefined) return [];
       const placed = parseXmlWithOffsets(spec.xml);
       const offset = (placed.ok ? guestDisks(placed.root)[fault.index]?.offset : undefined) ?? 0;
-      return [{ ...fault.finding, position: positionInSpec(spec, offset, (file) => sources.get(file)) }];
+      const position = positionInSpec(spec, offset, (file) => sources.get(file));
+      return [{ ...fault.finding, guest: promise.name, position }];
     });
   });
 }

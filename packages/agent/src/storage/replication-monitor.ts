@@ -77,6 +77,7 @@ export class ReplicationMonitor implements Service {
         resource,
         role: state.role,
         isInSync: isUpToDate && isPeerInSync,
+        isSuspended: state.isSuspended === true,
         summary: state.summary.slice(0, limits.chars),
         ...(state.resyncProgress !== undefined && { resyncPercent: Math.floor(100 * state.resyncProgress) }),
         // A resource with a quorum of its own fails over, and so is no finding.

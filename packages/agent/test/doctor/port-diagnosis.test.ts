@@ -26,7 +26,8 @@ it.each([
   ["absent", false, false, /host is down or disconnected$/],
 ] as const)("outcome %s (agent known to be running: %s) proves a firewall: %s", (outcome, isUp, isFirewall, text) => {
   const diagnosis = diagnosePort("h2", peers, { outcome, isHostUp: isUp, isListening: isUp });
-  expect(diagnosis).toEqual({ isFirewall, text: expect.stringMatching(text) });
+  const code = outcome === "absent" ? "HOST_ABSENT" : "FIREWALL_SUSPECTED";
+  expect(diagnosis).toEqual({ code, isFirewall, text: expect.stringMatching(text) });
 });
 
 it("recommends the shipped firewall service definitions only for default ports", () => {

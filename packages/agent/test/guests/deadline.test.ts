@@ -22,3 +22,15 @@ test.each([
   }
   expect([await ended, nowMs]).toEqual(["HYPERVISOR_LOST", expectedMs]);
 });
+
+test("withDeadline reports its own timeout, and no failure of the work", async () => {
+  const onTimeout = vi.fn();
+  await withDeadline(Promise.reject(new Error("no answer")), 250, "no answer", onTimeout).catch(() => {});
+  expect(onTimeout).not.toHaveBeenCalled();
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  const ended = withDeadline(new Promise(() => {}), 250, "no answer", onTimeout).catch(() => {});
+  now.mockReturnValue(60_000);
+  await vi.advanceTimersToNextTimerAsync();
+  await ended;
+  expect(onTimeout).toHaveBeenCalledOnce();
+});

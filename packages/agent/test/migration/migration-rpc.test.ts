@@ -65,3 +65,8 @@ test.each([
   const failure = { code: "OPERATION_INVALID", message: expect.stringContaining(message) };
   await expect(h1.call("h2", name as never, body as never)).rejects.toMatchObject(failure);
 });
+
+test("the condition of an unknown call reaches the caller", async () => {
+  const [h1] = connectedPair();
+  await expect(h1.call("h2", "list", {})).rejects.toMatchObject({ condition: "CALL_UNKNOWN" });
+});

@@ -66,6 +66,17 @@ describe("a host's status", () => {
     expect(published).toEqual([0, 2, 5, 15, 25]);
   });
 
+  it("sends each problem with its code", () => {
+    const h = host();
+    h.rollbacks.problems = ["one"];
+    h.diskAccess.warnings.set("db", "two");
+    const expected = {
+      host: [expect.stringContaining("fleet key"), "one", "db: two"],
+      hostCodes: ["FLEET_KEY_ALONE", "DISK_SET_BACK", "DISK_ACCESS"],
+    };
+    expect(h.status.problems.values().get("h0")).toMatchObject(expected);
+  });
+
   it("lists guests in an unknown state while there are any, in a notice that is not sent to older releases", () => {
     const h = host();
     const failure = { code: "STATE_UNKNOWN", message: "its host is disconnected" };

@@ -37,10 +37,7 @@ async function attach(guest: string, options: Options, session: Session): Promis
   const client = await connect(options, session);
   const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
   const first = await client.attach(request).catch((error: unknown) => {
-    // Match on the path: an unknown guest also yields NOT_FOUND, and the message differs between releases.
-    const lacksRoute =
-      error instanceof AgentError && error.code === "NOT_FOUND" && error.message.includes("/v1/consoles");
-    throw lacksRoute ? oldAgentError("`berth console`") : error;
+    throw error instanceof AgentError && error.condition === "ROUTE_UNKNOWN" ? oldAgentError("`berth console`") : error;
   });
   // Closing the terminal must release the console immediately.
   const hangUp = new AbortController();

@@ -42,9 +42,7 @@ export async function prepare(
     // An older agent, still running during an upgrade, rejects workflows, and up to 0.2.0+500fbbe also the options.
     if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
     if (!unknownToOldAgents.includes(command.kind)) return undefined;
-    throw /Unrecognized key|Invalid discriminator/.test(error.message)
-      ? oldAgentError(`\`berth ${command.kind}\``)
-      : error;
+    throw error.condition === "FIELD_UNKNOWN" ? oldAgentError(`\`berth ${command.kind}\``) : error;
   });
   const plan = current ?? (await operateOldAgent(client, { ...request, dry_run: true }));
   return {

@@ -31,7 +31,7 @@ export async function definingHosts(guest: string, client: AgentClient): Promise
 /** A host's refusal has the exit code of the command's own refusals. */
 export function asRefusal(error: unknown): never {
   if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
-  const isOld = error.message.includes("its release does not support");
+  const isOld = error.condition === "CALL_UNKNOWN";
   throw new CliError("REFUSED", error.message, isOld ? { remedy: "Upgrade Berth on that host." } : {});
 }
 

@@ -48,7 +48,7 @@ export async function findSigner(options: SignOptions, session: Session): Promis
     requirePusher(await stateDirOf(options, session));
     return undefined;
   } catch (own) {
-    if (!(own instanceof AgentError && own.code === "NOT_AUTHORISED") || own.message.includes("observer")) throw own;
+    if (!(own instanceof AgentError && own.condition === "FLEET_KEY_ABSENT")) throw own;
     const asked = connect(options, session).then((client) => client.signPolicy());
     const { signer } = await asked.catch((error: unknown) => {
       throw error instanceof AgentError && error.code === "NOT_AUTHORISED" ? error : own;

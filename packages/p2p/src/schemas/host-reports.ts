@@ -76,6 +76,7 @@ const replica = z.strictObject({
   role: z.enum(["primary", "secondary", "unknown"]),
   /** Whether the replicas are connected and both up to date. */
   isInSync: z.boolean(),
+  isSuspended: z.boolean().exactOptional(),
   summary: text,
   resyncPercent: z.number().min(0).max(100).exactOptional(),
   /** Why Berth leaves the resource to its operator. */
@@ -90,6 +91,8 @@ export const hostReports = {
     shape: {
       disk: storePosition,
       host: z.array(text).max(64),
+      /** The code of each problem in `host`. */
+      hostCodes: z.array(id).max(64).exactOptional(),
       guests: guestReasons,
       /** Changes that take effect at a running guest's next start. */
       pending: z

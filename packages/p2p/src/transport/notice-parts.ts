@@ -119,9 +119,17 @@ export function featureOfNotice(notice: AgentNotice): string {
 
 /** Removes the fields that a peer would reject. Returns the same object if the peer knows them all. */
 export function noticeFor(peer: { can(feature: string): boolean }, notice: AgentNotice): AgentNotice {
-  if (notice.kind !== "stores" || peer.can("store-stamps")) return notice;
-  const { stamp: _, ...known } = notice;
-  return known;
+  if (notice.kind === "stores" && !peer.can("store-stamps")) return without(notice, "stamp");
+  if (peer.can("condition-codes")) return notice;
+  if (notice.kind === "troubles") return without(notice, "hostCodes");
+  if (notice.kind === "move-answer") return without(notice, "condition");
+  if (notice.kind !== "replication") return notice;
+  return { ...notice, replicas: notice.replicas.map((replica) => without(replica, "isSuspended")) };
+}
+
+function without<Value extends object, Key extends keyof Value>(value: Value, key: Key): Omit<Value, Key> {
+  const { [key]: removed, ...rest } = value;
+  return removed === undefined ? value : rest;
 }
 
 export function nameOfNotice(notice: AgentNotice, to?: HostId): string {

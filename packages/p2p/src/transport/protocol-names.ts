@@ -55,6 +55,8 @@ const listedFeatures: readonly string[] = [
   "policy-parts",
   // Accepts the field `withholdsLeases` in the message `hold-reply`.
   "withheld-leases",
+  // Accepts `hostCodes` in `troubles`, `isSuspended` in `replication`, and `condition` in `move-answer`.
+  "condition-codes",
 ];
 
 export const protocolFeatures: readonly string[] = [

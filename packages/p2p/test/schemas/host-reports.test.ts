@@ -2,7 +2,8 @@ import { expect, it } from "vitest";
 import { z } from "zod";
 import type { AgentNotice } from "../../src/agent-notice.ts";
 import { reportsByKind, resolveReport } from "../../src/schemas/host-reports.ts";
-import { featureOfNotice, isNoticeAllowed } from "../../src/transport/notice-parts.ts";
+import { noticeSchema } from "../../src/schemas/notice-schema.ts";
+import { featureOfNotice, isNoticeAllowed, noticeFor } from "../../src/transport/notice-parts.ts";
 import { protocolFeatures, smallPacketsRequest } from "../../src/transport/protocol-names.ts";
 
 const released = [
@@ -43,4 +44,21 @@ it("has strict objects, at any depth, only in the reports that were released wit
 
 it("announces no more features than released versions accept in a hello", () => {
   expect([...protocolFeatures, smallPacketsRequest].length).toBeLessThanOrEqual(64);
+});
+
+const troubles = { kind: "troubles", disk: { id: "d", commit: 1 }, host: ["a problem"], guests: [] } as const;
+const answer = { kind: "move-answer", id: "0".repeat(32), body: null, refusal: "no" } as const;
+const replica = { guest: "db", resource: "r0", role: "primary", isInSync: true, summary: "ok" } as const;
+
+it.each<[AgentNotice, AgentNotice]>([
+  [{ ...troubles, hostCodes: ["LATER"] }, troubles],
+  [{ ...answer, condition: "LATER" }, answer],
+  [
+    { kind: "replication", replicas: [{ ...replica, isSuspended: false }] },
+    { kind: "replication", replicas: [replica] },
+  ],
+])("sends the codes in $kind only to a peer that accepts them", (notice, releasedForm) => {
+  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
+  const sent = noticeFor({ can: (name) => name !== "condition-codes" }, notice);
+  expect(JSON.stringify(sent)).toBe(JSON.stringify(releasedForm));
 });

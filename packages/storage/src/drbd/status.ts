@@ -167,6 +167,7 @@ export function replicationState(
     ...(usesQuorum && {
       hasQuorum: status.hasQuorum === true && status.volumes.every(({ disk }) => disk !== "Consistent"),
     }),
+    ...(status.isSuspended && { isSuspended: true }),
     summary: summarize(status),
     ...(isResyncing && { resyncProgress: Math.max(0, 1 - total("outOfSyncKiB") / Math.max(1, total("sizeKiB"))) }),
   };

@@ -13,7 +13,10 @@ export interface PortEvidence {
   readonly isListening: boolean;
 }
 
+export type PortFaultCode = "FIREWALL_SUSPECTED" | "HOST_ABSENT";
+
 export interface PortDiagnosis {
+  readonly code: PortFaultCode;
   /** Whether a firewall is the cause. False if another cause is equally likely. */
   readonly isFirewall: boolean;
   readonly text: string;
@@ -47,8 +50,9 @@ export function openingAdvice(host: string, port: FleetPort): string {
 export function diagnosePort(host: string, port: FleetPort, evidence: PortEvidence): PortDiagnosis | undefined {
   const { outcome, isHostUp, isListening } = evidence;
   const subject = `port ${portName(port)} (${port.purpose}) of ${host}`;
-  const firewall = (how: string) => ({ isFirewall: true, text: `a firewall blocks ${subject}: ${how}` });
-  const otherCause = (what: string) => ({ isFirewall: false, text: `${subject} ${what}` });
+  const code: PortFaultCode = outcome === "absent" ? "HOST_ABSENT" : "FIREWALL_SUSPECTED";
+  const firewall = (how: string) => ({ code, isFirewall: true, text: `a firewall blocks ${subject}: ${how}` });
+  const otherCause = (what: string) => ({ code, isFirewall: false, text: `${subject} ${what}` });
   switch (outcome) {
     case "open":
     case "unknown":

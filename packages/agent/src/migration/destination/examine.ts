@@ -22,7 +22,7 @@ export async function examine(
   const share = await promiseOf(context.startCheck.shareObstacle(guest));
   if (share !== undefined) {
     const remedy = share.isUnknown ? "try again later" : "put that directory on shared storage";
-    return { obstacle: { why: share.why, remedy }, copied: [], lacksDisk: true, hasImages: false };
+    return { obstacle: { why: share.why, remedy, code: "SHARE" }, copied: [], lacksDisk: true, hasImages: false };
   }
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
@@ -33,7 +33,11 @@ export async function examine(
     // A shared file that the guest runs from is complete, even if its "unfinished" marker still exists.
     if (methods[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
     const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
-    const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
+    const obstacle = {
+      why: `${path} is an unfinished copy from an earlier migration`,
+      remedy,
+      code: "UNFINISHED_COPY",
+    };
     return { obstacle, copied: [], lacksDisk: true, hasImages: false };
   }
   const copied = disks.filter((_, index) => methods[index] === "copy");
@@ -41,13 +45,14 @@ export async function examine(
   const base = (await promiseOf(context.startCheck.baseObstacles(guest))).find(({ path }) => opened.includes(path));
   if (base !== undefined) {
     const remedy = base.isUnknown ? "try again later" : "put a copy of the guest's image there";
-    return { obstacle: { why: base.why, remedy }, copied: [], lacksDisk: true, hasImages: true };
+    return { obstacle: { why: base.why, remedy, code: "BACKING_IMAGE" }, copied: [], lacksDisk: true, hasImages: true };
   }
-  const obstacle =
+  const other =
     methods.find((method) => typeof method !== "string") ??
     (await directoryObstacle(copied)) ??
     (await spaceObstacle(copied)) ??
     (xml === undefined ? undefined : await withMover(context, guest, (mover) => mover.destinationObstacle(xml)));
+  const obstacle = other && { ...other, code: "OTHER" };
   // A local file of the same name is not the guest's disk.
   const lacksDisk = disks.some(
     ({ access, top }, index) => access !== "read" && methods[index] !== "there" && (top.local || !here.get(top.path)),

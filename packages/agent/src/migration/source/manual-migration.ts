@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
+import { legacyObstacleCode } from "../../core/legacy-text.ts";
 import { offeredDisks } from "../disks/disk-images.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
@@ -22,7 +23,7 @@ export async function followManualMigration(
   const disks = await offeredDisks((await mover.describe()).disks);
   // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
   const { lacksDisk, obstacle } = await context.rpc.call(to, "examine", { guest, disks }, signal);
-  if (obstacle?.why.startsWith("its backing image"))
+  if (obstacle !== undefined && (obstacle.code ?? legacyObstacleCode(obstacle.why)) === "BACKING_IMAGE")
     throw new AgentError("OPERATION_INVALID", `on ${to}: ${obstacle.why}`);
   if (lacksDisk)
     throw new AgentError(

@@ -8,7 +8,7 @@ import {
   backingChain as statedChain,
 } from "@berth/domain-xml";
 import { fingerprintOf, isSameDisk, sourceAt } from "@berth/records/disks";
-import { reasonOf } from "@berth/runtime/agent-error";
+import { AgentError, conditionOf, reasonOf } from "@berth/runtime/agent-error";
 import { backingChain, type DiskSource, diskHost } from "@berth/storage";
 import { writtenPaths } from "../../converge/new-guest-policy.ts";
 import type { KnownImage } from "../../guests/guest-calls.ts";
@@ -34,8 +34,10 @@ export async function fleetImageUsers(
   }));
   const ask = (host: string) =>
     deps.moves.rpc.call(host, "imageUsers", { except, images }).catch((error: unknown) => {
-      throw refusal(
+      throw new AgentError(
+        "OPERATION_INVALID",
         `a guest on ${host} might use the images of ${except}, and ${reasonOf(error)}; try again when every host answers`,
+        { condition: conditionOf(error) },
       );
     });
   const answers = await Promise.all(guestHosts(deps).map(ask));

@@ -1,4 +1,5 @@
 import { formatCount, operands, shellWord } from "@berth/model";
+import { legacyIsNowhere } from "../../core/legacy-text.ts";
 import type { GuestItem } from "../items/status-items.ts";
 import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
@@ -211,7 +212,7 @@ type NotRunning = FindingInput["status"]["guests"]["not_running"][number];
 
 /** An agent of an older release lacks `is_nowhere`, so fall back to the state text. */
 function isNowhere({ is_nowhere: reported, state }: NotRunning): boolean {
-  return reported ?? !state.startsWith("unknown");
+  return reported ?? legacyIsNowhere(state);
 }
 
 function notRunningText({ name, state, reason }: NotRunning): string {

@@ -1,5 +1,7 @@
 import { formatCount } from "@berth/model";
+import { legacyProblemCode } from "../../core/legacy-text.ts";
 import type { HostItem } from "../items/status-items.ts";
+import { reachableFromText } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
 import { uncertainPorts } from "./port-findings.ts";
@@ -86,9 +88,10 @@ export function unreachableHosts({ status }: FindingInput): FindingResult | unde
   const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host));
   const cut = new Set(status.hosts.filter(isLinkBroken).map(({ name }) => name));
   // Drop the "reachable from" suffix: those reports date from before the host became unreachable.
+  const suffixes = new Map(gone.map(({ name, heard_by }) => [name, reachableFromText(heard_by)]));
   const reasons = status.unheard
     .filter(({ host }) => !cut.has(host))
-    .map(({ reason }) => reason.replace(/, reachable from .*$/, ""));
+    .map(({ host, reason }) => reason.replace(suffixes.get(host) ?? "", ""));
   const lines = [...reasons, ...isolationLines(status)];
   if (lines.length === 0) return undefined;
   const names = gone.map(({ name }) => name);
@@ -155,12 +158,13 @@ function isolationLines({ host, peers, fleet, up_seconds }: FindingInput["status
   ];
 }
 
-/** The prefix of a reported health condition. It is compared across releases and must not change. */
-const keyIsAlone = "the fleet key is on this disk only";
+function isKeyAlone({ code, text }: FindingInput["status"]["troubles"][number]): boolean {
+  return (code ?? legacyProblemCode(text)) === "FLEET_KEY_ALONE";
+}
 
 /** If the only copy of the fleet key is lost, the membership can never change again. */
 export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
-  const [owner] = troubles.filter(({ text }) => text.startsWith(keyIsAlone));
+  const owner = troubles.find(isKeyAlone);
   if (owner === undefined) return undefined;
   return {
     headline: `The fleet key is on the disk of ${owner.host} only`,
@@ -172,7 +176,7 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
 
 /** Older releases report no health conditions. */
 export function hostProblems({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
-  const others = troubles.filter(({ text }) => !text.startsWith(keyIsAlone));
+  const others = troubles.filter((problem) => !isKeyAlone(problem));
   if (others.length === 0) return undefined;
   const names = [...new Set(others.map(({ host }) => host))];
   return {

@@ -1,9 +1,14 @@
 import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
+import { legacyPortCode } from "../../core/legacy-text.ts";
 import type { PortFaultItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
 
+export function suspectsFirewall({ code, text }: PortFaultItem): boolean {
+  return (code ?? legacyPortCode(text)) === "FIREWALL_SUSPECTED";
+}
+
 export function portLines(faults: readonly PortFaultItem[]): readonly string[] {
-  const closed = faults.filter(({ text }) => text.includes("firewall"));
+  const closed = faults.filter(suspectsFirewall);
   return atMost([
     ...faults.map(({ text }) => text),
     ...new Set(closed.map((fault) => openingAdvice(fault.host, fault))),

@@ -15,7 +15,7 @@ export function oneReplica({ status: { replication = [] } }: FindingInput): Find
 export function suspended({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
   const items = replication.filter(({ replicas }) => {
     const primaries = replicas.filter(({ role }) => role === "primary");
-    return primaries.length > 0 && primaries.every(({ summary }) => summary.endsWith("I/O suspended"));
+    return primaries.length > 0 && primaries.every((replica) => replica.suspended);
   });
   return found(items, replicationText, () => "cannot write, because DRBD has suspended I/O");
 }

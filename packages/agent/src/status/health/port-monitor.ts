@@ -12,6 +12,7 @@ import { diagnosePort, type FleetPort, type PortDiagnosis } from "../../core/hos
 import { isAnswer, isLoopback, type PortOutcome, probePort } from "../../core/host-facts/port-probe.ts";
 import { retainMembers, type Service } from "../../core/service.ts";
 import type { MigrationService } from "../../migration/migration-service.ts";
+import type { PortFaultItem } from "../items/peer-items.ts";
 import type { LeaseChannelMonitor } from "./lease-channel-monitor.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network"> {
@@ -27,7 +28,7 @@ export interface PortFault extends FleetPort, PortDiagnosis {
 
 export interface PortCheck {
   readonly checked_by: readonly HostId[];
-  readonly faults: readonly (FleetPort & { from: HostId; host: HostId; firewall: boolean; text: string })[];
+  readonly faults: readonly PortFaultItem[];
 }
 
 interface Probe extends FleetPort {
@@ -183,7 +184,7 @@ export class PortMonitor implements Service {
       const isPeerPort = port.purpose === "peers";
       if (isPeerPort && outcome === "open" && !isAgentUp) {
         const text = `port ${port.port}/tcp (peers) of ${host} is open, but no link forms: its agent hangs or refuses this host, or a firewall blocks that port on ${from}`;
-        return [{ ...port, host: from, from: host, isFirewall: false, text }];
+        return [{ ...port, host: from, from: host, code: "FIREWALL_SUSPECTED", isFirewall: false, text }];
       }
       const diagnosis = diagnosePort(host, port, { outcome, isHostUp, isListening: isPeerPort && isAgentUp });
       return diagnosis !== undefined && (isPeerPort || diagnosis.isFirewall)
@@ -197,7 +198,7 @@ export class PortMonitor implements Service {
     const from = this.#deps.home.self;
     const port = Number(addresses[0]?.split("/").at(-1) ?? 0);
     const text = `port ${port}/udp (lease) of ${host} does not answer, while TCP does: a firewall on ${host} or ${from} blocks it, or the lease thread of ${host} is not listening`;
-    return [{ purpose: "lease", port, host, from, isFirewall: false, text }];
+    return [{ purpose: "lease", port, host, from, code: "FIREWALL_SUSPECTED", isFirewall: false, text }];
   }
 
   #canMigrate({ member }: MemberStatus): boolean {

@@ -74,7 +74,12 @@ export interface ReplicationItem {
   readonly state: "in-sync" | "resyncing" | "degraded" | "unknown";
   readonly resync_percent?: number;
   /** `summary` describes the replica in the storage backend's own terms. */
-  readonly replicas: readonly { readonly host: string; readonly role: string; readonly summary: string }[];
+  readonly replicas: readonly {
+    readonly host: string;
+    readonly role: string;
+    readonly summary: string;
+    readonly suspended?: boolean;
+  }[];
   readonly unmanaged?: string;
 }
 

@@ -195,7 +195,7 @@ export interface StatusItem extends SiteStatus {
   readonly alarms: readonly (EventItem & { readonly times: number })[];
   readonly unheard: readonly Unreachable[];
   /** The health conditions that reachable hosts report, including this one. */
-  readonly troubles: readonly { readonly host: string; readonly text: string }[];
+  readonly troubles: readonly { readonly host: string; readonly text: string; readonly code?: string | undefined }[];
   /** Absent from older releases. */
   readonly network?: PeerNetworkItem;
   /** The findings, most urgent first. Absent from older releases. */

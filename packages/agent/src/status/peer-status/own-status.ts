@@ -99,21 +99,25 @@ export class OwnStatus {
   problems(): NoticeOf<"troubles"> {
     const { home, policy, network, store, membership, guestHealth, diskSpace, rollbacks } = this.#sources;
     const runsQemu = home.hypervisor && this.#sources.hypervisors.uris.includes("qemu:///system");
-    const host = [
-      diskSpace.space?.problem,
-      this.#keyCopies.warning(membership.members),
-      home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
-      runsQemu ? diskOwnerProblem() : undefined,
-      ...clonedHosts(network.liveness()).map(({ text }) => text),
-      ...rollbacks.problems,
-      ...this.#sources.scsiFence.problems,
-      ...[...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),
-    ].filter((problem) => problem !== undefined);
+    const byCode = {
+      STATE_DISK_LOW: [diskSpace.space?.problem],
+      FLEET_KEY_ALONE: [this.#keyCopies.warning(membership.members)],
+      HOST_RENAMED: home.hypervisor ? [lostNameProblem(home.self, policy.inForce)] : [],
+      DISK_OWNER: runsQemu ? [diskOwnerProblem()] : [],
+      HOST_CLONED: clonedHosts(network.liveness()).map(({ text }) => text),
+      DISK_SET_BACK: rollbacks.problems,
+      SCSI_FENCE: this.#sources.scsiFence.problems,
+      DISK_ACCESS: [...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),
+    };
+    const problems = Object.entries(byCode)
+      .flatMap(([code, texts]) => texts.flatMap((text) => (text === undefined ? [] : { code, text })))
+      .slice(0, limits.hostProblems);
     return {
       kind: "troubles",
       ...guestHealth.latest,
       disk: { id: store.diskId, commit: store.commit },
-      host: host.slice(0, limits.hostProblems).map(clip),
+      host: problems.map(({ text }) => clip(text)),
+      hostCodes: problems.map(({ code }) => code),
       guests: [...guestHealth.startFailures].slice(0, limits.guests).map(([guest, why]) => ({ guest, why: clip(why) })),
       pending: this.#pendingChanges(),
       signs: this.#keyCopies.holdsKey(membership.members),

@@ -24,7 +24,7 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
 /** Describes what does and does not protect the guest's disks in a failover. Neither keeps the guest from running. */
 function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
-  const own = about.filter(({ message }) => message.startsWith(`${guest} `));
+  const own = about.filter((diagnostic) => diagnostic.guest === guest);
   const isGossip = known?.adverts.some(({ advert }) => advert.mode === "gossip") === true;
   const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
   return texts.map((text) => ({ check: "storage", verdict: "yes", text }));

@@ -79,9 +79,12 @@ function verdict(
   if (peer?.state === "incompatible") {
     return { isReachable: false, ageMs, silence: `${host} runs an incompatible release` };
   }
-  const others = heardBy.length === 0 ? "" : `, reachable from ${heardBy.join(" and ")}`;
   const lease = keepsLease ? ", but keeps its lease over UDP" : "";
-  return { isReachable: false, ageMs, silence: `${silenceText(host, ageMs)}${lease}${others}` };
+  return { isReachable: false, ageMs, silence: `${silenceText(host, ageMs)}${lease}${reachableFromText(heardBy)}` };
+}
+
+export function reachableFromText(heardBy: readonly HostId[]): string {
+  return heardBy.length === 0 ? "" : `, reachable from ${heardBy.join(" and ")}`;
 }
 
 export function silenceText(host: HostId, ageMs: number | undefined): string {

@@ -1,3 +1,4 @@
+import { legacyIsSuspended } from "../../core/legacy-text.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ReplicationItem } from "../items/status-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
@@ -18,8 +19,9 @@ export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): re
     const state = known.length === 0 ? "unknown" : known.every(({ isInSync }) => isInSync) ? "in-sync" : outOfSync;
     const unmanaged = fresh.find((report) => report.unmanaged !== undefined);
     const replicas = pair.map((report) => {
-      const { host, role, summary } = report;
-      return fresh.includes(report) ? { host, role, summary } : { host, role: "unknown", summary: "unreachable" };
+      const { host, role, summary, isSuspended = legacyIsSuspended(summary) } = report;
+      if (!fresh.includes(report)) return { host, role: "unknown", summary: "unreachable" };
+      return { host, role, summary, ...(isSuspended && { suspended: true }) };
     });
     return [
       {

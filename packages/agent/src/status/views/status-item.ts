@@ -168,7 +168,13 @@ function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"
 function problemsOf(snapshot: AgentSnapshot): StatusItem["troubles"] {
   const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.troubles ?? [])].flatMap(([host, troubles]) =>
-    reachability.get(host)?.isReachable === true ? troubles.host.map((text) => ({ host, text })) : [],
+    reachability.get(host)?.isReachable === true
+      ? troubles.host.map((text, index) => ({
+          host,
+          text,
+          ...(troubles.hostCodes && { code: troubles.hostCodes[index] }),
+        }))
+      : [],
   );
 }
 
