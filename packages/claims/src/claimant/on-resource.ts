@@ -23,6 +23,12 @@ export function decideResourceClaim(
 ): void {
   const current = proposal.best?.value;
   const holder = current?.heldBy;
+  // A value that names no guest is malformed. Its owner may still use the resource.
+  const { rules, self, holder: lease } = claimant.deps;
+  if (holder === undefined && current?.owner && rules.needsFence(current, self, lease.identity.inc)) {
+    fenceFirst(claimant, attempt, proposal, current.owner, current, now);
+    return;
+  }
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
   // The holding guest's register names its state record and, with disk fencing, the hosts that had the disks.
   const needsRegister = !isFenced || isUuid(proposal.guest) || needsFormerOwners(claimant, leader);

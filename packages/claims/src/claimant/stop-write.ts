@@ -8,8 +8,23 @@ import type { Rules } from "../rules/rules.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Proposal } from "./proposal.ts";
 
-export function stopToWrite(deps: ClaimantDependencies, proposal: Proposal, now: Now): Pick<RunId, "stop"> {
-  return { stop: orderToWrite(deps, proposal, now) };
+/**
+ * An order that this release cannot read may be a stop or its end. So it ends no run, and stays in the register. Before
+ * a start it becomes an ordinary stop, which status shows and `berth start` lifts.
+ */
+export function stopToWrite(
+  deps: ClaimantDependencies,
+  proposal: Proposal,
+  now: Now,
+): Pick<RunId, "stop" | "unreadableStop"> {
+  const { guest, intent, best } = proposal;
+  const stop = orderToWrite(deps, proposal, now);
+  const unreadableStop = intent.kind === "stop" ? undefined : best?.value.unreadableStop;
+  const precedesStart =
+    intent.kind === "claim" ? intent.ticket === undefined : intent.kind === "refresh" && intent.precedesStart === true;
+  if (unreadableStop === undefined || !precedesStart) return { stop, unreadableStop };
+  const serial = Math.max(deps.stops.highestSerial, stop?.serial ?? 0) + 1;
+  return { stop: { guest, by: "an order that this release cannot read", serial }, unreadableStop: undefined };
 }
 
 /**
