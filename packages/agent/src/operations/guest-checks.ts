@@ -1,11 +1,10 @@
-import type { GuestId, HostId, StartObstacle } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
+import { obstacleTo, type Purpose } from "@berth/claims";
 import { guestWord, shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { explainPolicy } from "../status/views/explain-policy.ts";
-import { explainProtection } from "../status/views/explain-protection.ts";
-import { startObstacle } from "../status/views/failover.ts";
 import { type KnownGuest, knownGuests } from "../status/views/fleet-guests.ts";
+import { conditionsOn, describeObstacle } from "../status/views/host-obstacles.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
 
@@ -47,37 +46,15 @@ export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapsho
   if (to === self) throw new AgentError("OPERATION_INVALID", `${self} already has ${guest}`);
 }
 
-/** The checks of `berth explain` whose failure keeps a host from ever starting a guest. */
-const eligibility = ["promise", "stop", "class", "hypervisor"];
-const placement = [...eligibility, "room", "lease"];
-const everyObstacle: StartObstacle["kind"][] = ["local-data", "unchecked", "unknown", undefined];
-
-/** Demands on a destination. A live migration copies local data, and the owner's plan reports readiness itself. */
-const demands = {
-  takeover: { checks: eligibility, tolerates: [] },
-  boot: { checks: placement, tolerates: [] },
-  live: { checks: placement, tolerates: ["local-data", "unchecked"] },
-  plan: { checks: placement, tolerates: everyObstacle },
-  acceptData: { checks: eligibility, tolerates: everyObstacle },
-} satisfies Record<string, { checks: string[]; tolerates: StartObstacle["kind"][] }>;
-
-type Demand = keyof typeof demands;
-
-export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
-  const on = requireHost(host, snapshot);
-  if (!on.isReachable) return `it is unreachable (${on.silence})`;
-  const context = {
-    snapshot,
-    guest,
-    on,
-    known: knownGuests(snapshot).get(guest),
-    reachability: reachabilityByHost(snapshot),
-  };
-  const steps = [...explainPolicy(context), ...explainProtection(context)];
-  const { checks, tolerates } = demands[demand];
-  const refused = steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
-  const obstacle = startObstacle(snapshot, host, guest);
-  return refused ?? (tolerates.some((kind) => kind === obstacle?.kind) ? undefined : obstacle?.why);
+export function obstacleOn(
+  host: HostId,
+  guest: GuestId,
+  snapshot: AgentSnapshot,
+  purpose: Purpose,
+): string | undefined {
+  const subject = { snapshot, guest, on: requireHost(host, snapshot), known: knownGuests(snapshot).get(guest) };
+  const obstacle = obstacleTo(purpose, conditionsOn(subject));
+  return obstacle && describeObstacle(obstacle, subject);
 }
 
 export function requireDestination(
@@ -85,10 +62,10 @@ export function requireDestination(
   owner: HostId,
   to: HostId,
   snapshot: AgentSnapshot,
-  demand: Demand,
+  purpose: Purpose,
 ): void {
   if (to === owner) throw refusal(`${to} already owns ${guest}: there is nothing to move`);
-  const obstacle = obstacleOn(to, guest, snapshot, demand);
+  const obstacle = obstacleOn(to, guest, snapshot, purpose);
   if (obstacle === undefined) return;
   throw refusal(
     `${to} would not take ${guest}: ${obstacle}`,
@@ -101,13 +78,13 @@ export function whyStranded(
   { guest, promise }: KnownGuest,
   owner: HostId,
   snapshot: AgentSnapshot,
-  demand: Demand,
+  purpose: Purpose,
 ): string | undefined {
   if (promise === undefined) return `the policy of ${snapshot.self} does not promise ${guest}`;
   const obstacles: string[] = [];
   for (const host of reachabilityByHost(snapshot).keys()) {
     if (host === owner) continue;
-    const obstacle = obstacleOn(host, guest, snapshot, demand);
+    const obstacle = obstacleOn(host, guest, snapshot, purpose);
     if (obstacle === undefined) return undefined;
     obstacles.push(`${host}: ${obstacle}`);
   }

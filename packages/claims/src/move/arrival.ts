@@ -6,7 +6,7 @@ import type { GuestId, HostId } from "../base/types.ts";
 import { guestKey } from "../formats/messages.ts";
 import { force } from "../guests/actions.ts";
 import { claimDueMs } from "../guests/claiming/absent.ts";
-import { mayAdopt } from "../guests/claiming/candidates.ts";
+import { mayAdopt, ownConditions } from "../guests/claiming/candidates.ts";
 import { obstacleOn } from "../guests/claiming/readiness.ts";
 import { type ControllerContext, memoryLeftKib } from "../guests/context.ts";
 import {
@@ -20,6 +20,7 @@ import {
 import { allowProposal } from "../guests/state/candidacy.ts";
 import { setPhase } from "../guests/state/phase.ts";
 import { effectivePromise, type GuestState, isActive, ownerOf } from "../guests/state.ts";
+import { type Obstacle, obstacleTo } from "../placement/obstacles.ts";
 
 const confirmationPollMs = 1_000;
 /** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */
@@ -35,12 +36,24 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
   if (g === undefined || promise === undefined || promise.wanted === "down")
     return `the policy of ${self} does not want it to run`;
   if (promise.mode !== "quorum") return "in gossip mode there are no voters to transfer its claim";
-  if (!promise.classMatch) return `class ${promise.placementKey} is not defined on ${self}`;
-  if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
-  if (here.shutdown !== undefined) return `${self} is shutting down`;
-  if (here.draining) return `${self} is being drained`;
-  if (here.cordon !== undefined) return `${self} is cordoned`;
-  if (context.holds.holdsHost(self)) return `${self} is held`;
+  const obstacle = obstacleTo("arrive", {
+    ...ownConditions(context, promise),
+    ...(!here.observedOnce && { image: true }),
+    memory: !context.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib),
+  });
+  const lacksClass = `class ${promise.placementKey} is not defined on ${self}`;
+  const texts: Partial<Record<Obstacle, string>> = {
+    guarded: lacksClass,
+    class: lacksClass,
+    shutdown: `${self} is shutting down`,
+    draining: `${self} is being drained`,
+    cordoned: `${self} is cordoned`,
+    held: `${self} is held`,
+    hypervisor: `the hypervisor of ${self} is not responding`,
+  };
+  // Memory is reported last, because an earlier copy of the guest may be what uses it.
+  if (obstacle !== undefined && obstacle !== "memory")
+    return texts[obstacle] ?? `hypervisor or definition is missing on ${self}`;
   if (!mayAdopt(context, now)) return `${self} has no lease, or its dead-man or hypervisor is not responding`;
   if (
     isActive(g) ||
@@ -51,9 +64,7 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
   )
     return `${self} is still busy with an earlier copy or claim of it`;
   if (g.known?.owner !== from) return `${self} does not know yet that ${from} owns it`;
-  return context.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)
-    ? undefined
-    : `${self} does not have enough free memory`;
+  return obstacle && `${self} does not have enough free memory`;
 }
 
 export function onArrival(context: ControllerContext, event: ArrivalEvent, now: Now): void {

@@ -8,6 +8,7 @@
 
 import { versionHost } from "../base/state-version.ts";
 import type { HostLoad } from "./host-load.ts";
+import { isReadyTo } from "./obstacles.ts";
 import { hashText, mix } from "./rendezvous.ts";
 import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 
@@ -33,6 +34,7 @@ export function guestOrder(a: PlacementGuest, b: PlacementGuest): number {
   return priorityOf(b) - priorityOf(a) || b.memoryKib - a.memoryKib || (a.guest < b.guest ? -1 : 1);
 }
 
+/** The obstacles to the purpose `place`, in stages. A snapshot gives those that concern only the host as `closed`. */
 export const conditions: readonly Condition[] = [
   {
     name: "class",
@@ -50,7 +52,7 @@ export const conditions: readonly Condition[] = [
   },
   {
     name: "ready",
-    holds: ({ of }, { obstacles }) => obstacles?.[of.host] === undefined,
+    holds: ({ of }, { obstacles }) => isReadyTo("place", obstacles?.[of.host]),
     whyNot: (hostLoads, { obstacles }) =>
       joinTruncated(
         hostLoads.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]?.why}`),

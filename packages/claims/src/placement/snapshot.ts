@@ -2,8 +2,10 @@
  * The input of a plan: the hosts, and where each guest is. Hosts that have received the same adverts build the same
  * snapshot. The agent's API serves it, so the field names are fixed; `wishes` holds the affinity rules.
  */
+
 import type { StartObstacle } from "../base/events.ts";
 import type { AffinityRules, GuestId, HostId } from "../base/types.ts";
+import { isReadyTo } from "./obstacles.ts";
 
 export const defaultPriority = 50;
 
@@ -54,6 +56,6 @@ export function priorityOf(guest: { readonly wishes?: AffinityRules } | undefine
 /** The guest as placement sees it for a live migration, which brings local disks along. */
 export function migratingLive(guest: PlacementGuest): PlacementGuest {
   if (guest.obstacles === undefined) return guest;
-  const left = Object.entries(guest.obstacles).filter(([, { kind }]) => kind !== "local-data");
+  const left = Object.entries(guest.obstacles).filter(([, found]) => !isReadyTo("migrate", found));
   return { ...guest, obstacles: Object.fromEntries(left) };
 }

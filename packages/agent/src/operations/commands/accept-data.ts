@@ -10,7 +10,7 @@ export const acceptData = operation({
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
     const { view, claim, adverts: said } = requireGuest(guest, snapshot);
-    const obstacle = obstacleOn(host, guest, snapshot, "acceptData");
+    const obstacle = obstacleOn(host, guest, snapshot, "accept-data");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     const reachable = new Set([
       host,

@@ -34,7 +34,7 @@ export const drain = operation({
         if (staying.has(known.guest)) return true;
         // Skip guests that only other hosts' policies name: they may have a destination that this host cannot see.
         if (known.promise === undefined && known.view === undefined) return false;
-        return whyStranded(known, host, snapshot, "live") !== undefined;
+        return whyStranded(known, host, snapshot, "drain") !== undefined;
       });
       const names = stranded.map(({ guest }) => guest).join(", ");
       const [blocked] = stranded.flatMap((known) => {

@@ -41,7 +41,7 @@ export const planMove = operation({
   target: requireOwner,
   validate({ guest, to }, { snapshot, host }) {
     requireReachable(host, snapshot);
-    if (to !== undefined) requireDestination(guest, host, to, snapshot, "plan");
+    if (to !== undefined) requireDestination(guest, host, to, snapshot, "move");
     return { steps: [] };
   },
 });

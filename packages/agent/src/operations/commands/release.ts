@@ -12,10 +12,10 @@ export const release = operation({
   validate({ kind, guest, to }, { snapshot, host, strict, remote }) {
     if (remote) requireOwnedHere(guest, to, snapshot);
     if (to !== undefined) {
-      if (strict) requireDestination(guest, host, to, snapshot, "boot");
+      if (strict) requireDestination(guest, host, to, snapshot, "release");
       return { steps: [{ kind, guest, to }] };
     }
-    const why = strict ? whyStranded(requireGuest(guest, snapshot), host, snapshot, "boot") : undefined;
+    const why = strict ? whyStranded(requireGuest(guest, snapshot), host, snapshot, "release") : undefined;
     if (why === undefined) return { steps: [{ kind, guest }] };
     throw refusal(
       `no other host would take ${guest}, so it would stay off: ${why}`,

@@ -1,10 +1,12 @@
 /** Explanation steps for whether a host has the right to run a guest, and whether it does. */
-import { formatCount, formatDuration } from "@berth/model";
+
+import { formatDuration } from "@berth/model";
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
 import { itemsOf } from "./fleet-guests.ts";
+import { failedStep, votersText } from "./host-obstacles.ts";
 import { ownerState } from "./owner-state.ts";
 
 /** Returns the steps in the order in which the protocol checks them. */
@@ -13,7 +15,7 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
   if (context.known?.promise === undefined) return [executes];
   return [
     claimStep(context),
-    leaseStep(context),
+    failedStep(context, "lease", "lease") ?? leaseStep(context),
     fenceStep(context),
     deadManStep(context),
     ...storageSteps(context),
@@ -53,19 +55,12 @@ function claimStep({ known, on, reachability }: ExplainContext): ExplainStep {
 function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
   const check = "lease";
   if (on.self) {
-    const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
-    const voters = `${formatCount(votersHeard, "voter")} reachable, ${votersNeeded} needed`;
-    if (leaseRemainingMs <= 0) return { check, verdict: "no", text: `this host has no lease: ${voters}` };
-    return {
-      check,
-      verdict: "yes",
-      text: `the lease has ${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} left; ${voters}`,
-    };
+    const left = leaseLeftText(Math.round(snapshot.claims.leaseRemainingMs / 100) / 10);
+    return { check, verdict: "yes", text: `the lease has ${left} left; ${votersText(snapshot)}` };
   }
   if (!on.isReachable || on.advert === undefined)
     return { check, verdict: "unknown", text: `whether ${on.host} has a lease is not known` };
-  const { leased } = on.advert;
-  return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
+  return { check, verdict: "yes", text: `${on.host} reports that it has a lease` };
 }
 
 /** A guest leaves an unreachable owner only once that is fenced. A fenced host stops all guests before it rejoins. */

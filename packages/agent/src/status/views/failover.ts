@@ -1,8 +1,10 @@
 import {
+  advertisedConditions,
   type ClaimValue,
-  decodeHostAdvert,
   type GuestId,
   type HostId,
+  obstacleTo,
+  readinessConditions,
   type StartObstacle,
   versionHost,
 } from "@berth/claims";
@@ -51,23 +53,27 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
     const { host, isReachable, advert } = on;
     if (host === claim?.claim.owner || !isReachable) continue;
-    // A drain is brief, but a cordon may last. It counts as an obstacle, so that a guest without failover is reported.
-    if (advert !== undefined && decodeHostAdvert(advert).isCordoned)
-      obstacles.push({ host, why: "it is cordoned", unknown: false });
-    if (advert?.draining === true) continue;
-    const reported = startObstacle(snapshot, host, guest);
-    // Such a replica can take the guest only while its peer is up.
-    const isUnmanaged = snapshot.replication
-      ?.get(host)
-      ?.replicas.some((each) => each.guest === guest && each.unmanaged !== undefined);
-    const { why, kind }: Partial<StartObstacle> =
-      reported ??
-      (isUnmanaged && typeof claim?.claim.owner === "string" ? { why: "Berth does not manage its DRBD resource" } : {});
-    if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
-    else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
+    const found =
+      startObstacle(snapshot, host, guest) ??
+      (claim?.claim.owner ? unmanagedReplica(snapshot, host, guest) : undefined);
+    const conditions = { ...advertisedConditions(advert), ...readinessConditions(found) };
+    const obstacle = obstacleTo("failover", conditions);
+    if (obstacle === undefined) (found === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
+    // A drain is brief, but a cordon may last. It is listed, so that a guest without failover is reported.
+    else if (conditions.cordoned) obstacles.push({ host, why: "it is cordoned", unknown: false });
+    else if (obstacle !== "draining" && found)
+      obstacles.push({ host, why: found.why, unknown: obstacle === "unknown" });
   }
   const unchecked = snapshot.recordOf?.(guest)?.extension?.unchecked;
   return { ready, unknown, obstacles, ...(unchecked && { unchecked }) };
+}
+
+/** A replica that Berth does not manage can take the guest only while its peer is up. */
+function unmanagedReplica({ replication }: AgentSnapshot, host: HostId, guest: GuestId): StartObstacle | undefined {
+  const isUnmanaged = replication
+    ?.get(host)
+    ?.replicas.some((each) => each.guest === guest && each.unmanaged !== undefined);
+  return isUnmanaged ? { guest, why: "Berth does not manage its DRBD resource" } : undefined;
 }
 
 /** Returns the last host of a guest without an owner, if only that host is known to have the guest's data. */

@@ -3,16 +3,16 @@ import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
 import { reservedMs } from "../../claimant/on-prepare-reply.ts";
 import { settleMs } from "../../gossip/startup-barrier.ts";
+import type { Obstacle } from "../../placement/obstacles.ts";
 import { setClaim } from "../claim-change.ts";
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "../context.ts";
-import { cordonBlocksClaim } from "../leaving/drain-terms.ts";
 import { holdReason } from "../orders/held-guests.ts";
 import { endAvoidance } from "../state/candidacy.ts";
 import { noteSilenceCheck } from "../state/known-claim.ts";
 import { setPhase } from "../state/phase.ts";
 import { endVacancy, noteVacant } from "../state/vacancy.ts";
 import { type GuestState, ownerOf, whyDown } from "../state.ts";
-import { avoidsUntilMs, mayClaim } from "./candidates.ts";
+import { avoidsUntilMs, claimObstacle, mayClaim } from "./candidates.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
 import { freshMs, runsElsewhere } from "./copies.ts";
 import { awaitsReport } from "./first-claim.ts";
@@ -66,7 +66,7 @@ function isOwnedElsewhere(
     return true;
   }
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
-    const silence = silentMs > now.bootMs ? "" : `, which is silent; ${whyNot(context, g, promise, now.bootMs)}`;
+    const silence = silentMs > now.bootMs ? "" : `, which is silent; ${whyNot(context, g, promise, now)}`;
     setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}${silence}`);
     if (silentMs > now.bootMs) context.ignoreDeadMan(g);
     const verifyAtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
@@ -83,7 +83,7 @@ function isOwnedElsewhere(
 
 function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
   if (!mayClaim(context, g, promise, now)) {
-    setPhase(g, "idle", whyNot(context, g, promise, now.bootMs));
+    setPhase(g, "idle", whyNot(context, g, promise, now));
     if (avoidsUntilMs(g) > now.bootMs) context.wakeGuest(g, avoidsUntilMs(g));
     return false;
   }
@@ -201,17 +201,20 @@ function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   return `briefly reserved for ${g.known.next ?? "others"}`;
 }
 
-function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGuest, nowMs: number): string {
-  if (promise.wanted === "down") return whyDown(promise);
-  if (promise.guarded === true) return "promised on other hosts only";
-  if (!promise.classMatch) return `class ${promise.placementKey} is not defined here`;
-  if (!promise.eligible) return "hypervisor or image is missing here";
-  const obstacle = ownObstacle(context, g);
-  if (obstacle !== undefined) return obstacle;
-  if (context.here.shutdown !== undefined) return "this host is shutting down";
-  if (context.here.draining) return "this host is being drained";
-  if (cordonBlocksClaim(context, g)) return "this host is cordoned";
-  if (!context.here.hypervisorUp) return "the hypervisor is not responding";
-  if (avoidsUntilMs(g) > nowMs) return "released by this host; temporarily left to other hosts";
+function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): string {
+  const obstacle = claimObstacle(context, g, promise, now);
+  const texts: Partial<Record<Obstacle, string>> = {
+    witness: "this host runs no guests",
+    down: whyDown(promise),
+    guarded: "promised on other hosts only",
+    class: `class ${promise.placementKey} is not defined here`,
+    image: "hypervisor or image is missing here",
+    shutdown: "this host is shutting down",
+    draining: "this host is being drained",
+    cordoned: "this host is cordoned",
+    hypervisor: "the hypervisor is not responding",
+  };
+  if (obstacle !== undefined) return texts[obstacle] ?? ownObstacle(context, g) ?? obstacle;
+  if (avoidsUntilMs(g) > now.bootMs) return "released by this host; temporarily left to other hosts";
   return "this host's lease is missing or about to expire, or its dead-man is not responding";
 }

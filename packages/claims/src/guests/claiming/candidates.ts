@@ -1,9 +1,10 @@
 import type { Now } from "../../base/time.ts";
 import type { PromisedGuest } from "../../base/types.ts";
+import { type Conditions, type ObstacleTo, obstacleTo, readinessConditions } from "../../placement/obstacles.ts";
 import { type ControllerContext, deadManAlive } from "../context.ts";
 import { cordonBlocksClaim, drainBlocksClaim } from "../leaving/drain-terms.ts";
 import type { GuestState } from "../state.ts";
-import { ownObstacle } from "./readiness.ts";
+import { obstacleOn, ownObstacle } from "./readiness.ts";
 
 /** The guest's class is ignored, because the claim must precede any action on a guest that was found running. */
 export function mayAdopt(context: ControllerContext, now: Now): boolean {
@@ -21,10 +22,38 @@ export function avoidsUntilMs(g: GuestState): number {
 }
 
 export function mayClaim(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const { here } = context;
-  if (promise.wanted === "down" || !promise.eligible || drainBlocksClaim(context, g.guest, now) || !here.hypervisor)
-    return false;
-  if (here.shutdown !== undefined) return false;
-  if (cordonBlocksClaim(context, g) || !context.rules.claimsDespite(ownObstacle(context, g))) return false;
-  return avoidsUntilMs(g) <= now.bootMs && mayAdopt(context, now);
+  return (
+    claimObstacle(context, g, promise, now) === undefined && avoidsUntilMs(g) <= now.bootMs && mayAdopt(context, now)
+  );
+}
+
+export function ownConditions({ here, holds, self }: ControllerContext, promise: PromisedGuest): Conditions {
+  const { wanted, eligible, guarded, classMatch } = promise;
+  return {
+    witness: !here.hypervisor,
+    down: wanted === "down",
+    guarded: !eligible && guarded,
+    class: !eligible && !classMatch,
+    image: !eligible,
+    shutdown: here.shutdown !== undefined,
+    draining: here.draining,
+    cordoned: here.cordon !== undefined,
+    held: holds.holdsHost(self),
+    hypervisor: !here.hypervisorUp,
+  };
+}
+
+export function claimObstacle(
+  context: ControllerContext,
+  g: GuestState,
+  promise: PromisedGuest,
+  now: Now,
+): ObstacleTo<"claim"> | undefined {
+  return obstacleTo("claim", {
+    ...ownConditions(context, promise),
+    draining: drainBlocksClaim(context, g.guest, now),
+    cordoned: cordonBlocksClaim(context, g),
+    ...(!context.rules.claimsDespite(ownObstacle(context, g)) &&
+      readinessConditions(obstacleOn(context, context.self, g.guest))),
+  });
 }

@@ -14,7 +14,6 @@ import { namedRun } from "../../formats/run-id.ts";
 import { force } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
 import { type ControllerContext, deadManAlive, memoryLeftKib } from "../context.ts";
-import { cordonBlocksClaim, drainBlocksClaim } from "../leaving/drain-terms.ts";
 import { proposeRelease } from "../leaving/stopping.ts";
 import { holdReason } from "../orders/held-guests.ts";
 import { evaluateOwned, isEntitled } from "../running/owned.ts";
@@ -25,7 +24,7 @@ import { forgetKnownClaim, learnClaim, restartClaimWait } from "../state/known-c
 import { setPhase } from "../state/phase.ts";
 import { noteVacant } from "../state/vacancy.ts";
 import { type GuestState, isActive, isUnknown } from "../state.ts";
-import { avoidsUntilMs } from "./candidates.ts";
+import { avoidsUntilMs, claimObstacle } from "./candidates.ts";
 import { askRivals, hasConfirmed, runsOlderRelease } from "./confirmations.ts";
 import { freshMs, isFresh } from "./copies.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
@@ -96,15 +95,9 @@ function evaluateAbsence(
   const best = survivor(g.guest, promise.keep, others);
   const away = best === undefined ? (holdReason(context, g) ?? ownObstacle(context, g)) : `runs on ${best.host}`;
   context.wakeGuest(g, now.bootMs + pollMs);
-  if (
-    away !== undefined ||
-    promise.wanted === "down" ||
-    !promise.eligible ||
-    drainBlocksClaim(context, g.guest, now) ||
-    cordonBlocksClaim(context, g) ||
-    here.shutdown !== undefined ||
-    !here.hypervisor
-  ) {
+  const obstacle = claimObstacle(context, g, promise, now);
+  // A hypervisor that is down may return in a moment, so the wait before a claim does not begin again.
+  if (away !== undefined || (obstacle !== undefined && obstacle !== "hypervisor")) {
     restartClaimWait(g, now);
     noteOccupied(context, g, now);
     setPhase(g, "idle", away ?? "not eligible to run on this host");

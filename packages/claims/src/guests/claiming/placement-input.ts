@@ -2,6 +2,7 @@ import type { Now } from "../../base/time.ts";
 import type { AffinityRules, HostId } from "../../base/types.ts";
 import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import type { HostAdvert } from "../../formats/messages.ts";
+import { advertisedConditions, type Obstacle, obstacleTo } from "../../placement/obstacles.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../../placement/snapshot.ts";
 import { hostAdvert } from "../adverts.ts";
 import { type ControllerContext, memoryLeftKib } from "../context.ts";
@@ -101,12 +102,19 @@ function placementHost(
   return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: context.holds.holdsHost(host) };
 }
 
+const closedTexts: Partial<Record<Obstacle, string>> = {
+  draining: "is being drained",
+  cordoned: "is cordoned",
+  hypervisor: "has no responding hypervisor",
+  lease: "has no lease",
+  late: "is unreachable from the voters",
+};
+
 function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert): string | undefined {
-  if (advert.draining) return decodeHostAdvert(advert).isDraining ? "is being drained" : "is cordoned";
-  if (!advert.hypervisor) return "has no responding hypervisor";
-  if (host === context.self) return undefined;
-  if (!advert.leased) return "has no lease";
-  return context.rules.shunsLateHost(isLate(context, host, advert)) ? "is unreachable from the voters" : undefined;
+  const lease =
+    host === context.self ? { lease: false } : { late: context.rules.shunsLateHost(isLate(context, host, advert)) };
+  const obstacle = obstacleTo("place", { ...advertisedConditions(advert), ...lease });
+  return obstacle && (closedTexts[obstacle] ?? obstacle);
 }
 
 /** A host whose renewal a majority has missed may be failing together with the one whose guests are being placed. */

@@ -1,8 +1,10 @@
 /** Records which guests a host cannot start, as reported by its agent. A host that reports nothing counts as ready. */
+
 import type { HostEvent, StartObstacle } from "../../base/events.ts";
 import { isRecordCurrent } from "../../base/state-version.ts";
 import type { GuestId, HostId } from "../../base/types.ts";
 import type { RegisterValue } from "../../formats/registers.ts";
+import { isReadyTo } from "../../placement/obstacles.ts";
 import type { PlacementGuest } from "../../placement/snapshot.ts";
 import type { ControllerContext } from "../context.ts";
 import { allowProposal } from "../state/candidacy.ts";
@@ -71,9 +73,8 @@ function lacksRecord({ here }: ControllerContext, g: GuestState): boolean {
   return held !== undefined && !isRecordCurrent(held, g.knownVersion);
 }
 
-/** A pending first check does not exclude a host: it takes milliseconds, and all hosts must compute the same plan. */
 export function excludes(obstacle: StartObstacle | undefined): obstacle is StartObstacle {
-  return obstacle !== undefined && obstacle.kind !== "unchecked";
+  return !isReadyTo("place", obstacle);
 }
 
 export function obstacleOn({ here }: ControllerContext, host: HostId, guest: GuestId): StartObstacle | undefined {

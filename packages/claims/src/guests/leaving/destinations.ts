@@ -3,12 +3,13 @@
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
 import { canGoLive } from "../../move/departure.ts";
+import { advertisedConditions, obstacleTo, readinessConditions } from "../../placement/obstacles.ts";
 import { planLeaving } from "../../placement/plan.ts";
 import { migratingLive } from "../../placement/snapshot.ts";
 import { reachesQuorum } from "../../shutdown/presence.ts";
 import { buildPlacementSnapshot, isLate } from "../claiming/placement-input.ts";
 import { expectedLocation } from "../claiming/planning.ts";
-import { excludes, obstacleOn } from "../claiming/readiness.ts";
+import { obstacleOn } from "../claiming/readiness.ts";
 import type { ControllerContext } from "../context.ts";
 import { planDestination } from "../state/departure.ts";
 import type { GuestState } from "../state.ts";
@@ -36,13 +37,16 @@ function isDestinationValid(context: ControllerContext, g: GuestState, now: Now)
 }
 
 export function canTake(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
-  if (isSilent(context, host, now)) return false;
-  const { guest, promise } = g;
-  const obstacle = obstacleOn(context, host, guest);
-  if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
   const advert = context.gossip.store.hosts.get(host);
-  if (advert?.matches.includes(promise?.placementKey ?? "") !== true || context.holds.holdsHost(host)) return false;
-  return advert.leased && advert.hypervisor && !advert.draining && !isLate(context, host, advert);
+  // The host's memory is left out, because the plan that chose the host has counted this guest.
+  const conditions = {
+    ...advertisedConditions(advert, g.promise?.placementKey ?? ""),
+    ...readinessConditions(obstacleOn(context, host, g.guest)),
+    unreachable: isSilent(context, host, now),
+    held: context.holds.holdsHost(host),
+    late: advert && isLate(context, host, advert),
+  };
+  return obstacleTo(canGoLive(g) ? "migrate" : "restart", conditions) === undefined;
 }
 
 /** Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
