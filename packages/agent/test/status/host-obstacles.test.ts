@@ -1,0 +1,23 @@
+/** Findings, status and commands agree with the protocol on which hosts can take a guest. */
+import { expect, it } from "vitest";
+import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { buildSnapshot, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
+import { misplacedGuests } from "../../src/status/views/misplaced-guests.ts";
+
+const hosts = ["h1", "h2", "h3"];
+
+it("reports a guest outside its class if the only other host is not ready or is held", () => {
+  const misplaced = (change: object) => {
+    const gossip = [guestAdvertEntry("h2", "batch1", { classMatch: false })];
+    const snapshot = buildSnapshot({ hosts, guests: {}, gossip, advert: { h3: { matches: ["batch"] } }, change });
+    const promises = [guestPromise("batch1", { hostClass: "batch", hostHolds: false })];
+    return misplacedGuests({ ...snapshot, policy: { ...snapshot.policy, promises } }).map(({ name }) => name);
+  };
+  const onH3 = (obstacle: object) => ({
+    readiness: new Map([["h3", { obstacles: [{ guest: "batch1", ...obstacle }] }]]),
+  });
+  const holds = { orders: [{ subject: "host/h3", serial: 1, remainingMs: 60_000 }], isSettled: true };
+  expect(misplaced(onH3({ why: "bridge br1 is missing" }))).toEqual(["batch1"]);
+  expect(misplaced({ claims: { ...buildSnapshot({ hosts, guests: {} }).claims, holds } })).toEqual(["batch1"]);
+  expect(misplaced(onH3({ why: "its disk is on h2", kind: "local-data" }))).toEqual([]);
+});
