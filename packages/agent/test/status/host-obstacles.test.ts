@@ -1,7 +1,9 @@
 /** Findings, status and commands agree with the protocol on which hosts can take a guest. */
+
 import { expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
-import { buildSnapshot, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
+import { buildSnapshot, firstClaim, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
+import { failoverOf } from "../../src/status/views/failover.ts";
 import { misplacedGuests } from "../../src/status/views/misplaced-guests.ts";
 
 const hosts = ["h1", "h2", "h3"];
@@ -20,4 +22,16 @@ it("reports a guest outside its class if the only other host is not ready or is 
   expect(misplaced(onH3({ why: "bridge br1 is missing" }))).toEqual(["batch1"]);
   expect(misplaced({ claims: { ...buildSnapshot({ hosts, guests: {} }).claims, holds } })).toEqual(["batch1"]);
   expect(misplaced(onH3({ why: "its disk is on h2", kind: "local-data" }))).toEqual([]);
+});
+
+it("does not list a host whose hypervisor is not responding as ready for a failover", () => {
+  const change: object = { readiness: new Map(hosts.map((host) => [host, { obstacles: [] }])) };
+  const snapshot = buildSnapshot({ hosts, guests: { web1: "h1" }, advert: { h3: { hypervisor: false } }, change });
+  expect(
+    failoverOf({ guest: "web1", promise: guestPromise("web1"), claim: { claim: firstClaim("h1") } }, snapshot),
+  ).toEqual({
+    ready: ["h2"],
+    unknown: [],
+    obstacles: [{ host: "h3", why: "its hypervisor is not responding", unknown: false }],
+  });
 });

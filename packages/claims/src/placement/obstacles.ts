@@ -58,7 +58,7 @@ const purposes = {
   /** A host accepts a migration, whose source has checked the host's readiness. */
   arrive: [...ineligible, ...closed, "shutdown", "held", "memory"],
   /** Status lists the reachable hosts to which a guest could fail over. Another finding covers their memory. */
-  failover: [...closed, ...cannotStart],
+  failover: [...closed, "hypervisor", ...cannotStart],
   // The rest validate the commands of these names, which check holds separately.
   release: [...destination, ...cannotStart, "unchecked"],
   drain: [...destination, ...cannotReceive],

@@ -61,6 +61,8 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
     if (obstacle === undefined) (found === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
     // A drain is brief, but a cordon may last. It is listed, so that a guest without failover is reported.
     else if (conditions.cordoned) obstacles.push({ host, why: "it is cordoned", unknown: false });
+    else if (obstacle === "hypervisor")
+      obstacles.push({ host, why: "its hypervisor is not responding", unknown: false });
     else if (obstacle !== "draining" && found)
       obstacles.push({ host, why: found.why, unknown: obstacle === "unknown" });
   }
