@@ -3,6 +3,7 @@
 import { expect, it } from "vitest";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
 import { buildSnapshot, firstClaim, guestAdvertEntry } from "../../../../test/support/snapshot-builder.ts";
+import { checkRequest } from "../../src/operations/check-request.ts";
 import { failoverOf } from "../../src/status/views/failover.ts";
 import { misplacedGuests } from "../../src/status/views/misplaced-guests.ts";
 
@@ -34,4 +35,15 @@ it("does not list a host whose hypervisor is not responding as ready for a failo
     unknown: [],
     obstacles: [{ host: "h3", why: "its hypervisor is not responding", unknown: false }],
   });
+});
+
+it("refuses a takeover on a drained host, which would not claim the guest", () => {
+  const command = { kind: "takeover", guest: "web3", from: "h3", operator: "ann" } as const;
+  const check = (draining: boolean) =>
+    checkRequest(
+      { command },
+      buildSnapshot({ hosts, guests: { web3: "h3" }, silent: { h3: 60 }, change: { draining } }),
+    );
+  expect(check(false).guests).toEqual(["web3"]);
+  expect(() => check(true)).toThrow("h1 would not start web3: h1 is being drained");
 });

@@ -65,7 +65,7 @@ const purposes = {
   /** The owner's plan of the migration reports readiness in more detail. */
   move: destination,
   /** A takeover overrides a cordon and the memory limit. */
-  takeover: ["unreachable", ...ineligible, ...cannotStart, "unchecked"],
+  takeover: ["unreachable", ...ineligible, "draining", ...cannotStart, "unchecked"],
   "accept-data": ["unreachable", ...ineligible],
 } as const satisfies Record<string, readonly Obstacle[]>;
 
