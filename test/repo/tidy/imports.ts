@@ -29,19 +29,7 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   sandbox: ["claims", "runtime", "drivers", "agent"],
   cockpit: ["agent"],
-  cli: [
-    "model",
-    "policy",
-    "domain-xml",
-    "claims",
-    "planner",
-    "runtime",
-    "storage",
-    "drivers",
-    "p2p",
-    "agent",
-    "sandbox",
-  ],
+  cli: ["model", "policy", "domain-xml", "claims", "planner", "runtime", "storage", "p2p", "agent", "sandbox"],
   sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "agent"],
 };
 

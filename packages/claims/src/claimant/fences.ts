@@ -100,7 +100,10 @@ export class Fences {
     }
   }
 
-  /** One refusal disproves the operator. A repeated FENCE would succeed as soon as the host renews normally again. */
+  /**
+   * Abandons `confirm-dead` at the first refusal, which shows that the host is alive. A repeated FENCE would succeed as
+   * soon as the host renews normally again.
+   */
   #endRefused({ host, inc }: Round, retryAtMs: number): FenceStatus {
     this.#rounds.delete(key(host, inc));
     const text = `${host} is not confirmed dead: a voter has just extended its lease`;

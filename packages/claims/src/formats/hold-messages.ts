@@ -29,7 +29,7 @@ const stopBytesMax = 20_000;
 
 type NamedStop = Pick<StopOrder, "guest" | "by">;
 
-/** Returns as many of the first orders as fit. */
+/** Returns the leading stop orders that fit into `bytesMax` of a hold message. */
 export function fittingStops<T extends NamedStop>(stops: readonly T[], bytesMax = stopBytesMax): readonly T[] {
   const bytesOf = (text: string) => JSON.stringify(text).replace(/[^ -~]/g, "...").length;
   let bytes = 0;
@@ -40,7 +40,7 @@ export function fittingStops<T extends NamedStop>(stops: readonly T[], bytesMax 
   return stops;
 }
 
-/** Releases up to 0.2.0+e1c7737 learn of no more stops than this allows. */
+/** Whether one hold message can carry all these stops. Releases up to 0.2.0+e1c7737 learn of no others. */
 export function fitsOneMessage(stops: readonly NamedStop[]): boolean {
   return fittingStops(stops).length === stops.length;
 }
@@ -98,5 +98,5 @@ export interface StoredLease {
 /** How often the remaining time is persisted. A restart continues from that value, so it can only add time. */
 export const persistIntervalMs = 60_000;
 
-/** Allowance for message delay: another host's remaining time for an order is adopted if it is shorter by more. */
+/** Allowance for message delay. A host adopts a peer's remaining time only if that is shorter by more than this. */
 export const skewMs = 2_000;

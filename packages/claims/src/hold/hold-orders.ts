@@ -55,7 +55,7 @@ export class HoldOrders {
     this.#schedule();
   }
 
-  /** Grows with every change. */
+  /** A counter that grows with every change of a hold or a stop. */
   get version(): number {
     return this.#version + this.stops.version;
   }
@@ -91,7 +91,7 @@ export class HoldOrders {
     return this.isEmpty ? undefined : this.inForce({ kind: "restart", name: host });
   }
 
-  /** The announcements of voters that took the quorum with them when they powered off. */
+  /** The announcements of voters whose power-off has left the fleet without a quorum. */
   get quorumLosses(): readonly TrackedOrder[] {
     return [...this.#orders.values()].filter(
       (order) => order.owner !== undefined && order.untilMs > 0 && order.about.kind === "power-off",
@@ -124,13 +124,16 @@ export class HoldOrders {
     }));
   }
 
-  /** Numbers the order above all known ones, so that no host takes it for an evicted one if this clock is slow. */
+  /**
+   * Issues an order with a serial above all known ones. A serial from a slow clock could otherwise be taken for that of
+   * an evicted order.
+   */
   order(about: OrderSubject, order: Omit<HoldOrder, "subject">, now: Now): void {
     const highest = Math.max(0, ...[...this.#orders.values()].map(({ serial }) => serial));
     this.merge([{ subject: encodeSubject(about), ...order, serial: Math.max(order.serial, highest + 1) }], now);
   }
 
-  /** Returns the ends of the holds that their sender believes to be in force, and that were evicted here. */
+  /** Returns an ending order for each received hold that this host has already evicted as ended. */
   endsOf(orders: readonly HoldOrder[]): readonly HoldOrder[] {
     const stale = orders.filter((order) => order.remainingMs > 0 && this.#isEvicted(order));
     return stale.map(({ subject, serial }) => ({ subject, serial, remainingMs: 0 }));
@@ -204,7 +207,7 @@ function isFleetShutdown({ about: { kind } }: TrackedOrder): boolean {
   return kind === "fleet-shutdown" || kind === "fleet-power-off";
 }
 
-/** Announcements never displace an operator's hold, however many hosts restart at once. */
+/** Ranks announcements last, so that they displace no operator's hold however many hosts restart at once. */
 function evictionRank(order: TrackedOrder): number {
   return Number(isAnnouncement(order.about));
 }

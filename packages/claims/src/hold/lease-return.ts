@@ -1,7 +1,7 @@
 /**
- * A host that powers off without a quorum returns its long lease to voters that are off. They would make its next boot
- * wait for the whole lease. So the request is stored, and the next incarnation sends it again. To a voter it is a
- * delayed message, which cannot shorten a lease that a later request has obtained (protocol, step 21).
+ * Stores the request with which a host returns its long lease at a power-off, so that the next incarnation can send it
+ * again. Voters that were already off would otherwise make that boot wait for the whole lease. To a voter the repeated
+ * request is a delayed message, which cannot shorten a lease that a later request has obtained (protocol, step 21).
  */
 import type { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
@@ -35,7 +35,7 @@ export class LeaseReturn {
     else if (leaseMs > 0 && this.isReturnedBy(inc)) this.#store(undefined);
   }
 
-  /** Called when a voter makes the incarnation `presentInc` wait for the lease of an earlier one. */
+  /** Sends the stored request to a voter that makes `presentInc` wait for an earlier incarnation's lease. */
   repeat(voter: HostId, presentInc: number): void {
     const { rules, outbox, membership } = this.#deps;
     if (this.#returned === undefined || !rules.shutdown.repeatsLeaseReturn(this.#returned.inc < presentInc)) return;

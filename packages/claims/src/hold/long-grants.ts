@@ -1,4 +1,7 @@
-/** Long leases are persisted, because a restart's quarantine of D_A does not cover hours (protocol, step 15). */
+/**
+ * The long leases that a voter has granted. They are persisted, because the quarantine after a restart lasts only D_A,
+ * and they can last for hours (protocol, step 15).
+ */
 import type { Outbox } from "../base/outbox.ts";
 import { after, type Deadline, type Now, voterRemainingMs } from "../base/time.ts";
 import type { HostId, Profile } from "../base/types.ts";

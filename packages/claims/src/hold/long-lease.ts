@@ -67,7 +67,7 @@ export class LongLease {
     return this.#agreed.get(voter)?.withholdsLeases === true;
   }
 
-  /** Returns the long lease before a power-off, so that the next incarnation need not wait for the hold to end. */
+  /** Gives up the long lease before a power-off, so that the next incarnation need not wait for the hold to end. */
   giveBack(): void {
     this.#isGivenBack = true;
   }
@@ -117,7 +117,7 @@ export class LongLease {
       attempt,
       leaseMs,
       orders: holds.list(now),
-      ...holds.stops.field(now),
+      ...holds.stops.forMessage(now),
     };
     this.#deps.leaseReturn.onRequest(request, this.#isGivenBack);
     for (const { voter, host } of config.voters)

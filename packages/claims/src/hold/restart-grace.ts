@@ -21,9 +21,9 @@ import type { Voter } from "../voter/voter.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";
 
-/** Every host sends a new request when the orders change. The last voter of a quorum stays this long to reply. */
+/** How long the last voter of a quorum stays after the orders change, to answer the requests that this causes. */
 const lingerMs = 250;
-/** A power-off that leaves a quorum is announced only until the voter has certainly stopped responding. */
+/** How long a power-off is announced if a quorum remains: until the voter has certainly stopped responding. */
 const exitMs = 15_000;
 
 interface Dependencies {
@@ -62,7 +62,10 @@ export class RestartGrace {
     deps.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
   }
 
-  /** A host without guests takes no long lease, which would only delay its own reboot and voter changes. */
+  /**
+   * Announces the restart or power-off. A host without guests takes no long lease, which would only delay its own
+   * reboot and voter changes.
+   */
   begin(
     { forMs, stamp, powersOff = false }: Extract<OperatorCommand, { kind: "restarting" }>,
     hasGuests: boolean,
@@ -94,7 +97,7 @@ export class RestartGrace {
     if (stop === undefined || now.bootMs >= stop.untilMs) return;
     const { self, holds, membership, longLease } = this.#deps;
     if (stop.coversAll) {
-      // A host that has just booted takes the announcement for an old one, and ends it.
+      // The announcement is repeated if a host that has just booted has ended it as an old one.
       if (stop.powersOff && holds.inForce({ kind: "power-off", name: self }) === undefined) this.#announce(stop, now);
       if (!this.#areAllCovered(stop, now)) stop.quiet = undefined;
       else if (stop.quiet?.version !== holds.version) stop.quiet = { version: holds.version, sinceMs: now.bootMs };
@@ -140,7 +143,10 @@ export class RestartGrace {
     );
   }
 
-  /** Returns the long lease once a majority replies, and ends those of other hosts once they reach this voter. */
+  /**
+   * Gives up this host's long lease once a majority replies. Ends the announcement, and with it the long leases of the
+   * other hosts, once they all renew at this voter again.
+   */
   #return(now: Now): void {
     const { self, rules, holder, holds, longLease, voter } = this.#deps;
     if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByCurrent(now))) return;

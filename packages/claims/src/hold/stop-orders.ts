@@ -31,7 +31,7 @@ export class StopOrders {
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
   /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
   #ticked: Now;
-  /** Grows with every change. */
+  /** A counter that grows with every change of an order. */
   version = 0;
   /** When (boot time) the next stop ends or the remaining times are next persisted. */
   nextMs = Number.POSITIVE_INFINITY;
@@ -50,7 +50,9 @@ export class StopOrders {
     return this.#orders.size === 0 && this.version === 0;
   }
 
-  /** A new order is numbered above this, so that it is among the newest even if its host's clock is slow. */
+  /**
+   * The highest serial in hold messages. A new order exceeds it, so that it is sent even if its host's clock is slow.
+   */
   get highestSerial(): number {
     return Math.max(0, ...[...this.#newest.values()].map(({ serial }) => serial));
   }
@@ -73,14 +75,17 @@ export class StopOrders {
       : toOrder(own, now);
   }
 
-  /** Returns the field of a message. */
-  field(now: Now = this.#ticked): WithStops {
+  /** Returns the stops that fit into a hold message. */
+  forMessage(now: Now = this.#ticked): WithStops {
     return this.isEmpty ? {} : { stops: [...this.#newest.values()].map((order) => toOrder(order, now)) };
   }
 
-  /** Like {@link field}, with the lifts from the overflow that `received` lacks: older releases read no adverts. */
-  answer(received: readonly StopOrder[] | undefined, now: Now): WithStops {
-    const { stops } = this.field(now);
+  /**
+   * Returns the stops for a hold reply. It adds the lifts from the overflow that `received` lacks, because older
+   * releases read no stops from adverts.
+   */
+  forReply(received: readonly StopOrder[] | undefined, now: Now): WithStops {
+    const { stops } = this.forMessage(now);
     const stale = (received ?? []).filter(({ remainingMs }) => remainingMs !== 0);
     const lifts = stale.flatMap(({ guest }) => this.overflow(guest, now) ?? []).filter((own) => own.remainingMs === 0);
     return stops === undefined ? {} : { stops: [...stops, ...fittingStops(lifts, answerBytesMax)] };
@@ -138,7 +143,7 @@ export class StopOrders {
     this.#ticked = now;
     if (now.bootMs < this.nextMs) return;
     const timed = [...this.#orders.values()].filter(isTimed);
-    // An advert's remaining time does not count down.
+    // The adverts of timed stops are renewed, because their remaining time does not count down.
     for (const { guest } of timed) this.#noteOverflow(guest);
     const ended = timed.filter(({ untilMs }) => untilMs <= now.bootMs).map((order) => ({ ...order, untilMs: 0 }));
     this.#change(ended, now);
@@ -159,7 +164,10 @@ export class StopOrders {
     if (!this.#newest.has(guest)) this.#changedAdverts.add(guest);
   }
 
-  /** An older release sends all of `value` in one message, so it gets every stop but only the newest lifts. */
+  /**
+   * Stores the orders. The older lifts go into a field of their own, because an older release would send all of `value`
+   * in one message.
+   */
   #persist(now: Now): void {
     const all = this.list(now);
     const isOlderLift = ({ guest, remainingMs }: StopOrder) => remainingMs === 0 && !this.#newest.has(guest);
@@ -186,7 +194,7 @@ export class StopOrders {
   }
 }
 
-/** Stops before lifts, and each newest first. */
+/** Sorts the stops in force before the lifted ones, and each group newest first. */
 function sorted(orders: Iterable<TrackedOrder>): TrackedOrder[] {
   const rank = ({ untilMs }: TrackedOrder) => Number(untilMs === 0);
   return [...orders].sort((a, b) => rank(a) - rank(b) || b.serial - a.serial || (a.guest < b.guest ? -1 : 1));

@@ -145,13 +145,13 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
 function timeoutMs(
   { gossip }: ControllerContext,
   g: GuestState,
-  { from, sourceRun: sourceLife, transferEndedMs: overMs }: Arrival,
+  { from, sourceRun, transferEndedMs }: Arrival,
 ): number {
   if (!isActive(g)) return confirmationTimeoutMs;
   const { guest } = g;
-  const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (overMs ?? 0);
+  const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (transferEndedMs ?? 0);
   const continues = isReported && gossip.store.guest(guest).get(from)?.state === "running";
-  return continues || gossip.store.get(from, "host")?.life !== sourceLife ? confirmationTimeoutMs : slowHandoverMs;
+  return continues || gossip.store.get(from, "host")?.life !== sourceRun ? confirmationTimeoutMs : slowHandoverMs;
 }
 
 function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {

@@ -81,20 +81,20 @@ function placeGuest(all: readonly HostLoad[], guest: PlacementGuest, rules: Plac
     if (left.length === 0) return withoutHost(condition, hostLoads, guest, rules);
     hostLoads = left;
   }
-  const { room: hostLoad, why } = best(hostLoads, guest, rules);
+  const { hostLoad, why } = best(hostLoads, guest, rules);
   hostLoad?.add(guest);
   return { host: hostLoad?.of.host ?? null, why };
 }
 
 function best(candidates: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules) {
-  if (candidates.length === 1) return { room: candidates[0], why: "it is the only eligible host" };
+  if (candidates.length === 1) return { hostLoad: candidates[0], why: "it is the only eligible host" };
   let hostLoads = candidates;
   for (const { cost, why } of rules.preferences) {
     const costOf = cost(guest);
     if (costOf !== undefined) hostLoads = cheapest(hostLoads, costOf);
-    if (hostLoads.length === 1) return { room: hostLoads[0], why: why(guest) };
+    if (hostLoads.length === 1) return { hostLoad: hostLoads[0], why: why(guest) };
   }
-  return { room: hostLoads[0], why: "its name sorts first among equal hosts" };
+  return { hostLoad: hostLoads[0], why: "its name sorts first among equal hosts" };
 }
 
 function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly T[] {
@@ -119,7 +119,7 @@ function withoutHost(
   if (failed.name !== "memory") return { host: null, why };
   const displacedByHost = new Map(hostLoads.map((hostLoad) => [hostLoad, toStop(hostLoad, guest, rules)]));
   const count = (hostLoad: HostLoad) => displacedByHost.get(hostLoad)?.length ?? 0;
-  const { room: hostLoad } = best(cheapest(hostLoads.filter(count), count), guest, rules);
+  const { hostLoad } = best(cheapest(hostLoads.filter(count), count), guest, rules);
   if (hostLoad === undefined) return { host: null, why, lacksMemory: true };
   const displaced = displacedByHost.get(hostLoad) ?? [];
   for (const other of displaced) hostLoad.remove(other);

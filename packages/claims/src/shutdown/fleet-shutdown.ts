@@ -1,4 +1,4 @@
-/** The order to shut the whole fleet down, and the end of all announcements once the power is back. */
+/** Issues and reads the order to shut the whole fleet down, and ends all announcements once the power is back. */
 
 import type { OperatorCommand } from "../base/events.ts";
 import type { Now } from "../base/time.ts";
@@ -7,11 +7,14 @@ import type { OrderSubject } from "../formats/orders.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { reachesQuorum } from "./presence.ts";
 
-/** An order has only one time. It lasts this long beyond its deadline, which is how the hosts learn the deadline. */
+/**
+ * How long an order lasts beyond the shutdown's deadline. Hosts derive the deadline from it, because an order has no
+ * field for a second time.
+ */
 const beyondDeadlineMs = holdMaxMs / 2;
 /** The longest time that an operator can allow. An order without a deadline gets twice as much. */
 export const shutdownWithinMaxMs = beyondDeadlineMs / 2;
-/** Longer than a voter keeps responding after it has announced its power-off. */
+/** An upper bound on how long a voter keeps responding after it has announced its power-off. */
 const exitMs = 15_000;
 /**
  * No agent powers its host off sooner than this after the order. NUT's primary acts up to 25 s after its secondaries,
@@ -38,7 +41,7 @@ export class FleetShutdown {
     if (context.rules.shutdown.endsAtBoot(hasBooted)) this.#expire(now);
   }
 
-  /** `deadlineMs` is boot time. */
+  /** Returns the shutdown that is in force, with its deadline in boot time. */
   order(now: Now): { readonly deadlineMs: number; readonly powersOff: boolean } | undefined {
     const { holds } = this.#context;
     const order = holds.inForce(shutdown);
@@ -51,15 +54,15 @@ export class FleetShutdown {
   }
 
   /**
-   * A repeated command can bring the deadline forward, and can add the power-off. Otherwise it issues no new order,
-   * which the hosts that are already off would not end at their boot.
+   * Orders the shutdown. A repeated command can bring the deadline forward, and can add the power-off. Otherwise it
+   * issues no new order, because the hosts that are already off would not end that one at their boot.
    */
   begin({ withinMs, powersOff, stamp: serial }: Extract<OperatorCommand, { kind: "shutdown" }>, now: Now): void {
     const { holds } = this.#context;
     const currentMs = (holds.inForce(shutdown)?.untilMs ?? Number.POSITIVE_INFINITY) - now.bootMs;
     const remainingMs = beyondDeadlineMs + (withinMs ?? beyondDeadlineMs);
     const order = { serial, remainingMs: Math.min(currentMs, remainingMs) };
-    // The power-off of an earlier shutdown may outlast that shutdown's shortened order.
+    // A new shutdown must not inherit the power-off of an earlier one, which can outlast a shortened order.
     if (!Number.isFinite(currentMs)) holds.expire(powerOff, now);
     if (powersOff && this.order(now)?.powersOff !== true) holds.order(powerOff, order, now);
     if (remainingMs < currentMs - skewMs) holds.order(shutdown, order, now);
@@ -67,7 +70,7 @@ export class FleetShutdown {
     this.#awaitsFirstLease = false;
   }
 
-  /** Also outranks an order that has not reached this host. */
+  /** Ends the shutdown with a new order, which also outranks one that has not reached this host. */
   cancel(stamp: number, now: Now): void {
     for (const subject of subjects) this.#context.holds.order(subject, { serial: stamp, remainingMs: 0 }, now);
   }

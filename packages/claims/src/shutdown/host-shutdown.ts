@@ -19,9 +19,9 @@ import { handoverEndMs, stepMs } from "./stop-in-place.ts";
 import { stopOrder } from "./stop-order.ts";
 
 const pollMs = 250;
-/** How long a host that is not shutting down is expected to join: after a fleet's order, and after a plain power-off. */
+/** How long to wait for another host to begin its shutdown, after the fleet's order or this host's own power-off. */
 const joinMs = { fleet: 15_000, host: 5_000 };
-/** Paused guests cannot shut down. A host without a lease waits this long for one. */
+/** How long a host waits for a lease, without which its guests are paused and cannot shut down. */
 const leaseWaitMs = 60_000;
 /** Time for another host to claim and start a guest that was handed to it, for which it needs the quorum. */
 const takeoverMs = 30_000;

@@ -3,10 +3,10 @@ import type { Now } from "../base/time.ts";
 import type { HostId } from "../base/types.ts";
 import type { ControllerContext } from "../guests/context.ts";
 
-/** Without a quorum no voter reports which hosts are late, so silence must do. */
+/** A host counts as absent after this much silence, because without a quorum no voter reports it as late. */
 const silentMs = 15_000;
 
-/** Whether waiting for the host makes sense. No guarantee rests on the answer. */
+/** Whether the host appears to be up, so that it is worth waiting for. No guarantee rests on the answer. */
 export function isPresent({ self, gossip, holder, membership }: ControllerContext, host: HostId, now: Now): boolean {
   if (host === self) return true;
   const [advert, seenMs] = [gossip.store.hosts.get(host), gossip.lastSeenMs(host)];
@@ -14,7 +14,7 @@ export function isPresent({ self, gossip, holder, membership }: ControllerContex
   return holder.late.fenceableFromMs(membership.voterIds, host, advert.inc) > now.bootMs;
 }
 
-/** Unlike a lease, which may be a long one, this shows that a majority of the voters responds now. */
+/** Whether a majority of the voters responds now. A lease does not show that, because it may be a long one. */
 export function reachesQuorum({ holder, membership }: ControllerContext, now: Now): boolean {
   return holder.reachableVoters(now) >= majority(membership.config.voters.length);
 }

@@ -57,8 +57,8 @@ export function stopInPlace(context: ControllerContext, g: GuestState, now: Now)
 }
 
 /**
- * With its claim, a guest returns to this host at the next boot. One that needs a disk fence is released instead,
- * because a host that stays without power cannot be fenced, and the guest would stay off with it.
+ * Whether the guest keeps its claim, and so returns to this host at the next boot. One that needs a disk fence is
+ * released instead, because a host that stays without power cannot be fenced, and the guest would stay off with it.
  */
 function keepsClaim(context: ControllerContext, g: GuestState): boolean {
   const promise = effectivePromise(g);

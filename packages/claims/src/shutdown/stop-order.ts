@@ -13,7 +13,7 @@ export function stopOrder(guests: readonly Ordered[]) {
   const levelOf = (guest: GuestId): number => {
     const known = levels.get(guest);
     if (known !== undefined) return known;
-    // The provisional level ends a cycle.
+    // A provisional level ends the recursion if the dependencies contain a cycle.
     levels.set(guest, 0);
     const level = 1 + Math.max(0, ...(dependents.get(guest) ?? []).map(levelOf));
     levels.set(guest, level);

@@ -180,7 +180,14 @@ export function sendPages({ membership, holder, outbox }: ChangeContext, change:
 export function sendActivate({ membership, holder, outbox, holds }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const header = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
-  outbox.send(voter.host, { kind: "activate", ...header, next, copy, pageCount: pages.length, ...holds.stops.field() });
+  outbox.send(voter.host, {
+    kind: "activate",
+    ...header,
+    next,
+    copy,
+    pageCount: pages.length,
+    ...holds.stops.forMessage(),
+  });
 }
 
 export function onChangeReply(deps: ChangeContext, change: Change, from: HostId, reply: VoterReply): void {

@@ -108,7 +108,7 @@ export class Voter {
             attempt: 0,
             granted: false,
             orders: state.holds.list(now),
-            ...state.holds.stops.field(now),
+            ...state.holds.stops.forMessage(now),
           });
         const late = this.#late.list(config, now);
         // The most frequent message: a spread would make it several times as costly to build.
@@ -118,7 +118,7 @@ export class Voter {
       case "hold": {
         const granted = onHold(this.#deps, config, from, request, now);
         const orders = [...state.holds.list(now), ...state.holds.endsOf(request.orders)];
-        const stops = state.holds.stops.answer(request.stops, now);
+        const stops = state.holds.stops.forReply(request.stops, now);
         const caveat = withholdsLeases(this.#deps, now) && { withholdsLeases: true as const };
         return { ...header, kind: "hold-reply", attempt: request.attempt, granted, orders, ...stops, ...caveat };
       }
@@ -147,7 +147,7 @@ export class Voter {
       }
       case "seal": {
         const reply = mayEnd ? onSeal(this.#deps, request) : undefined;
-        return reply?.kind === "seal-reply" ? { ...reply, ...this.state.holds.stops.field(now) } : reply;
+        return reply?.kind === "seal-reply" ? { ...reply, ...this.state.holds.stops.forMessage(now) } : reply;
       }
       case "snapshot":
         return this.#snapshots.handle(request, now);

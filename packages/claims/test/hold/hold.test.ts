@@ -38,7 +38,7 @@ test("a host that was off when a hold expired does not bring it back", () => {
   expect(hosts.flatMap((host) => fleet.view(host)?.holds?.orders ?? [])).toEqual([]);
 });
 
-test("a held host gets a lease after a crash once its old incarnation is confirmed dead, even from that host", () => {
+test("a held host gets a lease after a crash once confirm-dead has ended its old incarnation, even if run on that host", () => {
   const { fleet, tell: runCommand, owner } = held();
   fleet.powerOff(owner);
   fleet.powerOn(owner);
@@ -116,7 +116,7 @@ test("a hold from a host with a slow clock is not mistaken for an evicted one", 
   expect(inForce()).toEqual(hosts.map(() => ["guest/new", "guest/kept"]));
 });
 
-test("only an unknown hold at or below the highest evicted serial is answered with its end", () => {
+test("a voter reports an unknown hold as ended only if its serial is at most the highest evicted one", () => {
   const now = { bootMs: 0, monoMs: 0 };
   const order = (name: string, serial: number, remainingMs = 1_000) =>
     ({ subject: `guest/${name}`, serial, remainingMs }) as const;

@@ -30,7 +30,7 @@ function settled(init: Partial<SmallFleetInit> = {}) {
   };
 }
 
-test("a restart of 30 s pauses nothing, leaves other hosts their ordinary lease, and shows as no hold", () => {
+test("a restart of 30 s pauses nothing, leaves other hosts their ordinary lease, and is not listed as a hold", () => {
   const { fleet, owner, others, stop, runsOn: expectStillRunning, leaseMs } = settled();
   stop(owner);
   fleet.advance(30_000, expectStillRunning);

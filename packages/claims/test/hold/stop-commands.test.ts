@@ -50,7 +50,7 @@ function survivesFailedStop(rules: Partial<Rules>): boolean {
   return keepsRunning(20_000);
 }
 
-test("a stop that failed for lack of quorum does not return with its host", () => {
+test("a stop that failed for lack of quorum does not take effect when its host returns", () => {
   expect(survivesFailedStop({})).toBe(true);
   expect(survivesFailedStop({ awaitsStopBallot: () => false })).toBe(false);
 });
@@ -231,7 +231,7 @@ test("a timed stop ends although the host that ordered it is gone", () => {
   expect(inRegister("h2")?.remainingMs).toBe(0);
 });
 
-test("a lifted stop does not return with its host, however many others were lifted since", () => {
+test("a returning host does not bring back a lifted stop, however many others were lifted since", () => {
   const { fleet, stop, start, keepsRunning, stoppedOn } = steady("h1");
   stop("h1");
   fleet.advance(5_000);
@@ -294,7 +294,7 @@ test("a state version that is recorded during a command's ballot reaches the vot
   expect(fleet.machine("h4").agent?.guest("g")?.record).toMatchObject({ version: { serial: 2 }, isPending: false });
 });
 
-test("a command's ballot begins at once, and the command ends on time between other timers", () => {
+test("a command's ballot begins immediately, and the command times out on time even if no other timer is due", () => {
   const { fleet, stop } = steady("h1");
   fleet.advance(137);
   fleet.drop = (from, _to, { kind }) => from === "h4" && kind === "prepare";

@@ -41,11 +41,11 @@ test.each<[string, StopOrder, StopOrder, boolean]>([
   expect(copyOf([own, other]).stops.list(at(0))).toEqual([winner]);
 });
 
-test("a timed stop is persisted every minute, ends on time, and is logged once at each end", () => {
+test("a timed stop is persisted every minute, ends on time, and is logged when it begins and ends", () => {
   const { stops, take } = copyOf([order("g", 0, 90_000), order("lifted", 1, 0)]);
   expect(take().notes.map(({ code }) => code)).toEqual(["STOP_BEGINS"]);
   stops.tick(at(59_999));
-  expect([take().persist, stops.field().stops?.[0]]).toEqual([[], order("g", 0, 30_001)]);
+  expect([take().persist, stops.forMessage().stops?.[0]]).toEqual([[], order("g", 0, 30_001)]);
   stops.tick(at(60_000));
   expect(take().persist).toEqual([{ kind: "stops", value: [order("g", 0, 30_000), order("lifted", 1, 0)] }]);
   stops.merge([order("g", 0, 20_000)], at(60_000));
@@ -59,7 +59,7 @@ test("a timed stop is persisted every minute, ends on time, and is logged once a
 test("messages carry the newest stops and lifts, and the others are left to adverts", () => {
   const [inForce, lifts] = [many("s", 100), many("l", 101, 0)];
   const { stops } = copyOf([...lifts, ...inForce]);
-  expect(stops.field().stops).toEqual([...inForce, ...lifts.slice(0, 100)]);
+  expect(stops.forMessage().stops).toEqual([...inForce, ...lifts.slice(0, 100)]);
   expect([...stops.takeChangedAdverts()]).toEqual([lifts[100]?.guest]);
   stops.merge([order("new", 2_000)], at(0));
   const displaced = inForce[99]?.guest ?? "";
@@ -96,19 +96,19 @@ test("a reply adds the older lifts that the request lacks", () => {
     order("b", 2, 0),
     order("c", 2),
   ]);
-  const reply = stops.answer([order("a", 1), order("b", 2, 0), order("c", 2)], at(0));
+  const reply = stops.forReply([order("a", 1), order("b", 2, 0), order("c", 2)], at(0));
   expect(reply.stops?.slice(200)).toEqual([order("a", 2, 0)]);
-  expect(copyOf([]).stops.answer(undefined, at(0))).toEqual({});
+  expect(copyOf([]).stops.forReply(undefined, at(0))).toEqual({});
 });
 
-test("a sender is up to date only with the same serials and the same ends", () => {
+test("a sender is up to date only if its orders have the same serials, and the same ones are lifted", () => {
   const { stops } = copyOf([order("a", 2, 0), order("b", 3)]);
   expect(stops.isKnownFrom([order("a", 2, 0), order("b", 3), order("c", 1)])).toBe(true);
   for (const other of [order("a", 2, 5), order("a", 1, 0), order("c", 2, 0)])
     expect(stops.isKnownFrom([other, order("b", 3)])).toBe(false);
 });
 
-test("forgetting an order is a change, and forgetting an unknown guest is none", () => {
+test("forgetting a guest changes the version only if the guest had an order", () => {
   const { stops, take } = copyOf([], [{ kind: "stops", value: [order("g", 1)] }]);
   stops.forget([{ guest: "other" }], at(0));
   expect([stops.version, take().persist]).toEqual([0, []]);

@@ -150,7 +150,7 @@ test("isOwnShutdown needs both its check of the cause and its check for a reques
   expect(staysOffAfter("crashed", {}, ignoresCause).runs).toBe(false);
 });
 
-test("beyond the stops of one message, a guest with on_shutdown=stop that shuts down stays off, and no other stop is dropped", () => {
+test("when stops exceed one message, a guest with on_shutdown=stop that shuts down stays off, and no other stop is dropped", () => {
   expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: false, by: "the guest itself" });
 });
 

@@ -59,7 +59,7 @@ describe("a drained host that powers off", () => {
     expect(fleet.running("db").join()).toMatch(/^h[123]$/);
   });
 
-  test("stops a guest at once that no other host can run", () => {
+  test("stops a guest immediately if no other host can run it", () => {
     const { fleet, order, powerOff, db } = steady({ h4: [promised("db")] });
     for (const host of ["h1", "h2", "h3"]) fleet.setPolicy([promised("db", { eligible: false })], host);
     fleet.advance(3_000);
@@ -127,7 +127,7 @@ describe("a guest that another depends on", () => {
     expect(fleet.advanceUntil(() => fleet.running("db").length === 0, 30_000)).toBeLessThan(2_000);
   });
 
-  test("gets half of a short deadline for itself, at which the other is destroyed", () => {
+  test("begins to stop halfway to a short deadline, at which its dependent is destroyed", () => {
     const { fleet, shutDownFleet } = steady({ h4: [promised("db")], h1: [web] });
     fleet.machine("h1").ignoresShutdown = true;
     shutDownFleet({ withinMs: 20_000 });

@@ -4,7 +4,7 @@ import { decodeSlot, encodeSlot, type MaintenanceSlot, slotRegister } from "../.
 import type { GuestController } from "../guest-controller.ts";
 import type { StopCommands } from "./stop-commands.ts";
 
-/** A waiting run repeats its request twice a minute. One that was killed is no longer shown after this time. */
+/** How long a run counts as waiting after its last request, which it repeats twice a minute unless it was killed. */
 const waitingMs = 45_000;
 
 /** Passes this host's requests for the maintenance slot to the voters, and advertises that it waits. */

@@ -37,7 +37,7 @@ export class StopCommands {
     return nextMs;
   }
 
-  /** Replaces an earlier command about the same guest. */
+  /** Queues a command, in place of any earlier one about the same guest. */
   begin(command: StopOrder, now: Now): void {
     const { claimant, holds, rules } = this.#context;
     const { guest } = command;
@@ -48,7 +48,7 @@ export class StopCommands {
     this.#pending.set(guest, { order, untilMs: now.bootMs + stopCommandMs, retryAtMs: now.bootMs });
   }
 
-  /** A command waits for any other proposal of this host for the same register. */
+  /** Proposes the pending commands. Each waits for any other proposal of this host for the same register. */
   tick(now: Now): void {
     for (const [guest, { order, untilMs, retryAtMs }] of this.#pending) {
       if (now.bootMs >= untilMs) this.#end(guest, now);
@@ -74,7 +74,7 @@ export class StopCommands {
     this.#resumeGuest(guest, now);
   }
 
-  /** The guest's own proposals were dropped while the command used its register. */
+  /** Evaluates the guest again, because its own proposals were dropped while the command used its register. */
   #resumeGuest(guest: GuestId, now: Now): void {
     if (guest === slotRegister) return;
     const g = stateOf(this.#context, guest);
