@@ -40,7 +40,7 @@ export type BuildResult =
   | { readonly ok: false; readonly code: "NEEDS_SPEC" | "CAPABILITIES_UNUSABLE"; readonly message: string };
 
 /** XML namespace of what Berth records in a guest's metadata. */
-export const metadataNamespace = "urn:berth:guest:1";
+const metadataNamespace = "urn:berth:guest:1";
 
 const memoryKibDefault = 1 << 20;
 

@@ -65,7 +65,7 @@ function whyNotHere(promise: GuestPromise, owned: Ownership): string {
   return owned.owner === undefined ? owned.reason : `${owned.owner} owns it (${owned.reason})`;
 }
 
-export function describesGuest(promise: GuestPromise): boolean {
+function describesGuest(promise: GuestPromise): boolean {
   const { spec, cpus, memoryKib, diskMb, baseline } = promise.resources;
   return [spec, cpus, memoryKib, diskMb, baseline, promise.interface, promise.login].some((part) => part !== undefined);
 }

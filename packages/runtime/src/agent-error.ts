@@ -52,7 +52,7 @@ export type AgentErrorCode =
   | "NOT_AUTHORISED";
 
 /** Distinguishes errors that share a released code. Conditions are sent to peers and API clients. */
-export const errorConditions = [
+const errorConditions = [
   /** A peer's release lacks the RPC call. */
   "CALL_UNKNOWN",
   /** The agent's release lacks the API route, or (FIELD_UNKNOWN) a field or command in the request. */

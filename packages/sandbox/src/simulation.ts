@@ -83,7 +83,7 @@ export class Simulation {
   status(): SimulationStatus {
     const { plan, hosts, network, watches, recorder, timeline: story } = this.#deps;
     this.#tick();
-    const reports = [...watches.values()].flatMap(({ report: word }) => word ?? []);
+    const reports = [...watches.values()].flatMap(({ report }) => report ?? []);
     const [newest] = reports.flatMap(({ config }) => config ?? []).sort((a, b) => b.number - a.number);
     return {
       upMs: story.upMs,

@@ -25,7 +25,7 @@ async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<re
   }
 }
 
-export function networkResults(findings: readonly FindingItem[]): readonly CheckResult[] {
+function networkResults(findings: readonly FindingItem[]): readonly CheckResult[] {
   return findings
     .filter(({ code }) => codes.includes(code))
     .flatMap(({ headline, what_to_do }) => warning(headline, what_to_do));

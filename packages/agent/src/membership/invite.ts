@@ -17,7 +17,7 @@ export interface Invitation {
   readonly nowMs: number;
 }
 
-export const tokenTtlMs = 24 * 3_600_000;
+const tokenTtlMs = 24 * 3_600_000;
 
 /**
  * Creates a token for joining through this host. The token string is shown once and never stored.

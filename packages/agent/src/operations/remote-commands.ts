@@ -170,7 +170,7 @@ function decodeOutcome(
   return { kind: "not-reached", heardBy: [] };
 }
 
-export function describeCommand(command: RemoteCommand): string {
+function describeCommand(command: RemoteCommand): string {
   switch (command.kind) {
     case "cordon":
       return "take no new guests (cordon)";

@@ -18,7 +18,7 @@ export function promisedPlacements({ promises, guarded }: Pick<PolicyInForce, "p
   return rules;
 }
 
-export function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
+function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
   return kind === "guest" && (state === "create" || state === "running") && action.policy === "fix";
 }
 

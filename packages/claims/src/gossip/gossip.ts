@@ -21,7 +21,7 @@ import {
 import { bucketCount, GossipStore, liveMax } from "./store.ts";
 
 /** Interval at which digests go to one random peer while adverts are changing. */
-export const gossipMs = 2_000;
+const gossipMs = 2_000;
 /** Digest interval after {@link activePeriodMs} without a change. @default 10 s: there are no updates to lose */
 const quietMs = 10_000;
 /** Digests are sent every {@link gossipMs} for this long after a change, so each host sends and receives ten. */

@@ -21,7 +21,7 @@ export const settleMs = 4_000;
  * The additional time for which missing members keep their guests.
  * @default 5 s: similar hosts boot within a few seconds of each other, and no guest is delayed by more than this
  */
-export const comeUpMs = 5_000;
+const comeUpMs = 5_000;
 
 export interface StartupBarrierDependencies {
   readonly late: OverdueHosts;

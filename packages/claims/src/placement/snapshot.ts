@@ -7,7 +7,7 @@ import type { StartObstacle } from "../base/events.ts";
 import type { AffinityRules, GuestId, HostId } from "../base/types.ts";
 import { isReadyTo } from "./obstacles.ts";
 
-export const defaultPriority = 50;
+const defaultPriority = 50;
 
 export interface PlacementHost {
   readonly host: HostId;

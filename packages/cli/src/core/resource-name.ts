@@ -1,6 +1,6 @@
 import { CliError } from "./cli-error.ts";
 
-export const resourceKinds = ["guest", "host", "network"] as const;
+const resourceKinds = ["guest", "host", "network"] as const;
 export type ResourceKind = (typeof resourceKinds)[number];
 
 export interface ResourceName {

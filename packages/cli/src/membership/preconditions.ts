@@ -32,11 +32,7 @@ export async function knownVoters(options: FleetOptions, session: Session): Prom
 }
 
 /** Returns one clause for each reason not to remove the host. @throws AgentError AGENT_UNREACHABLE */
-export async function removalBlockers(
-  host: string,
-  options: FleetOptions,
-  session: Session,
-): Promise<readonly string[]> {
+async function removalBlockers(host: string, options: FleetOptions, session: Session): Promise<readonly string[]> {
   const client = await connect(options, session);
   const { config } = (await client.snapshot()).claims;
   const claims = (await client.list("claims")).items;

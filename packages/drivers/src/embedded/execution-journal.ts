@@ -17,7 +17,7 @@ export interface ExecutionEntry {
   readonly change: "executes" | "suspended" | "stopped" | "killed";
 }
 
-export function executionJournalPath(statePath: string): string {
+function executionJournalPath(statePath: string): string {
   return `${statePath}.journal`;
 }
 

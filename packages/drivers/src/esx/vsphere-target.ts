@@ -20,7 +20,7 @@ export interface VsphereTarget {
   readonly compute?: string;
 }
 
-export const loginFileDefault = "/etc/berth/esx-login.yaml";
+const loginFileDefault = "/etc/berth/esx-login.yaml";
 
 /** Accepted URI parameters. `datastore` is used by the planner, for the disks of new guests. */
 const parameters = ["login", "ca", "fingerprint", "no_verify", "datastore"];

@@ -9,7 +9,7 @@ import type { ReadDefinition } from "../hypervisor.ts";
 import { isDaemonError, isUnknownFlag } from "./libvirt-failure.ts";
 import { defineDomain } from "./older-libvirt.ts";
 
-export const temporaryPrefix = "berth-reading-";
+const temporaryPrefix = "berth-reading-";
 
 /** On other drivers, defining a domain would create a machine that users see, or pay for. */
 const definesWithoutSideEffects = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;

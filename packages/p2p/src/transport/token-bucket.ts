@@ -12,7 +12,7 @@ export interface RateLimit {
 }
 
 /** Rate limit for gossip. The burst covers about six updates each for a thousand guests. */
-export const gossipRate: RateLimit = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
+const gossipRate: RateLimit = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
 /** Allows a link 4,000 small messages per second, which use a fifth of a core. Claiming a thousand guests takes 40. */
 export const directRate: RateLimit = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
 

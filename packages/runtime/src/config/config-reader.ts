@@ -9,7 +9,7 @@ import { environmentAgentConfig, resolveAgentConfig } from "./agent-config-sourc
 import { type BerthConfig, defaultConfig } from "./berth-config.ts";
 import { environmentConfig, overlay, type PartialConfig } from "./config-sources.ts";
 
-export const defaultConfigFile = "/etc/berth/config.yaml";
+const defaultConfigFile = "/etc/berth/config.yaml";
 
 export interface ConfigInit {
   /** The file named by `--config`, which must exist. @default /etc/berth/config.yaml, which may be absent */

@@ -6,7 +6,7 @@ import { type BerthConfig, uriOf } from "./berth-config.ts";
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Returns a cloud's location, such as `ec2:eu-central-1`, as far as it is known without loading the SDK. */
-export function cloudPlace(type: CloudType, config: BerthConfig, env: Environment = process.env): string {
+function cloudPlace(type: CloudType, config: BerthConfig, env: Environment = process.env): string {
   const region = config.clouds[type]?.region ?? env.AWS_REGION ?? env.AWS_DEFAULT_REGION;
   return region === undefined ? (uriOf(type, config) ?? type) : `${type}:${region}`;
 }

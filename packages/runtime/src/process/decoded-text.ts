@@ -9,7 +9,7 @@ export type DecodedText =
   | { readonly ok: false; readonly error: string };
 
 /** Reported as a separate `encoding`, because some consumers reject the byte order mark. */
-export const markedUtf8 = "UTF-8 with a byte order mark";
+const markedUtf8 = "UTF-8 with a byte order mark";
 
 /** Longest first: UTF-32's byte order mark begins like UTF-16's. */
 const byteOrderMarks: readonly { readonly bytes: readonly number[]; readonly encoding: string }[] = [

@@ -17,7 +17,7 @@ const settledMs = 130_000;
 const measuredMs = 120_000;
 const slotMs = 10;
 
-export class IdleCount {
+class IdleCount {
   readonly #counts = new Map<string, number>();
   #lastSlot = -1;
 

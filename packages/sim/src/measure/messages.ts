@@ -19,7 +19,7 @@ interface MessageRate {
   readonly others: number;
 }
 
-export function measureMessages(hosts: number, guests: number): MessageRate {
+function measureMessages(hosts: number, guests: number): MessageRate {
   const voters = hosts < 10 ? 3 : 5;
   const spec: FleetSpec = {
     seed: 1,

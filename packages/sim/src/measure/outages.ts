@@ -18,7 +18,7 @@ interface OutageCost {
   readonly takeovers: number;
 }
 
-export function measureOutage(profile: ProfileName, fault: FaultBody, seeds: number): OutageCost {
+function measureOutage(profile: ProfileName, fault: FaultBody, seeds: number): OutageCost {
   const pausedMs: number[] = [];
   let takeovers = 0;
   for (let seed = 1; seed <= seeds; seed++) {

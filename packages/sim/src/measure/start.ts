@@ -15,7 +15,7 @@ export interface StartResult {
 }
 
 /** Target range for the number of guests per host, with 100 guests on five hosts. */
-export const spreadTargets = { least: 10, most: 30 } as const;
+const spreadTargets = { least: 10, most: 30 } as const;
 
 const guestCount = 100;
 const watchedMs = 40_000;

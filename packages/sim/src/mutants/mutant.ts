@@ -32,8 +32,8 @@ export function withRules(init: MutantInit, rules: Partial<Rules>): Mutant {
 }
 
 export function mutant(init: MutantInit, world: WorldOptions): Mutant {
-  const { name, weakens, seeds, generatorOptions: draw = {}, directed = [] } = init;
-  return { name, weakens, seeds, generatorOptions: draw, directed, world };
+  const { name, weakens, seeds, generatorOptions = {}, directed = [] } = init;
+  return { name, weakens, seeds, generatorOptions, directed, world };
 }
 
 export function buildsWith(changed: Partial<Rules>): Builds {

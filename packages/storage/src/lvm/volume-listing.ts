@@ -78,7 +78,7 @@ async function readListing(): Promise<string | undefined> {
 type Row = Readonly<Record<string, string | undefined>>;
 
 /** @throws if the text is not the output of `command` */
-export function parseListing(json: string, describe = describeBlockDevice): VolumeGroups {
+function parseListing(json: string, describe = describeBlockDevice): VolumeGroups {
   const { report } = JSON.parse(json) as { report: readonly Record<"vg" | "pv" | "lv", readonly Row[]>[] };
   const listed = new Map<string, VolumeGroup>();
   for (const { vg, pv, lv } of report) {

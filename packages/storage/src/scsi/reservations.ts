@@ -31,7 +31,7 @@ export interface Preemption {
   readonly requireClaim: () => void;
 }
 
-export function reservationKey({ host, inc }: Incarnation): bigint {
+function reservationKey({ host, inc }: Incarnation): bigint {
   return (BigInt(`0x${hash("sha256", host).slice(0, 8)}`) << 32n) | BigInt.asUintN(32, BigInt(inc));
 }
 

@@ -34,7 +34,7 @@ export function portName({ port, purpose }: FleetPort): string {
   return `${port}/${purpose === "lease" ? "udp" : "tcp"}`;
 }
 
-export function openingCommands(port: FleetPort): { readonly firewalld: string; readonly ufw: string } {
+function openingCommands(port: FleetPort): { readonly firewalld: string; readonly ufw: string } {
   const [option, name] = defaultPorts[port.purpose] === port.port ? ["service", "berth"] : ["port", portName(port)];
   return {
     firewalld: `firewall-cmd --permanent --add-${option}=${name} && firewall-cmd --reload`,

@@ -3,7 +3,7 @@ import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 
 /** Probe outcomes, ordered from the strongest to the weakest evidence that the host is up. */
-export const portOutcomes = [
+const portOutcomes = [
   "open",
   /** A TCP reset or "port unreachable": nothing is listening, or a firewall imitates a closed port. */
   "refused",

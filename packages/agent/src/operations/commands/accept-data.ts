@@ -9,14 +9,14 @@ export const acceptData = operation({
   schema: z.strictObject({ kind: z.literal("accept-data"), guest: name, overlay: z.boolean() }),
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
-    const { view, claim, adverts: said } = requireGuest(guest, snapshot);
+    const { view, claim, adverts } = requireGuest(guest, snapshot);
     const obstacle = obstacleOn(host, guest, snapshot, "accept-data");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     const reachable = new Set([
       host,
       ...snapshot.peers.flatMap(({ state, member }) => (state === "up" ? [member.hostId] : [])),
     ]);
-    const active = said.find(({ origin, advert }) => advert.state !== "off" && reachable.has(origin));
+    const active = adverts.find(({ origin, advert }) => advert.state !== "off" && reachable.has(origin));
     if (active !== undefined && active.origin === claim?.claim.owner)
       throw refusal(`${guest} is ${active.advert.state} on ${active.origin}, with the data it last wrote`);
     const acceptsData = { guest, overlay };

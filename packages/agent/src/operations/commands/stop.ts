@@ -57,14 +57,14 @@ export const start = operation({
 });
 
 function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
-  const { promise, view, adverts: said } = requireGuest(guest, snapshot);
+  const { promise, view, adverts } = requireGuest(guest, snapshot);
   const inPolicy = 'set `environment_state => "down"` in policy instead';
   const isGuarded = snapshot.policy.guarded.some(({ name }) => name === guest);
-  if (promise === undefined && !isGuarded && !said.some(({ advert }) => advert.promised))
+  if (promise === undefined && !isGuarded && !adverts.some(({ advert }) => advert.promised))
     throw refusal(`no policy promises ${guest}, so Berth does not manage it`, "shut it down with virsh on its host");
   if (promise !== undefined && isManagedType(promise.type))
     throw refusal(`${guest} is of type ${promise.type} and runs on no host of the fleet`, inPolicy);
-  if (view?.isInGossipMode === true || said.some(({ advert }) => advert.promised && advert.mode === "gossip"))
+  if (view?.isInGossipMode === true || adverts.some(({ advert }) => advert.promised && advert.mode === "gossip"))
     throw refusal(`${guest} is in gossip mode, so a host that missed the stop would start it again`, inPolicy);
 }
 

@@ -16,7 +16,7 @@ const refreshMs = 10_000;
 const freshPeriods = 3;
 
 /** Every host sends its status to every other, so the period grows with the fleet: 1 s for 12 hosts, 9 s for 30. */
-export function publishPeriodTicks(hosts: number): number {
+function publishPeriodTicks(hosts: number): number {
   return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
 }
 

@@ -202,7 +202,7 @@ function hears(host: HostId, up: boolean, ageMs: number | undefined): PeerItem["
 /** The items of `berth get claims`: the newest claim of every guest that ever had one. */
 export function claimItems(snapshot: AgentSnapshot): ClaimItem[] {
   const hosts = reachabilityByHost(snapshot);
-  return [...knownGuests(snapshot).values()].flatMap(({ guest, claim, view, adverts: said }) => {
+  return [...knownGuests(snapshot).values()].flatMap(({ guest, claim, view, adverts }) => {
     if (claim === undefined) return [];
     const { owner, inc, epoch, runId, next } = claim.claim;
     return [
@@ -214,7 +214,7 @@ export function claimItems(snapshot: AgentSnapshot): ClaimItem[] {
         epoch,
         run_id: runId,
         ...(next === undefined ? {} : { next }),
-        mode: said[0]?.advert.mode ?? null,
+        mode: adverts[0]?.advert.mode ?? null,
         said_by: claim.reportedBy,
         phase: view?.phase ?? null,
         reason: view?.reason ?? null,

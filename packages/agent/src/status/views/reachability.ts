@@ -87,7 +87,7 @@ export function reachableFromText(heardBy: readonly HostId[]): string {
   return heardBy.length === 0 ? "" : `, reachable from ${heardBy.join(" and ")}`;
 }
 
-export function silenceText(host: HostId, ageMs: number | undefined): string {
+function silenceText(host: HostId, ageMs: number | undefined): string {
   return ageMs === undefined ? `${host} never reached` : `${host} unreachable ${formatDuration(ageMs / 1_000)}`;
 }
 

@@ -8,7 +8,7 @@ import { effectivePromise, type GuestState, isActive } from "../state.ts";
 import { isFrozen } from "./frozen.ts";
 
 /** A deadline that has passed on both clocks, written while there is no lease. */
-export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
+const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
 
 /**
  * Builds the content of the dead-man's file. Until policy and the first list of domains have arrived, the guests of the
