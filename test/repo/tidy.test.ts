@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import * as conduct from "./tidy/conduct.ts";
@@ -48,6 +49,22 @@ describe("the repository", () => {
       const { compilerOptions } = readJson<{ compilerOptions?: object }>(`packages/${name}/tsconfig.json`);
       expect(compilerOptions, `packages/${name}/tsconfig.json`).toMatchObject({ lib: ["es2024"], types: [] });
     }
+  });
+
+  it("documents the files that set each phase of a guest", () => {
+    const rows =
+      readFileSync(`${root}/docs/architecture.md`, "utf8").split("## A guest's phases")[1]?.split("\n## ")[0] ?? "";
+    const documented = [...rows.matchAll(/^\| `(\w+)` .*\| (.*) \|$/gm)].flatMap(([, phase, names = ""]) =>
+      names.split(", ").map((name) => `${phase} ${name}`),
+    );
+    const actual = files
+      .filter(({ path }) => path.startsWith("packages/claims/src/"))
+      .flatMap(({ path, text }) =>
+        [...text.matchAll(/(?<=setPhase\(\s*g,[^,]*)"(\w+)"/g)].map(
+          ([, phase]) => `${phase} \`${basename(path, ".ts")}\``,
+        ),
+      );
+    expect(new Set(documented)).toEqual(new Set(actual));
   });
 
   it("assigns every package to a layer", () => {

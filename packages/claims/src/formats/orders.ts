@@ -4,9 +4,9 @@ import type { GuestId, HostId } from "../base/types.ts";
 import type { HoldSubject, StopOrder } from "./hold-messages.ts";
 
 /**
- * What a hold order is about. Only `fleet`, `host` and `guest` hold anything. The others are announcements, which spread
- * and expire like holds: that an agent restarts, that a voter leaves with its host and may not return, that the fleet
- * shuts down, and that its hosts then power off.
+ * What a hold order is about. Only `fleet`, `host` and `guest` hold anything. The others are announcements, which
+ * spread and expire like holds: that an agent restarts, that a voter leaves with its host and may not return, that the
+ * fleet shuts down, and that its hosts then power off.
  */
 export type OrderSubject =
   | { readonly kind: "fleet" | "fleet-shutdown" | "fleet-power-off" }
