@@ -67,4 +67,12 @@ breaks "a release is sent before the claim is deleted" -DTOLDFIRST -DWARM -DRELE
 breaks "a new incarnation while the old copy exists" -DEARLYINC -DLATE -DTRIES1=0 -DTF=1 -DPATIENT
 breaks "a thaw without a lease" -DTHAWUNLEASED -DWARM -DTRIES0=0
 breaks "a thaw without the claim" -DTHAWUNOWNED -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
+model=$here/pin.pml
+holds "a pin through fences, a reset and the host's death" -DPINS
+breaks "the guest leaves the dead-man's list before its pin is chosen" -DEARLY
+breaks "another machine replaces a pinned claim" -DIGNORES
+breaks "an unpin is written before the guest is listed again" -DUNLISTED
+breaks "an unpin is written without a lease" -DUNLEASED
+breaks "a reset drops a survivor's pin" -DRESETDROPS
+breaks "confirm-dead ends the pin of a later incarnation" -DOLDCONFIRM
 exit $status
