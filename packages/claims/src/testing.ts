@@ -5,6 +5,7 @@ import { DeadMan } from "./dead-man/dead-man.ts";
 import { HostMachine } from "./host/host-machine.ts";
 import type { Rules } from "./rules/rules.ts";
 
+export { pinOf } from "./formats/run-id.ts";
 export { productionRules, type Rules } from "./rules/rules.ts";
 
 export function createHostWith(init: HostInit, rules: Rules): Host {

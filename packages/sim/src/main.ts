@@ -24,6 +24,7 @@ const usage = `usage: npm run sim -- [options]
   --maintenance                  add live migrations, holds and profile changes that overlap with faults
   --data                         add snapshots, disk moves, firmware writes, stale copies, missing prerequisites,
                                  and state records that are written slowly, not at all or behind a broken link
+  --pins                         add guests with pinned claims, and move one by policy while its host is cut off
   --adoption                     add a running guest whose host is late, stalled or isolated before it adopts the guest
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
@@ -77,6 +78,7 @@ function readArguments() {
         rare: { type: "boolean" },
         lasting: { type: "boolean" },
         people: { type: "boolean" },
+        pins: { type: "boolean" },
         adoption: { type: "boolean" },
         former: { type: "boolean" },
         blocked: { type: "boolean" },
@@ -119,6 +121,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.site === undefined ? {} : { site: values.site }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
     ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
+    ...(values.pins === undefined ? {} : { pins: values.pins }),
     ...(values.adoption === undefined ? {} : { adoption: values.adoption }),
     ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
@@ -138,6 +141,7 @@ function replayFlags(): string {
     "maintenance",
     "data",
     "offline-changes",
+    "pins",
     "adoption",
     "former",
     "blocked",

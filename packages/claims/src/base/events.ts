@@ -177,6 +177,8 @@ export type HostEvent =
         readonly version: StateVersion | undefined;
         /** The host that has recorded the guest while it was kept off. */
         readonly home?: HostId;
+        /** The record names a disk that is neither shared nor replicated. */
+        readonly hasLocalDisk?: true;
       }[];
     }
   /**

@@ -20,6 +20,8 @@ import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
 export interface HostInit {
   readonly host: HostId;
   readonly fleet: string;
+  /** Names the hardware: it survives a reboot, and differs on a clone of this host. @default the same everywhere */
+  readonly machine?: string;
   /** Seeds jitter and the choice of gossip partners. Any 32-bit number, different on each host. */
   readonly seed: number;
   /** False for a witness, which votes and gossips but never runs a guest. */
@@ -112,6 +114,12 @@ export interface GuestView {
   readonly startAwaits?: string;
   /** For a guest that was never claimed: a host that may be running it, and whose report its first start awaits. */
   readonly awaitedHost?: HostId;
+  /** The host to which the guest's claim is pinned. On that host it is present only while the guest needs no lease. */
+  readonly pinnedTo?: HostId;
+  /** The claim is pinned to another machine that had this host's name. */
+  readonly isPinnedToPredecessor?: true;
+  /** No other host could run this owned guest, but it has no pin: it lacks the setting, or waits for these members. */
+  readonly pinAwaits?: "setting" | readonly HostId[];
   readonly isInGossipMode?: true;
   readonly stoppedBy?: string;
   /** The guests that start before this one. */
@@ -155,6 +163,8 @@ export interface HostView {
   /** Present while this host is being drained. */
   readonly drainTerms?: DrainTerms;
   readonly cordoned?: true;
+  /** A claim is pinned, or a guest has `on_isolated=run_if_pinned`, on this host or according to an advert. */
+  readonly usesPins?: true;
   /** Absent if there are none. */
   readonly extendedLeases?: readonly ExtendedHost[];
   readonly votersHeard: number;

@@ -99,7 +99,8 @@ export type Mode = "quorum" | "gossip";
 
 /** What a host does with a guest when its lease runs out. `run` is for gossip mode only. */
 export type OnIsolated =
-  | { readonly kind: "pause" }
+  /** With `runsIfPinned`, a guest that no other host could run gets a pinned claim, and then keeps running. */
+  | { readonly kind: "pause"; readonly runsIfPinned?: true }
   /** Like `pause`, but a copy that cannot release its disks is not killed, so the guest waits for this host. */
   | { readonly kind: "hold" }
   | { readonly kind: "down" }

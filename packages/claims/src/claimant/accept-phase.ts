@@ -83,6 +83,14 @@ export function isMinorityValue({ deps: { rules, membership } }: Claiming, { bes
 /** Once a claim and all its resource claims are ready, the next flush sends them in one ACCEPT. */
 export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const { holder, rules, membership } = claimant.deps;
+  const unpins =
+    proposal.intent.kind === "refresh" &&
+    proposal.best?.value.run.pin !== undefined &&
+    proposal.value?.run.pin === undefined;
+  if (unpins && !rules.pins.mayUnpin(holder.isLeased(now))) {
+    claimant.fail(attempt, proposal, "this host has no lease", now);
+    return;
+  }
   proposal.phase = "ready";
   if (proposal.value !== undefined && !("leader" in proposal.intent))
     proposal.value = { ...proposal.value, ...stopToWrite(claimant.deps, proposal, now) };

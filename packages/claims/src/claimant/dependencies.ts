@@ -1,11 +1,14 @@
 import type { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
 import type { Random } from "../base/random.ts";
+import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
+import type { RegisterValue } from "../formats/registers.ts";
 import type { StartupBarrier } from "../gossip/startup-barrier.ts";
 import type { StopOrders } from "../hold/stop-orders.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Rules } from "../rules/rules.ts";
+import type { Pins } from "./pins.ts";
 import type { Intent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 
@@ -18,6 +21,9 @@ export interface ClaimantDependencies {
   readonly startupBarrier: StartupBarrier;
   readonly stops: StopOrders;
   readonly self: HostId;
+  readonly pins: Pins;
+  /** Reports the pinned claim of a guest that holds a wanted resource. */
+  readonly onPinnedHolder: (guest: GuestId, value: RegisterValue, now: Now) => void;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
   readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
   /** The incarnation in the host's advert; 0 without one. */

@@ -14,7 +14,7 @@ export function onFenceStatus(claimant: Claiming, reply: FenceReply, status: Fen
       const owner = proposal.best?.value;
       if (proposal.phase !== "fencing" || owner?.owner !== reply.host || owner.inc !== reply.inc) continue;
       if (status.kind === "fenced") accept(claimant, attempt, proposal, now);
-      else if (proposal.intent.kind === "release")
+      else if (proposal.intent.kind === "release" || proposal.intent.kind === "refresh")
         claimant.finish(attempt, proposal, { kind: "failed", retryAtMs: status.retryAtMs, reason: unfenced });
       else claimant.finish(attempt, proposal, { kind: "elsewhere", value: owner, retryAtMs: status.retryAtMs });
     }

@@ -20,6 +20,9 @@ const ticketRetryMs = 1_000;
 /** Longer than readiness needs to report a missing state record. The record's arrival ends the wait. */
 const recordRetryMs = 5_000;
 
+/** Retry interval for a claim that is pinned to another machine. */
+export const pinRetryMs = 5_000;
+
 export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now): void {
   const attempt = claimant.attempts.get(attemptKey(reply.ballot));
   if (attempt === undefined) return;
@@ -97,8 +100,12 @@ function decideClaim(
   { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
-  const { rules, self, holder } = claimant.deps;
+  const { rules, self, holder, pins } = claimant.deps;
   const current = proposal.best?.value;
+  if (pins.isElsewhere(current)) {
+    claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + pinRetryMs });
+    return;
+  }
   const reserved = current?.owner === null && current.next !== undefined && current.next !== self;
   if (reserved && !evenIfReserved) {
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + reservedMs });
@@ -136,6 +143,7 @@ function decideClaim(
       name: isTicketConfirmed ? ticket : claimant.newRunName(),
       unfenced,
       version: rules.inheritedVersion(current?.run.version),
+      pin: pins.isOwn(current) ? pins.own : undefined,
     },
   };
   if (current === undefined || current.owner === null || !rules.needsFence(current, self, holder.identity.inc)) {
@@ -152,8 +160,19 @@ function decideClaim(
  * defer to each other forever.
  */
 function decideRefresh(claimant: Claiming, attempt: Attempt, proposal: Proposal, run: Run | undefined, now: Now): void {
-  const { self, holder } = claimant.deps;
+  const { self, holder, rules, pins } = claimant.deps;
   const current = proposal.best?.value;
+  // The pin has kept all other machines away, so the same run continues under this incarnation.
+  if (
+    run?.pin !== undefined &&
+    current?.run.name === run.name &&
+    pins.isOwn(current) &&
+    current.inc < holder.identity.inc
+  ) {
+    proposal.value = { ...current, inc: holder.identity.inc, epoch: rules.nextEpoch(current.epoch), run };
+    fenceFirst(claimant, attempt, proposal, self, current, now);
+    return;
+  }
   if (current?.owner !== self || current.inc !== holder.identity.inc) {
     if (typeof current?.owner === "string" && isMinorityValue(claimant, proposal) && run === undefined) {
       proposal.value = current;
@@ -178,7 +197,11 @@ function decideRelease(
   const { rules, self, holder } = claimant.deps;
   const current = proposal.best?.value;
   const isReleased = current?.owner === null && current.epoch === rules.nextEpoch(intent.epoch);
-  if (current !== undefined && !isReleased && (current.owner !== self || current.epoch > intent.epoch)) {
+  if (
+    current !== undefined &&
+    !isReleased &&
+    (current.owner !== self || current.epoch > intent.epoch || claimant.deps.pins.isElsewhere(current))
+  ) {
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
     return;
   }

@@ -29,10 +29,7 @@ export function decideResourceClaim(
     fenceFirst(claimant, attempt, proposal, current.owner, current, now);
     return;
   }
-  const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
-  // The holding guest's register names its state record and, with disk fencing, the hosts that had the disks.
-  const needsRegister = !isFenced || isUuid(proposal.guest) || needsFormerOwners(claimant, leader);
-  if (holder === undefined || holder === leader || !needsRegister) {
+  if (holder === undefined || holder === leader) {
     accept(claimant, attempt, proposal, now);
     return;
   }
@@ -90,11 +87,19 @@ function decideResource(
   }
   const isOwn = held.owner === self && held.inc === me.identity.inc;
   const isFenced = claimant.fences.isFenced(held.owner, held.inc);
-  if (isFenced || (!isOwn && Number.isFinite(fenceableFromMs(claimant, waiting, held.owner, held.inc)))) {
+  const isGone = isFenced || (!isOwn && Number.isFinite(fenceableFromMs(claimant, waiting, held.owner, held.inc)));
+  if (!isPinned(claimant, held.heldBy, found, now) && isGone) {
     fenceFirst(claimant, attempt, waiting, held.owner, held, now);
     return;
   }
   claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
+}
+
+/** A pin of this machine counts too, because its guest may run here under the other name. */
+function isPinned({ deps }: Claiming, guest: GuestId | undefined, found: RegisterValue | undefined, now: Now): boolean {
+  if (guest === undefined || !found || !(deps.pins.isElsewhere(found) || deps.pins.isOwn(found))) return false;
+  deps.onPinnedHolder(guest, found, now);
+  return deps.rules.pins.keepsResources(true);
 }
 
 function needsFormerOwners({ deps }: Claiming, guest: GuestId): boolean {

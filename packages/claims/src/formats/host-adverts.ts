@@ -22,6 +22,10 @@ interface Tagged {
   readonly unclaimed: string | undefined;
   /** The host's answers about duplicate guests (`guests/claiming/confirmations.ts`). */
   readonly answers: ReadonlySet<string> | undefined;
+  /** The number of claims for which the host advertises a pin. */
+  readonly pins: number | undefined;
+  /** The host has a guest with `on_isolated=run_if_pinned`. */
+  readonly wantsPins: boolean;
   readonly capacityKib: number | undefined;
   /** A fingerprint of the guests that the host's policy wants; empty without a policy. */
   readonly policy: string | undefined;
@@ -70,6 +74,8 @@ const tags: { readonly [Field in keyof Tagged]: Tag<Tagged[Field]> } = {
     decode: (advert) => (advert.matches.includes("~answers") ? answers.decode(advert) : undefined),
     encode: (values, report) => (values === undefined ? [] : ["~answers", ...answers.encode(values, report)]),
   },
+  pins: single("~pins-1=", Number),
+  wantsPins: flag("~wants-pins"),
   capacityKib: single("~memory=", (text) => (Number(text) >= 0 ? Number(text) : undefined)),
   policy: single("~policy=", String),
   prefers: set("~prefer="),

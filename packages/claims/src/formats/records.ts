@@ -22,12 +22,16 @@ export interface Identity {
   readonly life: number;
 }
 
+/** `requested` and `withdrawn`: the register may or may not have the pin. */
+export type PinState = "requested" | "chosen" | "withdrawn";
+
 export interface StoredClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly runId: string;
   /** Who granted the claim: a majority of voters (`quorum`), or this host alone (`gossip`). */
   readonly by: Mode;
+  readonly pinState?: PinState;
   /** An operator suspended the guest, and only an operator resumes it. */
   readonly pausedByHand?: true;
   /** The guest's memory was saved under this claim, so the next start may restore it. */

@@ -5,6 +5,7 @@
 
 import type { StateVersion } from "../base/state-version.ts";
 import type { GuestId, HostId } from "../base/types.ts";
+import { hashText } from "../placement/rendezvous.ts";
 import type { StopOrder } from "./hold-messages.ts";
 
 /** A former owner that may still reach the disks. Its newer incarnations have no I/O of the old one in flight. */
@@ -22,6 +23,8 @@ export interface Run {
   readonly unfenced: readonly Unfenced[];
   /** The state record that a start requires. */
   readonly version?: StateVersion | undefined;
+  /** The machine to which the claim is pinned. A pin of another version equals that of no machine, and so holds. */
+  readonly pin?: string | undefined;
 }
 
 export const noRun: Run = { name: "", unfenced: [] };
@@ -61,7 +64,7 @@ interface Part {
  */
 const parts: readonly Part[] = [
   {
-    pattern: /^([^!].*)@([1-9]\d*)$/s,
+    pattern: /^([^!=].*)@([1-9]\d*)$/s,
     decode: ([, host = "", inc], { run }) => ({
       run: { ...run, unfenced: [...run.unfenced, { host, inc: Number(inc) }] },
     }),
@@ -73,6 +76,11 @@ const parts: readonly Part[] = [
       run: { ...run, version: { epoch: Number(epoch), serial: Number(serial), host } },
     }),
     encode: ({ run: { version } }) => (version ? [`#${version.epoch}.${version.serial}.${version.host}@0`] : []),
+  },
+  {
+    pattern: /^=(.*?)(@0)?$/s,
+    decode: ([, pin], { run }) => ({ run: { ...run, pin } }),
+    encode: ({ run: { pin } }) => (pin === undefined ? [] : [`=${pin}@0`]),
   },
   {
     pattern: /^(?!!|waits$|booting$).*$/s,
@@ -120,6 +128,11 @@ export function encodeRunId(id: RunId, operatorMax = lengthMax): string {
   for (const { encode } of parts)
     for (const part of encode(id, lengthMax - text.length - 1, operatorMax)) text += `\t${part}`;
   return text;
+}
+
+/** The number is the format's version. */
+export function pinOf(machine: string): string {
+  return `1.${hashText(machine).toString(36)}`;
 }
 
 export function namedRun(name: string): Run {

@@ -36,6 +36,7 @@ export class StartupBarrier {
   readonly #startedMs: number;
   #listed: ReadonlySet<HostId> | undefined;
   #others: readonly FleetHost[] = [];
+  #writers: readonly HostId[] = [];
   #named = new Map<string, Set<HostId>>();
   readonly #firstSeenMs = new Map<HostId, number>();
   readonly #cameUpMs = new Map<HostId, number>();
@@ -52,6 +53,7 @@ export class StartupBarrier {
   onMembers(hosts: readonly FleetHost[]): void {
     this.#listed = new Set(hosts.map(({ host }) => host));
     this.#others = hosts.filter(({ host, hypervisor }) => hypervisor && host !== this.#self);
+    this.#writers = hosts.flatMap(({ host, observer }) => (observer === true || host === this.#self ? [] : host));
     this.#named = new Map();
     for (const { host, classes } of hosts)
       for (const name of classes) this.#named.set(name, new Set([...(this.#named.get(name) ?? []), host]));
@@ -79,6 +81,11 @@ export class StartupBarrier {
   /** The other members that have a hypervisor; empty until the member list arrives. */
   get others(): readonly FleetHost[] {
     return this.#others;
+  }
+
+  /** The other members that can write a register, which are all but the observers. */
+  get writers(): readonly HostId[] {
+    return this.#writers;
   }
 
   /** Every member, including witnesses and this host; empty until the member list arrives. */

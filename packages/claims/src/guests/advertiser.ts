@@ -1,5 +1,6 @@
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
+import { decodeGuestAdvert } from "../formats/guest-adverts.ts";
 import { decodeHostAdvert } from "../formats/host-adverts.ts";
 import type { GossipEntry } from "../formats/messages.ts";
 import { guestKey } from "../formats/messages.ts";
@@ -7,6 +8,8 @@ import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
 import { Answers } from "./claiming/confirmations.ts";
 import { DuplicateWatch } from "./claiming/duplicates.ts";
 import type { ControllerContext } from "./context.ts";
+import { stateOf } from "./context.ts";
+import { ownedClaim } from "./state/claim.ts";
 import { isActive } from "./state.ts";
 
 export class Advertiser {
@@ -34,19 +37,22 @@ export class Advertiser {
   }
 
   publish(hostChanged: boolean, now: Now): void {
-    const { all, gossip, holds, self } = this.#context;
+    const { all, gossip, holds, self, here } = this.#context;
+    const pins = here.pinned.size;
     for (const guest of holds.stops.takeChangedAdverts()) this.changed(guest);
     for (const guest of this.#toAdvertise) {
       const g = all.get(guest);
       if (g === undefined) continue;
       gossip.advertise(guestKey(guest), guestAdvert(this.#context, g), now);
+      if (ownedClaim(g)?.pinState === undefined) here.pinned.delete(guest);
+      else here.pinned.add(guest);
       this.#answers.consider(guest);
       if (g.observed !== undefined) this.#duplicates.check(g.observed.uuid, guest, now);
     }
     // Clearing allocates a new table, even if the set is empty.
     if (this.#toAdvertise.size > 0) this.#toAdvertise.clear();
     const { digest } = gossip.store.unclaimedOn(self);
-    if (this.#answers.update(now) || hostChanged || digest !== this.#unclaimed)
+    if (this.#answers.update(now) || hostChanged || pins !== here.pinned.size || digest !== this.#unclaimed)
       gossip.advertise("host", hostAdvert(this.#context, now, this.#answers.current), now);
     this.#unclaimed = digest;
   }
@@ -62,7 +68,10 @@ export class Advertiser {
         continue;
       }
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);
-      const g = this.#context.all.get(guest);
+      // A peer may have found a pin that this host has forgotten together with its guest.
+      const isOwnPin =
+        entry.body?.owner === this.#context.self && this.#context.pins.isOwn(decodeGuestAdvert(entry.body));
+      const g = isOwnPin ? stateOf(this.#context, guest) : this.#context.all.get(guest);
       if (g !== undefined && learnFromGossip(this.#context, g, entry, now)) this.changed(guest);
       if (entry.origin === g?.known?.owner && this.#context.holds.stops.overflow(guest) !== undefined)
         this.changed(guest);

@@ -9,7 +9,7 @@ import { isFresh } from "./claiming/copies.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { allowProposal } from "./state/candidacy.ts";
 import { ownedClaim } from "./state/claim.ts";
-import { learnClaim } from "./state/known-claim.ts";
+import { learnClaim, learnPin } from "./state/known-claim.ts";
 import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 
 /** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
@@ -66,7 +66,9 @@ function advertisedState(g: GuestState): GuestAdvert["state"] {
  */
 function claimToAdvertise(context: ControllerContext, g: GuestState): RegisterValue | undefined {
   const owned = ownedClaim(g);
-  if (owned !== undefined) return bareClaim({ ...owned, owner: context.self });
+  // A withdrawn pin is advertised until the voters have removed it, because a reset must keep it until then.
+  if (owned !== undefined)
+    return bareClaim({ ...owned, owner: context.self, run: { ...owned.run, pin: owned.pinState && context.pins.own } });
   const { known } = g;
   if (known === undefined) return undefined;
   if (known.owner === null) return known;
@@ -91,6 +93,8 @@ export function hostAdvert(context: ControllerContext, now: Now, answers: readon
     awaitsSlot: here.awaitsSlot,
     unclaimed: gossip.store.unclaimedOn(self).digest,
     answers: new Set(answers),
+    pins: here.pinned.size,
+    wantsPins: here.wantsPins,
     capacityKib: here.memoryForGuestsKib,
     policy: here.policy,
     prefers: new Set(here.prefers),
@@ -108,6 +112,8 @@ export function learnFromGossip(
   const { body, origin } = entry;
   if (body?.kind !== "guest" || body.epoch === 0) return false;
   if (body.owner !== null && body.owner !== origin && body.owner !== context.self) return false;
+  if (g.known?.epoch === body.epoch && g.known.owner === body.owner && g.claim.is !== "owned")
+    learnPin(g, decodeGuestAdvert(body).run.pin ?? (body.owner === origin ? undefined : g.known.run.pin));
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
   const { owner, epoch } = body;

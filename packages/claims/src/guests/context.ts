@@ -8,6 +8,7 @@ import type { StateVersion } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { Claimant } from "../claimant/claimant.ts";
+import type { Pins } from "../claimant/pins.ts";
 import { guestsPerMessage } from "../formats/messages.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { StartupBarrier } from "../gossip/startup-barrier.ts";
@@ -30,6 +31,7 @@ export interface ControllerContext {
   readonly holds: HoldOrders;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
+  readonly pins: Pins;
   readonly reports: DomainReports;
   readonly startupBarrier: StartupBarrier;
   readonly all: Map<GuestId, GuestState>;
@@ -101,6 +103,13 @@ export interface LocalState {
   samePolicySinceMs: number | undefined;
   /** Why a host cannot start a guest, by host and guest (`readiness.ts`). */
   readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
+  /** The hosts that have reported their obstacles in this agent run, even if they have none. */
+  readonly readinessFrom: Set<HostId>;
+  /** The guests whose state records name a disk that is neither shared nor replicated. */
+  readonly localGuests: Set<GuestId>;
+  /** The guests for which this host advertises a pin of its own, and whether any promise asks for one. */
+  readonly pinned: Set<GuestId>;
+  wantsPins: boolean;
   /** The state records that this host would start guests from, where a start depends on one. */
   readonly heldRecords: Map<GuestId, StateVersion>;
   /** The last host of each guest that has been kept off since, as `versionHost` writes its name. */

@@ -6,6 +6,7 @@ import { evaluateAbsent } from "./claiming/absent.ts";
 import { beginAdoption } from "./claiming/adoption.ts";
 import { isStrayCopy } from "./claiming/copies.ts";
 import { evaluateGossipMode } from "./claiming/gossip-mode.ts";
+import { releaseLeftoverPin } from "./claiming/pinned-elsewhere.ts";
 import { evaluateUnowned } from "./claiming/unowned.ts";
 import type { ControllerContext } from "./context.ts";
 import { exemptFromCordon } from "./leaving/drain-terms.ts";
@@ -33,6 +34,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     evaluateSurrendered(context, g, now);
     return;
   }
+  releaseLeftoverPin(context, g, now);
   const isStray =
     g.promise === undefined &&
     isActive(g) &&
@@ -46,6 +48,11 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     return;
   }
   adoptIfNew(context, g, now);
+  // A pin is removed before a change to gossip mode, in which nothing would remove it.
+  if (promise.mode === "gossip" && ownedClaim(g)?.pinState !== undefined) {
+    evaluateOwned(context, g, { ...promise, mode: "quorum", onIsolated: { kind: "pause" } }, now);
+    return;
+  }
   // Whether a copy from gossip mode is to be adopted depends on the first observation.
   if (!context.here.observedOnce && promise.mode === "quorum" && ownedClaim(g)?.by === "gossip") return;
   changeMode(context, g, promise, now);

@@ -179,6 +179,12 @@ export class GuestController {
     this.context.touch(g);
   }
 
+  /** Unlike the dead hosts of a reset, which a host may learn of long afterwards, `confirm-dead` also ends pins. */
+  onConfirmedDead(host: HostId, now: Now, inc: number): void {
+    this.context.pins.onConfirmedDead(host, inc);
+    this.onConfirmedOff(host, now, inc);
+  }
+
   onConfirmedOff(host: HostId, now: Now, inc = this.newestIncarnation(host)): void {
     confirmOff(this.context, host, inc);
     if (inc >= this.newestIncarnation(host)) this.context.reports.onConfirmedOff(host, now);
@@ -200,8 +206,8 @@ export class GuestController {
   }
 
   /** Stops the old incarnation's guests. Returns true once all are gone and their claims are dropped. */
-  clearOldIncarnation(now: Now): boolean {
-    return clearOldIncarnation(this.context, now);
+  clearOldIncarnation(isSameBoot: boolean, now: Now): boolean {
+    return clearOldIncarnation(this.context, isSameBoot, now);
   }
 
   /** While `clearing`, an old incarnation is being stopped and owned guests are skipped. */

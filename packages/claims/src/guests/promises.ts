@@ -6,6 +6,7 @@ import { hashText } from "../placement/rendezvous.ts";
 import { learnFromGossip } from "./adverts.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { rememberNames } from "./forgetting.ts";
+import { runsIfPinned } from "./running/pinning.ts";
 import { forgetFailures, retry } from "./running/runs.ts";
 import { acceptPromise, dropPromise } from "./state/policy.ts";
 import { forgetStartFailures } from "./state/start.ts";
@@ -34,6 +35,7 @@ export class Promises {
     const { all, here, advertChanged } = this.#context;
     here.policySeen = true;
     this.#promised = promised;
+    here.wantsPins = promised.some(runsIfPinned);
     const names = new Set(promised.map((p) => p.guest));
     for (const g of all.values())
       if (g.promise !== undefined && !names.has(g.guest)) {

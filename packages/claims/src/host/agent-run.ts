@@ -1,6 +1,7 @@
 import type { Membership } from "../base/membership.ts";
 import type { DeadManFeed } from "../base/ready.ts";
 import type { Claimant } from "../claimant/claimant.ts";
+import type { Pins } from "../claimant/pins.ts";
 import type { Collection } from "../collection/collection.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { StartupBarrier } from "../gossip/startup-barrier.ts";
@@ -35,6 +36,7 @@ export interface AgentRun {
   readonly grace: RestartGrace;
   readonly shutdown: HostShutdown;
   readonly slotRequests: SlotRequests;
+  readonly pins: Pins;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
   readonly startupBarrier: StartupBarrier;

@@ -27,7 +27,9 @@ import { fenceRefusal } from "../lease-extender/fence-refusal.ts";
 import { onArrival, refusesArrival } from "../move/arrival.ts";
 import type { PlacementSnapshot } from "../placement/snapshot.ts";
 import type { Rules } from "../rules/rules.ts";
+import type { AmendRegisters } from "../voter-set/reset-quorum.ts";
 import type { AgentRun } from "./agent-run.ts";
+import { registersAfterReset, unreportedSurvivor } from "./fleet-pins.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { type AgentRunDependencies, noBoot, startAgentRun } from "./start-agent-run.ts";
 import { guestView, hostSummary, hostView } from "./view.ts";
@@ -256,9 +258,18 @@ export class HostMachine implements Host {
         return;
       case "reset-quorum":
         if (command.deadHosts.some((host) => this.#refusesFence(agentRun, host, "RESET_REFUSED", now))) return;
-        if (change.reset(command, now)) onConfigChange(agentRun, now);
+        this.#resetQuorum(agentRun, command, now);
         return;
     }
+  }
+
+  #resetQuorum(agentRun: AgentRun, command: Extract<OperatorCommand, { kind: "reset-quorum" }>, now: Now): void {
+    const host = unreportedSurvivor(agentRun, command.deadHosts, now);
+    const amend: AmendRegisters = (stored) => registersAfterReset(agentRun, stored, command.deadHosts, now);
+    if (host !== undefined) {
+      const text = `${host} may be running pinned guests that it has not reported: wait for it, or declare it dead`;
+      this.#outbox.log({ level: "warning", code: "RESET_REFUSED", host, text });
+    } else if (agentRun.change.reset(command, amend, now)) onConfigChange(agentRun, now);
   }
 
   /** Logs the reason under `code` if lease extensions contradict an operator who declares `host` dead. */
@@ -273,7 +284,7 @@ export class HostMachine implements Host {
     if (this.#refusesFence(agentRun, host, "CONFIRM_DEAD_REFUSED", now)) return;
     const { guests, claimant } = agentRun;
     const inc = upToInc ?? guests.newestIncarnation(host);
-    guests.onConfirmedOff(host, now, inc);
+    guests.onConfirmedDead(host, now, inc);
     claimant.confirmDead(host, inc, now, operator);
   }
 
@@ -325,7 +336,7 @@ export class HostMachine implements Host {
     const { holder, guests } = agentRun;
     if (!agentRun.rebootPending && !holder.isFenced) return "none";
     const reason = agentRun.rebootPending ? "reboot" : "fenced";
-    if (!guests.clearOldIncarnation(now)) return reason;
+    if (!guests.clearOldIncarnation(!agentRun.rebootPending, now)) return reason;
     const inc = holder.identity.inc + 1;
     // After a wiped disk only the voters know which numbers are free, and they say so when they refuse the first.
     const keepsNumber = holder.identity.bootId === noBoot;

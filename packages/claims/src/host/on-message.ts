@@ -9,6 +9,7 @@ import { withdrawConfirmation } from "../guests/running/disk-fence.ts";
 import type { Rules } from "../rules/rules.ts";
 import { extendLease } from "../voter/lease-view.ts";
 import type { AgentRun } from "./agent-run.ts";
+import { withoutPinned } from "./fleet-pins.ts";
 
 export interface MessageDependencies {
   readonly rules: Rules;
@@ -48,7 +49,7 @@ export function onMessage(
     if (message.kind === "fence" && message.confirmedBy !== undefined) {
       const { host, inc } = message;
       if (deps.rules.believesOperator(agentRun.extendedLeases.isExtended(host, inc, now)))
-        agentRun.guests.onConfirmedOff(host, now, inc);
+        agentRun.guests.onConfirmedDead(host, now, inc);
       else agentRun.extendedLeases.dispute(host);
     }
     if (message.kind === "renew") withdrawConfirmation(agentRun, from, message.inc);
@@ -59,7 +60,7 @@ export function onMessage(
     )
       agentRun.claimant.sawBallot(message.ballot);
     const before = agentRun.membership.config.number;
-    agentRun.voter?.handle(from, message, now);
+    agentRun.voter?.handle(from, message.kind === "prepare" ? withoutPinned(agentRun, from, message) : message, now);
     if (agentRun.membership.config.number !== before) onActivated(deps.outbox, agentRun, now);
     return;
   }

@@ -10,12 +10,14 @@ import { defaultRetentionMs } from "../base/retention.ts";
 import { after, earlier, type Now } from "../base/time.ts";
 import { Claimant } from "../claimant/claimant.ts";
 import type { ClaimantDependencies } from "../claimant/dependencies.ts";
+import { Pins } from "../claimant/pins.ts";
 import { Collection } from "../collection/collection.ts";
 import type { Identity } from "../formats/records.ts";
 import { Gossip } from "../gossip/gossip.ts";
 import { StartupBarrier } from "../gossip/startup-barrier.ts";
 import { ClaimPace } from "../guests/claiming/claim-pace.ts";
 import { DomainReports } from "../guests/claiming/domain-reports.ts";
+import { notePinnedHolder } from "../guests/claiming/pinned-elsewhere.ts";
 import type { LocalState } from "../guests/context.ts";
 import { GuestController } from "../guests/guest-controller.ts";
 import { storedDrain } from "../guests/leaving/drain-terms.ts";
@@ -69,7 +71,10 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     now,
   );
   const resourcesOf: ClaimantDependencies["resourcesOf"] = (guest, intent) => guests.resourcesOf(guest, intent);
+  const pins = new Pins(rules, init);
   const claimant = new Claimant({
+    pins,
+    onPinnedHolder: (guest, value, at) => notePinnedHolder(guests.context, guest, value, at),
     rules,
     outbox,
     membership,
@@ -92,6 +97,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     holder,
     claimant,
     gossip,
+    pins,
     reports: new DomainReports({ self: host, gossip, outbox }, durable),
     startupBarrier,
     here,
@@ -117,6 +123,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     bootId,
     nonce,
     earlierFeed,
+    pins,
     rebootPending: identity.bootId !== bootId,
     membership,
     holder,
@@ -164,6 +171,10 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     hypervisor,
     hypervisorUp: hypervisor,
     obstacles: new Map(),
+    readinessFrom: new Set(),
+    localGuests: new Set(),
+    pinned: new Set(),
+    wantsPins: false,
     heldRecords: new Map(),
     homes: new Map(),
     weight: 1,

@@ -10,11 +10,13 @@ import type { ControllerContext } from "../guests/context.ts";
 import { lossText } from "../guests/leaving/lost-store.ts";
 import { isSwitchedOff } from "../guests/orders/held-guests.ts";
 import { formerOwners } from "../guests/running/disk-fence.ts";
+import { needsNoLease, pinAwaits } from "../guests/running/pinning.ts";
 import { problemOf } from "../guests/running/problem.ts";
 import { awaitsText } from "../guests/running/runs.ts";
 import { claimedVersion, needsRecord } from "../guests/running/state-record.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 import type { AgentRun } from "./agent-run.ts";
+import { usesPins } from "./fleet-pins.ts";
 
 export function guestView(context: ControllerContext, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
@@ -37,6 +39,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...(isOwnerLate(context, g) && { isOwnerLate: true as const }),
     ...expected,
+    ...pinView(context, g),
     ...(awaitedHost !== undefined && { awaitedHost }),
     ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
     ...(stoppedBy !== undefined && { stoppedBy }),
@@ -50,7 +53,18 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
-  return known === undefined ? view : { ...view, claim: encodeRegister(known) };
+  return known === undefined
+    ? view
+    : { ...view, claim: encodeRegister({ ...known, run: { ...known.run, pin: undefined } }) };
+}
+
+function pinView(context: ControllerContext, g: GuestState): Partial<GuestView> {
+  const { self, pins } = context;
+  const owner = g.known?.owner;
+  if (needsNoLease(context, g)) return { pinnedTo: self };
+  if (owner && pins.isElsewhere(g.known)) return owner === self ? { isPinnedToPredecessor: true } : { pinnedTo: owner };
+  const awaited = pinAwaits(context, g);
+  return awaited === undefined || awaited.length === 0 ? {} : { pinAwaits: awaited };
 }
 
 function isOwnerLate({ self, holder, membership }: ControllerContext, { known }: GuestState): boolean {
@@ -98,6 +112,7 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
     ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
+    ...(usesPins(agentRun) && { usesPins: true }),
     ...(extendedLeases.length > 0 && { extendedLeases }),
     votersHeard: holder.reachableVoters(now),
     votersNeeded: majority(config.voters.length),

@@ -31,6 +31,7 @@ import type { Hold, HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
+import { pinRules } from "./pin-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
 import { shutdownRules } from "./shutdown-rules.ts";
 
@@ -227,6 +228,7 @@ export const productionRules = Object.freeze({
   awaitsReportedCopy: (mayRun: boolean): boolean => mayRun,
 
   replicas: replicaRules,
+  pins: pinRules,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

@@ -7,11 +7,12 @@
  * and claim again. This loses the memory of paused guests, but causes no split brain if the operator's statement is
  * true.
  */
+
 import { ballotAbove } from "../base/ballot.ts";
 import type { OperatorCommand } from "../base/events.ts";
 import { isVoterCountAllowed } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
-import type { Configuration, HostId, KnownHost } from "../base/types.ts";
+import type { Configuration, GuestId, HostId, KnownHost, Register } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
@@ -21,10 +22,13 @@ import { type Change, newChange } from "./phases.ts";
 /** Upper bound on how many incarnations the lost majority may have granted without this voter's knowledge. */
 const unseenIncarnations = 1_000_000;
 
+export type AmendRegisters = (stored: ReadonlyMap<GuestId, Register>) => Map<GuestId, Register>;
+
 /** Prepares the copy for the new set. Logs the reason and returns undefined if this host cannot reset the quorum. */
 export function changeFromReset(
   deps: ChangeContext,
   command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
+  amend: AmendRegisters,
   now: Now,
 ): Change | undefined {
   const { membership, outbox, self, holder } = deps;
@@ -56,7 +60,7 @@ export function changeFromReset(
       source === undefined
         ? fenceBlank(next, [self, ...deps.members(), ...config.voters.map(({ host }) => host), ...deadHosts])
         : fenceAll(deps.rules, source.hosts, deadHosts),
-    registers: source?.registers ?? new Map(),
+    registers: amend(source?.registers ?? new Map()),
   });
   outbox.log({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
   return change;

@@ -17,7 +17,7 @@ import type { Configuration, HostId } from "../base/types.ts";
 import type { VoterReply } from "../formats/messages.ts";
 import type { ChangeContext } from "./context.ts";
 import { askAgainBeforeSeal, type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
-import { changeFromReset } from "./reset-quorum.ts";
+import { type AmendRegisters, changeFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
 const resendMs = 500;
@@ -84,8 +84,12 @@ export class VoterSetChange {
   }
 
   /** Creates a new set from this host's own voter. Returns false if the reset is refused. */
-  reset(command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>, now: Now): boolean {
-    const change = changeFromReset(this.#deps, command, now);
+  reset(
+    command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
+    amend: AmendRegisters,
+    now: Now,
+  ): boolean {
+    const change = changeFromReset(this.#deps, command, amend, now);
     if (change === undefined) return false;
     this.#change = change;
     this.#send(now);

@@ -19,7 +19,7 @@ export function isObsolete(
   if (value === undefined) return true;
   const { heldBy, run, unknown, unreadableStop } = decodeRegister(guest, value);
   if (heldBy !== undefined) return rules.isMarkObsolete(state.registers.has(heldBy));
-  if (run.unfenced.length > 0 || (unknown ?? unreadableStop) !== undefined) return false;
+  if (run.unfenced.length > 0 || (run.pin ?? unknown ?? unreadableStop) !== undefined) return false;
   return value.owner === null || rules.isClaimObsolete(isFenceEffective(state, rules, value.owner, value.inc, now));
 }
 

@@ -4,6 +4,7 @@ import { Outbox } from "../../src/base/outbox.ts";
 import { Random } from "../../src/base/random.ts";
 import type { Now } from "../../src/base/time.ts";
 import { Claimant } from "../../src/claimant/claimant.ts";
+import { Pins } from "../../src/claimant/pins.ts";
 import type { Fence, FenceReply, Prepare, PrepareReply } from "../../src/formats/messages.ts";
 import { StartupBarrier } from "../../src/gossip/startup-barrier.ts";
 import { StopOrders } from "../../src/hold/stop-orders.ts";
@@ -22,6 +23,8 @@ function newClaimant() {
   const startupBarrier = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
   const random = new Random(1);
   const claimant = new Claimant({
+    pins: new Pins(rules, { host: "h1" }),
+    onPinnedHolder: () => {},
     rules,
     outbox,
     membership,

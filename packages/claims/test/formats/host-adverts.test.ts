@@ -15,6 +15,8 @@ test("a host's advert survives encoding, and an unknown tag changes none of its 
     unclaimed: optional(name),
     answers: optional(setOf(name)),
     capacityKib: optional(count),
+    pins: optional(count),
+    wantsPins: fc.boolean(),
     policy: optional(name),
     prefers: setOf(name),
     matches: setOf(host),

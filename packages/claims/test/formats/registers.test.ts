@@ -26,8 +26,9 @@ const run = fc
     head,
     fc.array(fc.record({ host, inc: count }), { maxLength: 3 }),
     optional(fc.record({ epoch: count, serial: count, host })),
+    optional(host),
   )
-  .map(([head, unfenced, version]) => ({ ...head, unfenced, version }));
+  .map(([head, unfenced, version, pin]) => ({ ...head, unfenced, version, pin }));
 const stop = fc.record(
   { guest: fc.constant("g"), serial: count, by: name, remainingMs: fc.nat() },
   { requiredKeys: ["guest", "serial", "by"] },

@@ -40,6 +40,8 @@ export interface SmallFleetInit {
 export class SmallFleet {
   readonly machines = new Map<HostId, Machine>();
   readonly rules: Rules;
+  /** The identity of each machine whose hardware was replaced. */
+  readonly hardware = new Map<HostId, string>();
   config: Configuration;
   /** The member list that agents receive when they start. @default all machines */
   members: readonly FleetHost[] | undefined;
@@ -103,7 +105,14 @@ export class SmallFleet {
     const m = this.machine(name);
     this.#started += 1;
     const agent = createHostWith(
-      { host: name, fleet: "f", seed: this.#started, hypervisor: m.hypervisor, ...this.#settings },
+      {
+        host: name,
+        machine: this.hardware.get(name) ?? name,
+        fleet: "f",
+        seed: this.#started,
+        hypervisor: m.hypervisor,
+        ...this.#settings,
+      },
       this.rules,
     );
     m.agent = agent;

@@ -7,7 +7,7 @@ import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 
 export interface ReadinessPorts extends Omit<BasePorts, "log"> {
-  readonly startCheck: Pick<StartCheck, "heldVersion" | "homeOf">;
+  readonly startCheck: Pick<StartCheck, "heldVersion" | "homeOf" | "hasLocalDisk">;
   readonly check: Pick<ReadinessCheck, "run">;
   /** The guests that policy allows on this host, does not want down, and whose driver has a readiness check. */
   candidates(): readonly GuestId[];
@@ -248,7 +248,8 @@ export class Readiness {
       if (version === undefined) this.#held.delete(guest);
       else this.#held.set(guest, version);
       const home = version && this.#ports.startCheck.homeOf(guest);
-      return [{ guest, version, ...(home !== undefined && { home }) }];
+      const local = version && this.#ports.startCheck.hasLocalDisk(guest) && { hasLocalDisk: true as const };
+      return [{ guest, version, ...(home !== undefined && { home }), ...local }];
     });
     if (guests.length > 0 && !this.#isStopped) this.#ports.handle({ kind: "records-held", guests });
   }

@@ -8,6 +8,7 @@ import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
 import type { StateRecord, StoredRecord } from "../state-record.ts";
+import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
@@ -101,6 +102,12 @@ export class StartCheck {
   homeOf(guest: GuestId): HostId | undefined {
     const record = this.recordOf(guest);
     return record?.extension?.off && record.host;
+  }
+
+  /** Whether the guest's record names a disk that is known to be neither shared nor replicated. */
+  hasLocalDisk(guest: GuestId): boolean {
+    const record = this.recordOf(guest);
+    return record !== undefined && storageOf(record).some(({ shared, ids }) => !shared && ids.length > 0);
   }
 
   leftovers(guest: GuestId): Leftovers {

@@ -87,6 +87,7 @@ export class AgentProcess {
     const isOld = runsOldRelease(ports.mirrors, machine.node);
     this.#core = (isOld ? createOldHost : ports.builds.host)({
       host: machine.identity,
+      machine: machine.name,
       fleet: ports.fleet,
       seed,
       ...ports.settings,

@@ -15,6 +15,7 @@ import { maintenanceMutants } from "./maintenance.ts";
 import { manualActionMutants } from "./manual-actions.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
+import { pinMutants } from "./pins.ts";
 import { policyChangeMutants } from "./policy-changes.ts";
 import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
@@ -47,6 +48,7 @@ export const mutants: readonly Mutant[] = [
   ...maintenanceMutants,
   ...commandMutants,
   ...siteMutants,
+  ...pinMutants,
   ...collectionMutants,
   ...outageMutants,
 ];

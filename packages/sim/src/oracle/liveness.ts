@@ -1,3 +1,5 @@
+import { type DurableRecord, decodeRegister } from "@berth/claims";
+import { pinOf } from "@berth/claims/testing";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
@@ -83,11 +85,33 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
 
 /** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */
 export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
+  if (isPinnedToLostMachine(fleet, guest)) return true;
   if ((fleet.oracle.claims.owner(guest)?.value.epoch ?? 0) > 0) return false;
   return fleet.members().some(({ agent }) => {
     const awaited = fleet.machineNamed(agent?.core.guest(guest)?.awaitedHost ?? "");
     return awaited !== undefined && !awaited.isResponsive;
   });
+}
+
+/** A pin waits for its machine or for an operator. A reader must respect it even if only one voter has it. */
+function isPinnedToLostMachine({ machines, spec }: Fleet, guest: string): boolean {
+  const alias =
+    aliasOf(
+      spec.guests,
+      spec.guests.findIndex(({ name }) => name === guest),
+    )?.name ?? guest;
+  const lost = machines
+    .filter((machine) => !machine.isResponsive || machine.isPolicyBroken)
+    .map(({ name }) => pinOf(name));
+  return machines.some(
+    ({ disk, isResponsive }) =>
+      isResponsive &&
+      [guest, alias].some((name) => {
+        const record = disk.records.get(`voter-register/${name}`) as DurableRecord | undefined;
+        const value = record?.kind === "voter-register" ? record.value?.value : undefined;
+        return value !== undefined && lost.includes(decodeRegister(name, value).run.pin ?? "");
+      }),
+  );
 }
 
 function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: number): string | undefined {

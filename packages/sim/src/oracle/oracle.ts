@@ -1,4 +1,6 @@
 import type { Configuration, DurableRecord, Message, VoterId } from "@berth/claims";
+import { decodeRegister } from "@berth/claims";
+import { pinOf } from "@berth/claims/testing";
 import type { GuestData } from "../data/guest-data.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
@@ -245,9 +247,16 @@ export class Oracle {
   #owns(machine: Machine, guest: string): boolean {
     const claim = this.claims.owner(guest)?.value;
     if (claim?.owner !== machine.identity) return false;
+    if (decodeRegister(guest, claim).run.pin !== undefined) return this.isPinnedTo(machine, guest);
     // A disk that was wiped after the claim no longer shows the incarnation under which its host runs the guest.
     const isForgotten = machine.wipedAtMs > (this.#chosenAtMs.get(guest) ?? 0);
     return this.#machinesOf(machine.identity).length === 1 || isForgotten || claim.inc === incarnationOf(machine);
+  }
+
+  /** A chosen pin exempts its machine's copy from the lease and the fence, and from no other check. */
+  isPinnedTo(machine: Machine, guest: string): boolean {
+    const claim = this.claims.owner(guest)?.value;
+    return claim?.owner === machine.identity && decodeRegister(guest, claim).run.pin === pinOf(machine.name);
   }
 
   #machinesOf(identity: string): readonly Machine[] {
@@ -263,7 +272,7 @@ export class Oracle {
     if (owner === undefined || !this.#owns(machine, guest)) {
       const who = owner === undefined ? "no host" : (owner.owner ?? "no host, it was released");
       this.report("RUN_WITHOUT_CLAIM", `${guest} executes on ${machine.name}; the chosen owner is ${who}`);
-    } else if (owner.inc <= this.claims.fencedInc(machine.identity)) {
+    } else if (owner.inc <= this.claims.fencedInc(machine.identity) && !this.isPinnedTo(machine, guest)) {
       this.report(
         "FENCED_ALIVE",
         `${guest} executes on ${machine.name} under inc ${owner.inc}, which a majority has fenced`,
@@ -317,7 +326,8 @@ export class Oracle {
       if (!machine.hypervisor.isExecuting(process)) continue;
       const copy = this.executions.copiesOf(process.guest).find((candidate) => candidate.process === process);
       const under = this.claims.owner(process.guest)?.value.inc ?? 0;
-      if (copy === undefined || copy.exemption !== undefined || under > inc) continue;
+      if (copy === undefined || copy.exemption !== undefined || under > inc || this.isPinnedTo(machine, process.guest))
+        continue;
       if (this.#facts.get(process.guest)?.gossip === false) {
         this.report(
           "FENCED_ALIVE",
@@ -349,6 +359,7 @@ export class Oracle {
   #ownCopyOn(machine: Machine): string | undefined {
     for (const process of machine.hypervisor.processes.values()) {
       if (!machine.hypervisor.isExecuting(process) || this.#facts.get(process.guest)?.gossip !== false) continue;
+      if (this.isPinnedTo(machine, process.guest)) continue;
       const copy = this.executions.copiesOf(process.guest).find((candidate) => candidate.process === process);
       if (copy !== undefined && (copy.exemption === undefined || this.#mustStop(machine, copy))) return process.guest;
     }

@@ -31,7 +31,8 @@ const completionMs = 5_000;
 
 /** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
-  "no quorum": (disruption) => disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption),
+  "no quorum": (disruption) =>
+    disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption) && !isPinned(disruption),
   // Renewals overtake a slow disk, but a suspend waits for it if an earlier action on its guest does.
   "no quorum when it was decided": ({ kind, machine, host, decidedMs, oracle }) => {
     const { lapsedMs } = oracle.reach.of(machine);
@@ -65,11 +66,12 @@ const allowed: Causes = {
 const exceptions: Causes = {
   // The host was fenced by a majority, or by a minority while it had no quorum for D_A. The fence came from an
   // operator, from a host that may run one of its guests, or from a newer incarnation of its clone.
-  "fenced host": ({ machine, host, oracle }) => {
+  "fenced host": (disruption) => {
+    const { machine, host, oracle } = disruption;
     const { claims } = oracle.fleet.oracle;
     const inc = incarnationOf(machine);
     const isFenced = inc <= claims.fencedOnDisks(machine.identity) || inc === host.minorityFencedInc;
-    return isFenced && (inc <= host.contestedInc || claims.wasReset);
+    return isFenced && !isPinned(disruption) && (inc <= host.contestedInc || claims.wasReset);
   },
   "lost identity": (disruption) => {
     const { machine, copy, oracle } = disruption;
@@ -175,6 +177,14 @@ function repeatsIncarnation({ oracle, machine }: Disruption): boolean {
 function isRestarting({ host: { restart }, copy, nowMs, oracle }: Disruption): boolean {
   if (restart === undefined || restart.config !== oracle.fleet.oracle.claims.latestConfig()?.number) return false;
   return nowMs < restart.untilMs && copy.haltedMs < restart.fromMs && copy.resumedMs > Number.NEGATIVE_INFINITY;
+}
+
+/** Whether the copy runs under a pin that its host knows to be chosen. Neither a lease nor a fence may then stop it. */
+function isPinned({ machine, process: { guest, paused }, oracle }: Disruption): boolean {
+  const owned = machine.disk.records.get(`owned/${guest}`) as DurableRecord | undefined;
+  const isChosen = owned?.kind === "owned" && owned.value?.pinState === "chosen";
+  const isListed = machine.feed?.guests.some((each) => each.guest === guest) !== false;
+  return isChosen && !paused && !isListed && oracle.fleet.oracle.isPinnedTo(machine, guest);
 }
 
 function goesDown(disruption: Disruption, { onIsolated }: PromisedGuest): boolean {

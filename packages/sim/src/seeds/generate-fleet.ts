@@ -8,6 +8,7 @@ import { withFormerGuests } from "../faults/former-guests.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
 import { withManualActions } from "../faults/manual-actions.ts";
+import { withContestedPin, withPinnedGuests } from "../faults/pins.ts";
 import { type FaultTimes, generateFaults, randomDuration, withoutCollisions } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
@@ -59,6 +60,8 @@ export interface GeneratorOptions {
    * their base, and data for renamed guests. Never enabled by `mixed`.
    */
   readonly offlineChanges?: boolean;
+  /** Adds guests with pinned claims, and a policy that moves one while its host is cut off. */
+  readonly pins?: boolean;
   /** Adds disks with a replica on each of two hosts, and failures of their link. */
   readonly replicas?: boolean;
   /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
@@ -114,8 +117,9 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const stored = (fleet: FleetSpec): FleetSpec =>
     withFinalFailure(withStorage(fleet, { ...window, hasWatchdog: watchdogMs > 0 }));
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
+  const pinned = options.pins === true ? withContestedPin(withPinnedGuests(spec), window) : spec;
   const rare = withModeChange(
-    withRareFault(withStalls(spec, window), { ...window, always: options.rare === true }),
+    withRareFault(withStalls(pinned, window), { ...window, always: options.rare === true }),
     times,
   );
   const plain = stored(options.people === true ? withManualActions(rare, window) : rare);
@@ -146,6 +150,7 @@ function randomOptions(seed: number): GeneratorOptions {
     lasting: random.chance(0.25),
     rare: random.chance(0.25),
     former: random.chance(0.25),
+    pins: Prng.stream(seed, "mix pins").chance(0.3),
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),

@@ -80,7 +80,7 @@ export interface GuestSpec {
 }
 
 export type OnIsolated =
-  | { readonly kind: "pause" }
+  | { readonly kind: "pause"; readonly runsIfPinned?: true }
   | { readonly kind: "down" }
   | { readonly kind: "pause-then-down"; readonly afterMs: number }
   | { readonly kind: "run" };

@@ -24,6 +24,7 @@ export function promisedGuests(
       continue;
     const mode = desired?.mode ?? guest.mode;
     const identity = spec.guests[guest.twinOf ?? index]?.name ?? guest.name;
+    const [only, ...others] = desired?.eligible ?? [];
     promised.push({
       guest: guest.name,
       uuid: uuidOf(identity),
@@ -33,7 +34,10 @@ export function promisedGuests(
       onIsolated: mode === "quorum" && guest.onIsolated.kind === "run" ? { kind: "pause" } : guest.onIsolated,
       wanted: desired?.wanted ?? "running",
       keep: guest.keep,
-      placementKey: `class-of-${guest.name}`,
+      placementKey:
+        "runsIfPinned" in guest.onIsolated && only !== undefined && others.length === 0
+          ? classOf(nodeName(spec, only))
+          : `class-of-${guest.name}`,
       classMatch: holds,
       eligible: holds && reader.isHypervisor,
       ...(guest.guarded === true && !holds && { guarded: true }),
@@ -47,11 +51,14 @@ export function promisedGuests(
   return promised;
 }
 
+/** Returns the class that only this host has. */
+const classOf = (host: string) => `host-${host}`;
+
 export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetHost[] {
   const initialMembers = spec.hosts + spec.witnesses;
   return machines
     .filter(({ node, name, identity, member }) => node < initialMembers || (member && identity === name))
-    .map(({ name, isHypervisor }) => ({ host: name, hypervisor: isHypervisor, classes: [] }));
+    .map(({ name, isHypervisor }) => ({ host: name, hypervisor: isHypervisor, classes: [classOf(name)] }));
 }
 
 /** The fields of a machine that distinguish a member from a spare or a clone. */

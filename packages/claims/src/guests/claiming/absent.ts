@@ -16,6 +16,7 @@ import { avoidsUntilMs, claimObstacle, mayClaim } from "./candidates.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
 import { freshMs, runsElsewhere } from "./copies.ts";
 import { awaitsReport } from "./first-claim.ts";
+import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 
@@ -35,7 +36,11 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     ? undefined
     : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
   const dueMs = silentMs ?? knownDueMs;
-  if (isOwnedElsewhere(context, g, promise, silentMs, now) || awaitsReport(context, g, promise, now)) {
+  if (
+    awaitsPinnedOwner(context, g, dueMs, now) ||
+    isOwnedElsewhere(context, g, promise, silentMs, now) ||
+    awaitsReport(context, g, promise, now)
+  ) {
     noteOccupied(context, g, now);
     return;
   }
@@ -175,7 +180,7 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
 
 /** After a crash or a lost reply, the register may name this host, which neither owns the guest nor may run it. */
 function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
-  if (g.known?.owner !== context.self || g.claim.is === "released") return false;
+  if (g.known?.owner !== context.self || g.claim.is === "released" || context.pins.isElsewhere(g.known)) return false;
   // Other hosts take over from an earlier incarnation by themselves, but would wait for this one forever.
   const isPresent = g.known.inc === context.holder.identity.inc;
   if (isPresent && excludes(obstacleOn(context, context.self, g.guest))) return true;

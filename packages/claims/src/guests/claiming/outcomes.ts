@@ -6,6 +6,7 @@ import { areRunsEqual } from "../../formats/run-id.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { exemptFromCordon } from "../leaving/drain-terms.ts";
+import { onPinWritten } from "../running/pinning.ts";
 import { onVersionConfirmed } from "../running/state-record.ts";
 import { requireObservation } from "../state/action.ts";
 import { endArrival } from "../state/arrival.ts";
@@ -81,6 +82,7 @@ function onChosen(
   }
   if (intent === "refresh") {
     noteMayHaveMissedStop(g, false);
+    onPinWritten(context, g, value, now);
     const isCurrent = areRunsEqual(value.run, ownedClaim(g)?.run ?? value.run);
     if (isCurrent) onVersionConfirmed(context, g);
     if (!isCurrent) refreshAt(g, now.bootMs);
@@ -103,6 +105,7 @@ function onChosen(
       epoch,
       run,
       by: "quorum",
+      ...(run.pin !== undefined && { pinState: "requested" }),
       ...(staleCopy && { staleCopy }),
       ...(hasArrived && arrival.pausedByHand && { pausedByHand: true }),
     },

@@ -16,6 +16,7 @@ export function onReadiness(
   context: ControllerContext,
   { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>,
 ): void {
+  context.here.readinessFrom.add(host);
   if (obstacles.length === 0 && !context.here.obstacles.has(host)) return;
   const before = context.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
   const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
@@ -38,7 +39,9 @@ export function onRecordsHeld(
   context: ControllerContext,
   { guests }: Extract<HostEvent, { kind: "records-held" }>,
 ): void {
-  for (const { guest, version, home } of guests) {
+  for (const { guest, version, home, hasLocalDisk } of guests) {
+    if (hasLocalDisk === true) context.here.localGuests.add(guest);
+    else context.here.localGuests.delete(guest);
     if (home === undefined) context.here.homes.delete(guest);
     else context.here.homes.set(guest, home);
     const g = context.all.get(guest);

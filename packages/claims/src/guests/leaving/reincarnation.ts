@@ -1,13 +1,16 @@
 /**
  * Prepares a new incarnation after a fence or a reboot (protocol, step 9). Every guest of the old incarnation is
  * destroyed and confirmed gone *first*. Otherwise the new incarnation's leases would advance the dead-man's deadline
- * for a copy whose claim this host has lost.
+ * for a copy whose claim this host has lost. A pinned guest has not lost its claim, and stays.
  */
+
 import type { Now } from "../../base/time.ts";
 import type { GuestId } from "../../base/types.ts";
 import { force } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
+import { isFrozen } from "../running/frozen.ts";
+import { needsNoLease } from "../running/pinning.ts";
 import { allowProposal } from "../state/candidacy.ts";
 import { free, ownedClaim } from "../state/claim.ts";
 import { setPhase } from "../state/phase.ts";
@@ -25,12 +28,14 @@ function isOld(g: GuestState): boolean {
 }
 
 /** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
-export function clearOldIncarnation(context: ControllerContext, now: Now): boolean {
+export function clearOldIncarnation(context: ControllerContext, isSameBoot: boolean, now: Now): boolean {
   const { here, rules } = context;
+  const survives = (g: GuestState) =>
+    isSameBoot && isActive(g) && !isFrozen(context, g) && rules.pins.survivesFence(needsNoLease(context, g));
   if (here.frozen.size > 0) context.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of context.all.values()) {
-    if (!isOld(g)) continue;
+    if (!isOld(g) || survives(g)) continue;
     const mayStillStart = g.action?.kind === "start-paused" || g.action?.kind === "resume" || g.awaitsObservation;
     if (isActive(g)) {
       setPhase(g, "losing", "this incarnation is fenced");
@@ -42,7 +47,7 @@ export function clearOldIncarnation(context: ControllerContext, now: Now): boole
   const ended: [GuestId, number][] = [];
   for (const g of context.all.values()) {
     const claim = ownedClaim(g);
-    if (claim?.by !== "quorum") continue;
+    if (claim?.by !== "quorum" || survives(g)) continue;
     ended.push([g.guest, claim.epoch]);
     setClaim(context, g, free);
     allowProposal(g);

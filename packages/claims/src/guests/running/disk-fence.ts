@@ -106,7 +106,12 @@ function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly 
 }
 
 /** Withdraws the confirmation for an incarnation that has turned out to be alive. */
-export function withdrawConfirmation({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
+export function withdrawConfirmation(
+  { here, pins }: Pick<ControllerContext, "here" | "pins">,
+  host: HostId,
+  inc: number,
+): void {
+  pins.onAlive(host, inc);
   if ((here.confirmedOff.get(host) ?? 0) >= inc) here.confirmedOff.set(host, inc - 1);
 }
 

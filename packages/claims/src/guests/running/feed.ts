@@ -1,4 +1,5 @@
 /** Builds the dead-man's file, which lists the guests that must stop when the lease expires (protocol, step 4). */
+
 import type { DeadManFeed, DeadManTimes, FeedGuest } from "../../base/ready.ts";
 import type { Deadline } from "../../base/time.ts";
 import type { ControllerContext } from "../context.ts";
@@ -6,6 +7,7 @@ import { isSurrendering } from "../leaving/lost-store.ts";
 import { ownedClaim } from "../state/claim.ts";
 import { effectivePromise, type GuestState, isActive } from "../state.ts";
 import { isFrozen } from "./frozen.ts";
+import { needsNoLease } from "./pinning.ts";
 
 /** A deadline that has passed on both clocks, written while there is no lease. */
 const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
@@ -50,10 +52,13 @@ function deadManTimes({ rules, holder, membership, here }: ControllerContext): D
 
 /**
  * Whether the dead-man must stop the guest: true for owned and arriving guests, and for promised ones with a local
- * process. Exempt are guests with `on_isolated: run`, and guests that predate Berth and are being adopted, until their
- * claim is proposed.
+ * process. Exempt are guests with a chosen pin or `on_isolated: run`, and guests that predate Berth and are being
+ * adopted, until their claim is proposed.
  */
-function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
+function isProtected(context: ControllerContext, g: GuestState): boolean {
+  const { rules } = context;
+  if (ownedClaim(g)?.pinState !== undefined)
+    return !needsNoLease(context, g) || isSurrendering(g) || isFrozen(context, g);
   const promise = effectivePromise(g);
   if (promise?.onIsolated.kind === "run") return false;
   if (g.claim.is === "owned" || g.arrival !== undefined) return true;

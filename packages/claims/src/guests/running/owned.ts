@@ -12,8 +12,8 @@ import { leave } from "../leaving/leaving.ts";
 import { awaitsSurrender } from "../leaving/lost-store.ts";
 import { isHeld } from "../orders/held-guests.ts";
 import { failuresBeforeAlarm } from "../state/action.ts";
-import { ownedClaim, refreshAt, scheduleRefresh } from "../state/claim.ts";
-import { endCondition } from "../state/conditions.ts";
+import { noteMayHaveMissedStop, ownedClaim, refreshAt, scheduleRefresh } from "../state/claim.ts";
+import { endCondition, noteCondition } from "../state/conditions.ts";
 import { explainDrainWait } from "../state/departure.ts";
 import { setPhase } from "../state/phase.ts";
 import { noteExecuted } from "../state/runs.ts";
@@ -22,6 +22,7 @@ import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { noteDiskRecovered, staysPaused } from "./pauses.ts";
+import { awaitsReclaim, needsNoLease, reviewPin } from "./pinning.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
 import { claimedVersion, unblockResume } from "./state-record.ts";
@@ -34,6 +35,11 @@ const ineligiblePollMs = 500;
 const startRetryMs = { disk: 1_000, memory: 10_000 };
 
 export function evaluateOwned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (context.holder.isLeased(now)) reviewPin(context, g, now);
+  if (awaitsReclaim(context, g) || (needsNoLease(context, g) && !context.holder.isLeased(now))) {
+    keepPinned(context, g, now);
+    return;
+  }
   if (context.rules.mustSuspend(isEntitled(context, promise, now))) {
     watchMove(context, g, true, now);
     isolate(context, g, promise, now);
@@ -84,6 +90,21 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   }
   if (g.promise === undefined && !context.rules.resumesDropped()) return;
   if (!staysPaused(context, g, now)) resume(context, g, promise, now);
+}
+
+/** Leaves a pinned guest as it is until its claim has a lease again. A start or resume needs one. */
+function keepPinned(context: ControllerContext, g: GuestState, now: Now): void {
+  const why = context.holder.isLeased(now) ? "its claim is being renewed" : "this host has no lease";
+  noteCondition(g, "isolatedSinceMs", now);
+  if (watchMove(context, g, false, now)) return;
+  if (!isActive(g)) {
+    noteMayHaveMissedStop(g, true);
+    setPhase(g, "isolated", `off: ${why}`);
+  } else if (isUnknown(g)) setPhase(g, "unknown", `its state is unknown: ${g.observed?.unknownReason}`);
+  else if (g.observed?.state === "running") {
+    if (stopInPlace(context, g, now) === undefined) setPhase(g, "running", `pinned and running here; ${why}`);
+  } else if (g.observed?.cause !== undefined || !staysPaused(context, g, now))
+    setPhase(g, "isolated", `paused: ${why}`);
 }
 
 /** Whether this host may execute the guest: it has a lease, or the guest is in gossip mode with `on_isolated: run`. */

@@ -3,6 +3,7 @@
  * Berth paused is resumed immediately. A manual pause is respected, and a guest with a disk error is resumed with
  * backoff.
  */
+
 import type { Now } from "../../base/time.ts";
 import type { GuestId, GuestObservation } from "../../base/types.ts";
 import { force } from "../actions.ts";
@@ -12,6 +13,7 @@ import { ownedClaim } from "../state/claim.ts";
 import { setPhase } from "../state/phase.ts";
 import { beginDiskBackoff, countDiskRetry, endDiskBackoff, expectCrash } from "../state/runs.ts";
 import type { GuestState } from "../state.ts";
+import { needsNoLease } from "./pinning.ts";
 import { forgetPause, seconds } from "./runs.ts";
 
 const pollMs = 1_000;
@@ -129,7 +131,9 @@ function isPausedManually(context: ControllerContext, g: GuestState, now: Now): 
   const { deadManStoppedMs, deadManSeenMs, startedMs } = context.here;
   if (claim?.pausedByHand !== true) {
     if (claim === undefined || deadManStoppedMs === undefined || runs.runningMs === undefined) return false;
-    const stoppedMs = Math.max(runs.suspendedMs, deadManStoppedMs);
+    // The dead-man can have paused a pinned guest only as the lease expired, while its list was not yet current.
+    const pinnedMs = needsNoLease(context, g) ? g.isolatedSinceMs : undefined;
+    const stoppedMs = Math.max(runs.suspendedMs, Math.min(deadManStoppedMs, pinnedMs ?? deadManStoppedMs));
     if (!context.rules.isPausedByHand(Math.max(stoppedMs, startedMs + lateSuspendMs), runs.runningMs)) {
       if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) logUncertainResume(context, g, afterAgentStart);
       else if (runs.runningMs > stoppedMs) logUncertainResume(context, g, afterOwnPause);

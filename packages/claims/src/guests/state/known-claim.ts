@@ -43,6 +43,11 @@ export function learnFromRegister(g: Fields, value: RegisterValue, now: Now): vo
   learnVersion(g, value);
 }
 
+/** A pin comes and goes within one epoch. */
+export function learnPin(g: Fields, pin: string | undefined): void {
+  if (g.known !== undefined && g.known.run.pin !== pin) g.known = { ...g.known, run: { ...g.known.run, pin } };
+}
+
 export function learnVersion(g: Fields, value: RegisterValue | undefined): void {
   g.knownVersion = value?.run.version;
 }
