@@ -101,16 +101,45 @@ install_active_release_files() {
   install_units
 }
 
-# warn_of_downgrade VERSION: warns of state that this release would ignore, and fails if there is any
-warn_of_downgrade() {
+pin_guard=/etc/berth/conf.d/00-pinned-claims.yaml
+
+find_state() {
   state=$(cat "$root/etc/berth/config.yaml" "$root"/etc/berth/conf.d/*.yaml 2> /dev/null |
     sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
   state=$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}
+}
+
+# warn_of_downgrade VERSION: warns of state that this release would ignore, and fails if there is any
+warn_of_downgrade() {
+  find_state
   is_safe=yes
   case $1 in 0.[01].*) warn_of_pushed_policy "$1" ;; 0.2.*) warn_of_large_policy "$1" ;; esac
   # Of the two releases numbered 0.2.0, only e1c7737 knows stops and cordons.
   case $1 in 0.2.0+*e1c7737*) warn_of_many_stops "$1" ;; 0.[012].*) warn_of_stops "$1" ;; esac
   [ $is_safe = yes ]
+}
+
+# ignores_pins VERSION: succeeds, and says why, if that release must not run here because the fleet uses pinned claims
+ignores_pins() {
+  case $1 in 0.[0-3].*) ;; *) return 1 ;; esac
+  find_state
+  rm -f "$root$pin_guard"
+  pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$state/pushed-policy/followed.json" 2> /dev/null || true)
+  # The files count too, because the agent may be down, and an older one does not start with this value.
+  agent_status | grep -q '"pinned": *\[' ||
+    grep -rqs '^[^#]*run_if_pinned' "$root/etc/berth" ${pushed:+"$root$(dirname "$pushed")"} || return 1
+  print_line "release $1 does not know pinned claims, and could start a pinned guest a second time." >&2
+  print_line "  Remove run_if_pinned from the policy and the configuration of every host first, and wait for the events UNPINNED." >&2
+}
+
+# dpkg ignores a refusal by the installed package. But an older release tests itself with this host's configuration
+# before it becomes active, and fails at a key that it does not know.
+block_older_release() {
+  cat > "$root$pin_guard" << 'END'
+# This file keeps an older release from becoming active while the fleet uses pinned claims.
+# Installing release 0.4.0 or later again removes it.
+refuse_downgrade: true
+END
 }
 
 warn_of_pushed_policy() {
@@ -165,6 +194,7 @@ confirm_downgrade() {
 # Switches to the previous release. A second call switches forward again.
 roll_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
+  if ignores_pins "$(readlink "$root$releases/previous")"; then fail "nothing was changed"; exit 1; fi
   warn_of_downgrade "$(readlink "$root$releases/previous")" || confirm_downgrade
   activate_release "$(readlink "$root$releases/previous")"
   install_active_release_files

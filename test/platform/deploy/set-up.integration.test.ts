@@ -103,6 +103,25 @@ describe("deploy/set-up.sh", () => {
     expect(readlinkSync(join(root, releases, "previous"))).toBe(second);
   });
 
+  it("refuses both ways back to a release without pins while run_if_pinned is in use", () => {
+    setUp();
+    const [first, older] = [readlinkSync(join(root, releases, "current")), "0.3.0-00000000"];
+    cpSync(join(root, releases, first), join(root, releases, older), { recursive: true });
+    symlinkSync(older, join(root, releases, "previous"));
+    const guard = "/etc/berth/conf.d/00-pinned-claims.yaml";
+    write("/etc/berth/policy/site.cf", 'meta => { "on_isolated=run_if_pinned" };\n');
+    expect(setUp({}, "back")).toMatchObject({
+      status: 1,
+      output: expect.stringContaining("does not know pinned claims"),
+    });
+    expect(readlinkSync(join(root, releases, "current"))).toBe(first);
+    setUp({}, "before-version", "0.3.0");
+    expect(read(guard)).toContain("refuse_downgrade: true");
+    write("/etc/berth/policy/site.cf", "# run_if_pinned is no longer used.\n");
+    expect(setUp({}, "back").status).toBe(0);
+    expect(filesBelow(root)).not.toContain(guard);
+  });
+
   it("uninstalls its own files and keeps configuration, policy and state", () => {
     setUp();
     write("/var/lib/berth/host.key", "key");

@@ -42,6 +42,8 @@ export interface MembershipManagerDependencies {
   readonly operate: (command: OperatorCommand) => void;
   /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
+  /** Whether the fleet has or wants pinned claims. No older release may join meanwhile. @default never */
+  readonly usesPins?: () => boolean;
   readonly log: Pick<AgentLog, "info" | "warn" | "error">;
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
   readonly networkKey?: string;
@@ -79,6 +81,7 @@ export class MembershipManager implements Service {
       listen: home.join.listen,
       config,
       ...(networkKey !== undefined && { networkKey }),
+      usesPins: deps.usesPins,
       fleetKey: () => this.#members.fleetKey,
       onJoined: (document) => this.#apply(document),
       report: (counter, text) => network.report(counter, text),

@@ -51,3 +51,10 @@ test("rejects a token without a usable address when parsing it, before any diali
   const fields = { fleet: "blue", fleetKeyHash: "ab".repeat(32), inviter: peerId, secret, expiresMs: 1 };
   expect(() => parseToken(formatToken({ ...fields, addresses: ["/evil"] }))).toThrow(/has no usable address: "\/evil"/);
 });
+
+test("admits no release without pinned claims while the fleet uses them", () => {
+  const host = { t: "knock", secret, host: "h2", role: "voter", disk: "d2", hypervisor: true } as const;
+  const join = (release: string, usesPins: boolean) =>
+    admit(body, [token], { ...host, addresses: [good], release }, "peer-2", 1, usesPins).change.kind;
+  expect([join("0.3.0", true), join("0.3.0", false), join("0.4.0", true)]).toEqual(["refused", "changed", "changed"]);
+});

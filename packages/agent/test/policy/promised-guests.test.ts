@@ -95,7 +95,7 @@ describe("promisedGuests", () => {
   test.each([
     ["mode=both", "mode must be quorum or gossip"],
     ["keep=oldest", "keep must be longest_running or newest_epoch"],
-    ["on_isolated=pause_then_down", "on_isolated must be pause, hold, down"],
+    ["on_isolated=pause_then_down", "on_isolated must be pause, run_if_pinned, hold, down"],
     ["on_shutdown=off", "on_shutdown must be restart or stop"],
     ["on_isolated=run", "on_isolated=run needs mode=gossip"],
   ])(

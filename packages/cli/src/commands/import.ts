@@ -8,6 +8,7 @@ import { CliError } from "../core/cli-error.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
+import { pinAdvice } from "../guests/pin-advice.ts";
 import { refuseMissing } from "../lists/host-lists.ts";
 import type { ListView } from "../output/list-view.ts";
 import type { SignOptions } from "../policy/sign.ts";
@@ -78,6 +79,7 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
   if (choice.output === "table" || choice.output === "wide") session.data(policy);
   else await session.list(importView, existing, choice);
   for (const note of notes) session.note(note);
+  if (options.host === undefined) session.note(pinAdvice);
   const off = all ? domains.filter((domain) => !isWanted(domain)) : [];
   if (off.length > 0)
     session.note(

@@ -1,4 +1,5 @@
 /** `berth import --push`: appends existing guests to the fleet's newest policy. */
+
 import type { AgentClient } from "@berth/agent/api/client";
 import { canBePromised, type Existing, importedPolicy } from "@berth/agent/converge/imported-policy";
 import { connect } from "../core/agent-session.ts";
@@ -7,6 +8,7 @@ import type { Session } from "../core/session.ts";
 import { changePolicy, type PolicyChange } from "../policy/change-policy.ts";
 import type { SignOptions } from "../policy/sign.ts";
 import { requireHostClass } from "./guest-options.ts";
+import { pinAdvice } from "./pin-advice.ts";
 import { refusePromised } from "./push-guest.ts";
 import { asRefusal, RemoteGuest } from "./remote-guest.ts";
 
@@ -39,6 +41,7 @@ export async function pushImport(typed: readonly string[], options: Options, ses
     for (const each of existing) found.set(`${each.type} ${each.name}`, each);
     classes.add(options.host ?? hostClass);
   }
+  if (options.host === undefined) session.note(pinAdvice);
   const [environmentHost = "", ...others] = classes;
   if (others.length > 0)
     throw new CliError("USAGE", "these guests are on different hosts", {

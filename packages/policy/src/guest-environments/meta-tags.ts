@@ -38,7 +38,10 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
   ],
   [
     "on_isolated",
-    ["pause, hold, down, pause_then_down:SECONDS or run", "What happens to the guest when its host loses the lease."],
+    [
+      "pause, run_if_pinned, hold, down, pause_then_down:SECONDS or run",
+      "What happens to the guest when its host loses the lease.",
+    ],
   ],
   ["on_shutdown", ["restart or stop", "stop: after a shutdown from inside it stays off until `berth start`."]],
   ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],

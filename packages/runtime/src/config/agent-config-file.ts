@@ -18,7 +18,7 @@ const address = z
 const onIsolated = z.string().transform((text, context): OnIsolated => {
   const parsed = parseOnIsolated(text);
   if (parsed !== undefined) return parsed;
-  context.addIssue("one of pause, hold, down, pause_then_down:SECONDS, run is needed");
+  context.addIssue("one of pause, run_if_pinned, hold, down, pause_then_down:SECONDS, run is needed");
   return z.NEVER;
 });
 const guestRule = z.strictObject({

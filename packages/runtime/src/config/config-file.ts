@@ -27,6 +27,8 @@ export const fileSchema = z.strictObject({
   allow_network: z.boolean().optional(),
   allow_execresult: z.boolean().optional(),
   embedded: z.boolean().optional(),
+  // This key has no effect but that older releases reject it (deploy/lib/releases.sh).
+  refuse_downgrade: z.boolean().optional(),
   ...agentFileShape,
 });
 

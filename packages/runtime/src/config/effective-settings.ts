@@ -73,5 +73,6 @@ function asWritten(field: string, value: unknown): unknown {
   if (field === "shutdownTimeoutMs") return Number(value) / 1_000;
   if (field !== "onIsolated") return value;
   const isolated = value as OnIsolated;
+  if ("runsIfPinned" in isolated) return "run_if_pinned";
   return isolated.kind === "pause-then-down" ? `pause_then_down:${isolated.afterMs / 1_000}` : isolated.kind;
 }

@@ -116,7 +116,10 @@ test("applies the precedence flag, environment, conf.d, main file", async () => 
 });
 
 test.each([
-  ["guests: { web1: { on_isolated: later } }", "one of pause, hold, down, pause_then_down:SECONDS, run is needed"],
+  [
+    "guests: { web1: { on_isolated: later } }",
+    "one of pause, run_if_pinned, hold, down, pause_then_down:SECONDS, run is needed",
+  ],
   ["listen: [192.0.2.7:7946]", "an address such as /ip4/192.0.2.7/tcp/7946 is needed"],
   ["run_dir: run", "an absolute path is needed"],
   ["pass_period: 0", "pass_period"],

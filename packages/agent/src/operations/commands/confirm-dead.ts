@@ -1,4 +1,5 @@
 import type { HostId } from "@berth/claims";
+import { decodeHostAdvert } from "@berth/claims";
 import * as z from "zod";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
@@ -11,15 +12,23 @@ export const confirmDead = operation({
   describe: ({ host }) => `confirm-dead ${host}`,
   validate({ kind, host, operator }, context) {
     const { snapshot, strict } = context;
-    const upToInc = previousBootOf(host, snapshot);
+    const upToInc = predecessorOf(host, snapshot) ?? previousBootOf(host, snapshot);
     const previous_boot = upToInc !== undefined;
-    if (!previous_boot) requireUnreachable(host, context);
+    // Removing a host does not end its pins, so it need not be a member any more.
+    const hasPins = snapshot.claims.guests.some(({ pinnedTo }) => pinnedTo === host);
+    if (!previous_boot) requireUnreachable(host, { ...context, strict: strict && !hasPins });
     if (strict) requireQuorum(snapshot);
     const waiting = snapshot.claims.guests.filter(({ awaitedHost }) => awaitedHost === host && !previous_boot);
     const guests = [...guestsClaimedBy(host, snapshot), ...waiting].map(({ guest }) => guest);
     return { steps: [{ kind, host, operator, ...(previous_boot && { upToInc }) }], guests, previous_boot };
   },
 });
+
+/** Returns the newest incarnation in which another machine with this host's name has pinned a guest. */
+function predecessorOf(host: HostId, { self, claims }: AgentSnapshot): number | undefined {
+  const inc = Math.max(0, ...claims.guests.map((view) => (view.isPinnedToPredecessor && view.claim?.inc) || 0));
+  return host === self && inc > 0 && inc < claims.inc ? inc : undefined;
+}
 
 /**
  * Returns the incarnation of the host's previous boot, if only that needs fencing. The host crashed during a hold,
@@ -32,6 +41,8 @@ function previousBootOf(host: HostId, snapshot: AgentSnapshot): number | undefin
   if (claims.holds === undefined || !status?.isReachable || status.member?.hypervisor === false) return undefined;
   const present = status.self ? { inc: claims.inc, leased: claims.leaseRemainingMs > 0 } : status.advert;
   if (present?.leased !== false || present.inc <= 1) return undefined;
+  // A pinned guest keeps running under the claim of an earlier incarnation.
+  if (status.advert !== undefined && (decodeHostAdvert(status.advert).pins ?? 0) > 0) return undefined;
   const claimed = guestsClaimedBy(host, snapshot);
   return claimed.every(({ claim }) => claim !== undefined && claim.claim.inc < present.inc)
     ? present.inc - 1

@@ -19,7 +19,7 @@ export const resetQuorum = operation({
     // A reset fences every host, named or not. A host that only other hosts can reach would not learn of the reset.
     const unnamed = unreachableHosts(snapshot).filter((host) => !deadHosts.includes(host));
     for (const host of [...deadHosts, ...unnamed]) requireUnreachable(host, context);
-    if (strict && unnamed.length > 0)
+    if ((strict || snapshot.claims.usesPins) && unnamed.length > 0)
       throw refusal(
         `${unnamed.join(", ")}: unreachable and not named by --dead; a quorum may exist there`,
         `Verify that it is powered off, and add: ${deadOptions(unnamed)}`,

@@ -33,8 +33,9 @@ export function noLease({ status }: FindingInput): FindingResult | undefined {
       lines: [leaseText(status)],
       what_to_do: `If ${host} crashed during a hold, the extended lease of its previous incarnation is still valid. \`berth confirm-dead ${host}\` ends it.`,
     };
+  const hasPins = status.guests.pinned?.some((guest) => guest.host === host) === true;
   return {
-    headline: `${host} has no lease; its guests are paused`,
+    headline: `${host} has no lease; its guests are paused${hasPins ? ", except the pinned ones" : ""}`,
     lines: [leaseText(status), "protected guests on this host stay paused until quorum returns"],
     what_to_do: `${host} reaches ${lease.voters_heard} of ${formatCount(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.${hasQuorum ? "" : ` ${lostQuorumRemedy}`}`,
   };

@@ -167,6 +167,8 @@ export interface StatusItem extends SiteStatus {
     }[];
     /** Guests that `berth stop` keeps off. Absent if there are none. */
     readonly stopped?: readonly (Stopped & { readonly name: string })[];
+    /** Guests with a pinned claim. Absent unless the fleet has or wants one. */
+    readonly pinned?: readonly { readonly name: string; readonly host: string }[];
     /** Guests that run outside their host class because no other host could take them. */
     readonly misplaced?: readonly { readonly name: string; readonly host: string; readonly class: string }[];
   };

@@ -16,11 +16,31 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
   return [
     claimStep(context),
     failedStep(context, "lease", "lease") ?? leaseStep(context),
+    ...pinSteps(context),
     fenceStep(context),
     deadManStep(context),
     ...storageSteps(context),
     executes,
   ];
+}
+
+function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
+  const { pinnedTo, pinAwaits, isPinnedToPredecessor, reason = "" } = known?.view ?? {};
+  const step = (verdict: ExplainStep["verdict"], text: string) => [{ check: "pin", verdict, text }];
+  if (isPinnedToPredecessor) return step("no", `it is ${reason}`);
+  if (pinnedTo === on.host) return step("yes", `it is pinned to ${pinnedTo}, and keeps running there without a lease`);
+  if (pinnedTo !== undefined) {
+    const remedy = reachability.get(pinnedTo)?.isReachable
+      ? ""
+      : `; if that host is off, \`berth confirm-dead ${pinnedTo}\` ends the pin`;
+    return step("no", `it is pinned to ${pinnedTo}${remedy}`);
+  }
+  if (pinAwaits === undefined) return [];
+  const help =
+    pinAwaits === "setting"
+      ? "on_isolated=run_if_pinned would keep it running"
+      : `its pin waits for ${pinAwaits.join(", ")} to run release 0.4.0 or later`;
+  return step("yes", `it cannot fail over, but still pauses with its host's lease; ${help}`);
 }
 
 /** Describes what does and does not protect the guest's disks in a failover. Neither keeps the guest from running. */

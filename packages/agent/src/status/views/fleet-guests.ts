@@ -97,8 +97,9 @@ function newestClaim(
   for (const { origin, advert, ageMs } of adverts) {
     const { epoch } = advert;
     if (epoch === 0 || epoch <= (newest?.claim.epoch ?? 0)) continue;
+    const report = decodeGuestAdvert(advert);
     newest = {
-      claim: encodeRegister({ ...decodeGuestAdvert(advert), stop: undefined }),
+      claim: encodeRegister({ ...report, run: { ...report.run, pin: undefined }, stop: undefined }),
       reportedBy: origin,
       ageMs,
     };

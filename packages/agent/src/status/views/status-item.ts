@@ -145,6 +145,7 @@ function guestsOf(snapshot: AgentSnapshot): StatusItem["guests"] {
     gossip_mode: [...new Set(copies.filter(({ mode }) => mode === "gossip").map(({ name }) => name))],
     not_running: notRunning(snapshot),
     misplaced: misplacedGuests(snapshot),
+    ...pinnedGuests(snapshot),
     ...(stopped.length > 0 && { stopped }),
   };
 }
@@ -220,4 +221,9 @@ function peerNetworkItem({ peers, clockSkew = [], portFaults = [] }: AgentSnapsh
       ports: portFaults.map(({ isFirewall, ...fault }) => ({ ...fault, firewall: isFirewall })),
     }),
   };
+}
+
+function pinnedGuests({ claims }: AgentSnapshot): Pick<StatusItem["guests"], "pinned"> {
+  const pinned = claims.guests.flatMap(({ guest: name, pinnedTo: host }) => (host === undefined ? [] : { name, host }));
+  return claims.usesPins || pinned.length > 0 ? { pinned } : {};
 }
