@@ -11,6 +11,8 @@ export const releases = {
   latest: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
   /** The last release that keeps stops outside the registers. */
   stopTable: "e1c77372b6880bbfb396d4598777ede59b241098",
+  /** The last release without pinned claims and the standby. */
+  unpinned: "b746111f56cd8c8a4c63302d191b85dd7f1d8396",
 } as const;
 
 const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.slice(0, 10)}-${process.getuid?.()}`);

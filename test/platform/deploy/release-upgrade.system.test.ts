@@ -17,6 +17,7 @@ const packages = { earlier: "/share/earlier.deb", current: "/root/berth_*.deb" }
 const waitOptions = { timeout: 300_000, interval: 1_000 };
 
 describe.each([
+  { name: "b746111", commit: releases.unpinned, hasStops: true, upgradedFirst: ["h1"] },
   { name: "e1c7737", commit: releases.stopTable, hasStops: true, upgradedFirst: ["h1"] },
   // This release keeps no firmware state, so only its witness can take part in the failover of a UEFI guest.
   { name: "500fbbe", commit: releases.latest, hasStops: false, upgradedFirst: ["h1", "h2"] },
@@ -133,6 +134,20 @@ describe.each([
     on("h1", "berth move db1 --to h1");
     expect(await writesOn("h1")).toBe(boots.at(-1));
   });
+
+  if (name === "b746111")
+    it("refuses both ways back while another host uses run_if_pinned", async () => {
+      const setting = "/etc/berth/conf.d/guests.yaml";
+      on("h2", `echo 'guest_defaults: { on_isolated: run_if_pinned }' > ${setting}; systemctl restart berth-agent`);
+      await eventually("h1", `berth status -o json | grep '"pinned"'`);
+      for (const command of ["/usr/lib/berth/current/deploy/set-up.sh back", `dpkg -i ${packages.earlier}`]) {
+        expect(on("h1", `! ${command} 2>&1`)).toContain("does not know pinned claims");
+        expect(on("h1", "berth --version")).not.toContain(name);
+      }
+      on("h2", `rm ${setting}; systemctl restart berth-agent`);
+      await install("current", ["h1"], "h1");
+      for (const host of members) await eventually(host, `! berth status -o json | grep '"pinned"'`);
+    });
 
   it("goes back host by host", () => install("earlier", members, "h1"));
 

@@ -136,6 +136,10 @@ const table = {
     obstacle: releasedCommitProblem,
     download: { path: () => packageOf(releases.stopTable), fetch: () => buildReleasedPackage(releases.stopTable) },
   },
+  "unpinned-package": {
+    obstacle: releasedCommitProblem,
+    download: { path: () => packageOf(releases.unpinned), fetch: () => buildReleasedPackage(releases.unpinned) },
+  },
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },

@@ -203,9 +203,9 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   releases: {
     description:
-      "a rolling upgrade from the packages of both releases 0.2.0 and back, with a UEFI guest and a failover",
+      "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",
     files: ["test/platform/deploy/release-upgrade.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package"],
+    needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package", "unpinned-package"],
     serial: true,
   },
   seeds: {

@@ -129,6 +129,14 @@ test.each<[string, Partial<PromisedGuest>, Weakened]>([
   expect([copies({}), copies(weakened)]).toEqual([["h1"], ["h1", "h2"]]);
 });
 
+test("a host that has just been cut off shuts no pinned guest down for another host", () => {
+  const { policy, partition, actions } = site();
+  partition(0);
+  policy("any", { eligible: false, classMatch: false }, ["h1"]);
+  partition();
+  expect(actions()).not.toContain("shutdown g");
+});
+
 test("removing a dead host does not end its pin, but confirm-dead does", () => {
   const { fleet, policy, run, view } = site();
   fleet.powerOff("h1");

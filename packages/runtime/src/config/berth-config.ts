@@ -41,6 +41,8 @@ export interface BerthConfig {
   readonly scsiReservations?: boolean;
   /** Covers `execresult` and related functions. @default false, so that policy cannot run code */
   readonly allowExecresult: boolean;
+  /** Has no effect, except that older releases reject the key (deploy/lib/releases.sh). */
+  readonly refuseDowngrade?: boolean;
   /** Lets policy contact other hosts with `readtcp` and `selectservers`. @default false */
   readonly allowNetwork?: boolean;
   /** Simulates every hypervisor in-process, with its state in `<stateDir>/embedded.json`. @default false */

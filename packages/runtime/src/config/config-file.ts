@@ -27,7 +27,6 @@ export const fileSchema = z.strictObject({
   allow_network: z.boolean().optional(),
   allow_execresult: z.boolean().optional(),
   embedded: z.boolean().optional(),
-  // This key has no effect but that older releases reject it (deploy/lib/releases.sh).
   refuse_downgrade: z.boolean().optional(),
   ...agentFileShape,
 });
@@ -70,6 +69,7 @@ function toConfig(content: FileContent): PartialConfig {
     ...(content.identity_seed !== undefined && { identitySeed: content.identity_seed }),
     ...(content.allow_network !== undefined && { allowNetwork: content.allow_network }),
     ...(content.allow_execresult !== undefined && { allowExecresult: content.allow_execresult }),
+    ...(content.refuse_downgrade !== undefined && { refuseDowngrade: content.refuse_downgrade }),
     ...(content.embedded !== undefined && { embedded: content.embedded }),
   };
 }

@@ -33,6 +33,7 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
   const { layers, config, agent } = await readConfigLayers(init);
   const effective: Fields = {
     allowNetwork: false,
+    refuseDowngrade: false,
     fencing: null,
     ...config,
     ...agent,

@@ -36,7 +36,7 @@ export function promisedGuests(
       keep: guest.keep,
       placementKey:
         "runsIfPinned" in guest.onIsolated && only !== undefined && others.length === 0
-          ? classOf(nodeName(spec, only))
+          ? classOf(guest.name, nodeName(spec, only))
           : `class-of-${guest.name}`,
       classMatch: holds,
       eligible: holds && reader.isHypervisor,
@@ -51,14 +51,19 @@ export function promisedGuests(
   return promised;
 }
 
-/** Returns the class that only this host has. */
-const classOf = (host: string) => `host-${host}`;
+/** Returns a class that stands for the host's name. Like the others, it belongs to one guest. */
+const classOf = (guest: string, host: string) => `${guest}-on-${host}`;
 
 export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetHost[] {
+  const pinnable = spec.guests.filter(({ onIsolated }) => "runsIfPinned" in onIsolated);
   const initialMembers = spec.hosts + spec.witnesses;
   return machines
     .filter(({ node, name, identity, member }) => node < initialMembers || (member && identity === name))
-    .map(({ name, isHypervisor }) => ({ host: name, hypervisor: isHypervisor, classes: [classOf(name)] }));
+    .map(({ name, isHypervisor }) => ({
+      host: name,
+      hypervisor: isHypervisor,
+      classes: pinnable.map((guest) => classOf(guest.name, name)),
+    }));
 }
 
 /** The fields of a machine that distinguish a member from a spare or a clone. */

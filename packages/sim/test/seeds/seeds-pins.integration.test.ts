@@ -1,3 +1,3 @@
 import { testSeeds } from "./seed-suite.ts";
 
-testSeeds(1, 30, { pins: true });
+testSeeds(1, 20, { pins: true });

@@ -14,7 +14,7 @@ import { endVacancy, noteVacant } from "../state/vacancy.ts";
 import { type GuestState, ownerOf, whyDown } from "../state.ts";
 import { avoidsUntilMs, claimObstacle, mayClaim } from "./candidates.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
-import { freshMs, runsElsewhere } from "./copies.ts";
+import { freshMs, isFresh, runsElsewhere } from "./copies.ts";
 import { awaitsReport } from "./first-claim.ts";
 import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
@@ -80,6 +80,9 @@ function isOwnedElsewhere(
     return true;
   }
   if (!runsElsewhere(context, g, now)) return false;
+  // The voters never report a host as late that died before its first lease, so status must name it.
+  const isSilent = [...context.gossip.store.guest(g.guest).keys()].every((host) => !isFresh(context, host, now));
+  if (isSilent && awaitsReport(context, g, promise, now)) return true;
   setPhase(g, "idle", "runs on another host that has not claimed it yet");
   context.ignoreDeadMan(g);
   context.wakeGuest(g, now.bootMs + Math.max(pollMs, Math.min(freshMs(context), pollEachMs * context.all.size)));

@@ -19,7 +19,7 @@ import {
   refreshAt,
   scheduleRefresh,
 } from "../state/claim.ts";
-import { learnFromRegister, retrySilenceCheck, retryVerificationAt } from "../state/known-claim.ts";
+import { learnFromRegister, learnPin, retrySilenceCheck, retryVerificationAt } from "../state/known-claim.ts";
 import { inheritCrashes, inheritRun } from "../state/runs.ts";
 import { noteTakeover } from "../state/start.ts";
 import { type GuestState, isActive } from "../state.ts";
@@ -146,6 +146,8 @@ function onElsewhere(
   // The release ends first: a host learns that its known claim is a leftover only while it has no claim.
   if (intent === "release" && g.claim.is === "released") setClaim(context, g, free);
   if (value !== undefined) learn(context, g, value, now);
+  // After `reset-quorum` the register may lack the known claim, and with it the pin.
+  if (intent === "refresh" && value?.run.pin === undefined) learnPin(g, undefined);
   context.advertChanged(g);
   if (intent === "release") return;
   // An incoming copy is expected to have another owner until its migration ends.

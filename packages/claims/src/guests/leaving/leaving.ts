@@ -220,6 +220,8 @@ function betterElsewhere(
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
   const hasBegun = g.stoppingSinceMs !== undefined || g.action?.kind === "move";
   if (!failed && !hasBegun && isActive(g) && holder.hasJustRegained(now)) return undefined;
+  // If this host has just been cut off, its pin would keep the stopped guest from starting elsewhere.
+  if (!failed && !hasBegun && ownedClaim(g)?.pinState === "withdrawn") return undefined;
   const next = destination();
   if (next === undefined) return undefined;
   // With a long lease, a host can be silent for a minute before it is late, and its classes may have changed too.
