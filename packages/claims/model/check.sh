@@ -40,6 +40,13 @@ breaks() { # SENTENCE FLAGS...: breadth-first search for the shortest counterexa
   if grep -q "assertion violated" out; then echo "$sentence ($*): caught after $depth steps, $states states, $seconds s"
   else echo "$sentence ($*): NOT CAUGHT"; status=1; fi
 }
+model=$here/standby.pml
+holds "a standby between the runs of a voter's agent"
+breaks "a fence is missing from the charter" -DSTALE
+breaks "the quarantine begins before the agent is on duty" -DEARLY
+breaks "the standby looks for the agent before the request arrives" -DCACHED
+breaks "the standby reads the charter before it looks for the agent" -DCHARTERFIRST
+breaks "the voter does not learn of a grant in its quarantine" -DUNREPORTED
 model=$here/hold.pml
 holds "a hold, its end and a second hold" -DASKS=3
 breaks "long leases are not persisted" -DFORGETS

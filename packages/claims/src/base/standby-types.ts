@@ -1,0 +1,27 @@
+import type { OwnLease } from "./extender-types.ts";
+import type { GuestId, HostId, KnownHost } from "./types.ts";
+
+/** What a voter has stored about the hosts of the configuration that it serves. */
+export interface StandingVotes {
+  readonly cfg: number;
+  readonly hosts: readonly (KnownHost & { readonly host: HostId })[];
+}
+
+/** A guest that should be running, and that no other host can claim while this host has its lease. */
+export interface StandbyGuest {
+  readonly guest: GuestId;
+  readonly uuid: string;
+  /** Hosts that could start it. */
+  readonly successors: readonly HostId[];
+}
+
+/** Everything that the standby may do once the agent has ended (protocol, step 24). It is kept in tmpfs. */
+export interface StandbyCharter {
+  /** The lease's deadline is in the dead-man's file, so that a renewal does not change the charter. */
+  readonly lease?: Omit<OwnLease, "validUntil"> | undefined;
+  readonly votes?: StandingVotes | undefined;
+  readonly guests: readonly StandbyGuest[];
+}
+
+/** A standby continues its agent's run number. It numbers its requests from here, which no agent run reaches. */
+export const firstStandbyAttempt = 2 ** 40;
