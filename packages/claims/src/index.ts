@@ -9,6 +9,7 @@ export * from "./base/profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./base/quorum.ts";
 export type * from "./base/ready.ts";
 export { defaultRetentionMs } from "./base/retention.ts";
+export type { StandbyCharter } from "./base/standby-types.ts";
 export * from "./base/state-version.ts";
 export * from "./base/store-report.ts";
 export * from "./base/store-stamps.ts";

@@ -11,6 +11,7 @@ import type { DurableRecord } from "../formats/records.ts";
 import type { ExtenderReport } from "./extender-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";
 import type { Action, DeadManFeed } from "./ready.ts";
+import type { StandbyCharter } from "./standby-types.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { StoreReport, StoreUser } from "./store-report.ts";
 import type {
@@ -35,6 +36,8 @@ export interface StartEvent {
   readonly bootId: string;
   /** The current content of the dead-man's tmpfs file; absent after a reboot. */
   readonly feed?: DeadManFeed;
+  /** What the previous agent run of this boot left for the standby. */
+  readonly charter?: StandbyCharter | undefined;
   /** The configuration from the agent's files. A newer configuration in the store takes precedence. */
   readonly config: Configuration;
   /** A fresh random string of at least 128 bits, used as the nonce if this start begins a new incarnation. */

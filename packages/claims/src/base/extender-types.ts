@@ -47,7 +47,7 @@ export interface ExtendedLease {
 
 export type ExtenderReport =
   | ({ readonly kind: "own" } & ExtendedLease)
-  | ({ readonly kind: "grant" } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
+  | ({ readonly kind: "grant"; readonly isStandby?: true } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
 
 /** The extended deadline applies only if it is later and belongs to the same boot and incarnation. */
 export function withExtension<Feed extends Omit<ExtendedLease, "inc"> & { readonly inc?: number }>(

@@ -30,6 +30,8 @@ export interface HostInit {
   readonly powerUpWaitMs?: number;
   /** Whether this host migrates guests away automatically when it has too many. @default false */
   readonly balances?: boolean;
+  /** Whether leases outlive the agent (protocol, step 24). @default false */
+  readonly standby?: boolean;
   /** A guest fails over once its store has been lost here, but not on another host, for this long. @default never */
   readonly storeFailoverMs?: number;
   /** For tests: the longest time that any state of a former guest is kept. @default a day */
@@ -137,6 +139,8 @@ export interface ExtendedHost {
   readonly host: HostId;
   /** The hosts of the voters that are known to extend it. Empty for the viewing host itself. */
   readonly by: readonly HostId[];
+  /** The requests come from the host's standby, so its agent is down. Only voters know that. */
+  readonly isStandby?: true;
 }
 
 /**

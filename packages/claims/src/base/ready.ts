@@ -11,6 +11,7 @@
 import type { Message } from "../formats/messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { ExtenderCommand } from "./extender-types.ts";
+import type { StandbyGuest } from "./standby-types.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Deadline } from "./time.ts";
 import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./types.ts";
@@ -99,6 +100,8 @@ export interface Ready {
   readonly send: readonly Send[];
   readonly act: readonly Action[];
   readonly keeper?: readonly ExtenderCommand[] | undefined;
+  /** The guests of the standby's charter, if they have changed. They do not wait for the disk. */
+  readonly standbyGuests?: readonly StandbyGuest[];
   readonly notes: readonly LogEvent[];
   /** The latest time (boot time) for the next `wake` event; absent before `start`. */
   readonly nextWakeMs?: number | undefined;

@@ -34,6 +34,7 @@ import { placementRules } from "../placement/placement-rules.ts";
 import { pinRules } from "./pin-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
 import { shutdownRules } from "./shutdown-rules.ts";
+import { standbyRules } from "./standby-rules.ts";
 
 export interface LeaseView {
   /** This voter's grant has not yet expired on both clocks. */
@@ -346,6 +347,7 @@ export const productionRules = Object.freeze({
   /** A voter whose restart costs the quorum has every host take a long lease first. */
   coversLostQuorum: (isVoter: boolean): boolean => isVoter,
   shutdown: shutdownRules,
+  standby: standbyRules,
 
   // Registers of former guests: protocol, step 18.
 
