@@ -41,11 +41,12 @@ export class ExtendedLeases {
   }
 
   /** Records an extension that this host's voter granted at `atMs` (boot time). */
-  onGranted(host: HostId, inc: number, atMs: number): void {
+  onGranted(host: HostId, inc: number, atMs: number, isStandby = false): void {
     const { voter, membership } = this.#deps;
     const { profile } = membership.config;
     const stoppedMs = atMs + profile.fenceMs + profile.stopMs;
-    voter?.state.extensions.set(host, { inc, untilMs: atMs + extensionRecentMs(profile), stoppedMs });
+    voter?.state.extensions.set(host, { inc, untilMs: atMs + extensionRecentMs(profile), stoppedMs, isStandby });
+    voter?.state.awaited.delete(host);
     this.#hasNews = true;
   }
 
@@ -103,12 +104,16 @@ export class ExtendedLeases {
 
   /** Lists this host only while its own renewals fail. */
   list(now: Now): readonly ExtendedHost[] {
-    const { self, holder } = this.#deps;
+    const { self, holder, voter: own } = this.#deps;
     const voters = new Map<HostId, HostId[]>(holder.dependsOnExtensions(now) ? [[self, []]] : []);
     for (const [voter, extensions] of this.#byVoter())
       for (const [host, { untilMs }] of extensions)
         if (host !== self && untilMs > now.bootMs) voters.set(host, [...(voters.get(host) ?? []), voter]);
-    return [...voters].map(([host, by]) => ({ host, by: by.sort() }));
+    return [...voters].map(([host, by]) => ({
+      host,
+      by: by.sort(),
+      ...(host !== self && own?.state.extensions.get(host)?.isStandby && { isStandby: true }),
+    }));
   }
 
   #byVoter(): (readonly [HostId, ReadonlyMap<HostId, RecentExtension>])[] {

@@ -13,6 +13,7 @@ import type {
   Grant,
   OwnLease,
 } from "../base/extender-types.ts";
+import { firstStandbyAttempt } from "../base/standby-types.ts";
 import { after, holderRemainingMs, later, type Now } from "../base/time.ts";
 import type { HostId, VoterId } from "../base/types.ts";
 import { productionRules, type Rules } from "../rules/rules.ts";
@@ -28,6 +29,8 @@ export interface ExtenderPorts {
   /** Passes the extended deadline to the dead-man. */
   publish(lease: ExtendedLease): void;
   send(to: HostId, request: Extension): void;
+  /** Ends an agent that is stuck while its lease is still valid, so that the standby takes over. */
+  endAgent?(): void;
 }
 
 /** A renewal is late after this many renewal periods. Voters list a host as late after 1.5. */
@@ -49,10 +52,11 @@ export class LeaseExtender {
   readonly #attempts = new Map<number, Attempt>();
   #own: OwnLease | undefined;
   #giveUpMs = 0;
-  #lastAttempt = 0;
+  #lastAttempt: number;
   #retryMs = 0;
 
-  constructor(ports: ExtenderPorts, rules: Rules = productionRules) {
+  constructor(ports: ExtenderPorts, rules: Rules = productionRules, lastAttempt = 0) {
+    this.#lastAttempt = lastAttempt;
     this.#ports = ports;
     this.#rules = rules;
   }
@@ -62,7 +66,11 @@ export class LeaseExtender {
     const now = this.#ports.now();
     this.#takeCommands();
     const own = this.#own;
-    if (own === undefined || this.#rules.holderPassed(own.validUntil, now) || now.bootMs >= this.#giveUpMs) return;
+    if (own === undefined || this.#rules.holderPassed(own.validUntil, now)) return;
+    if (now.bootMs >= this.#giveUpMs) {
+      this.#ports.endAgent?.();
+      return;
+    }
     const { fenceMs, renewMs, pollMs } = own.profile;
     const remainingMs = holderRemainingMs(own.validUntil, now);
     // A lease from a longer profile does not show whether renewals are late, and outlasts the voters' new grants.
@@ -156,7 +164,8 @@ export class LeaseExtender {
     if (age >= 0) return age === 0 ? reply : undefined;
     if (!this.#rules.extendsGrant(grant.expires, now)) return undefined;
     const expires = later(grant.expires, after(now, grant.grantMs));
-    this.#ports.report({ kind: "grant", host: from, cfg: grant.cfg, inc: grant.inc, expires });
+    const origin = request.attempt >= firstStandbyAttempt && { isStandby: true as const };
+    this.#ports.report({ kind: "grant", host: from, cfg: grant.cfg, inc: grant.inc, expires, ...origin });
     if (!this.#rules.extendsGrant(grant.expires, this.#ports.now())) return undefined;
     this.#grants.set(from, { ...grant, expires });
     this.#granted.set(from, request);

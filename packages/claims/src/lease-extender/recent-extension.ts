@@ -12,6 +12,8 @@ export interface RecentExtension {
   readonly untilMs: number;
   /** When the host has stopped its guests if this extension is its last (boot time). Known only to the voter. */
   readonly stoppedMs?: number;
+  /** The host's standby made the request. Known only to the voter. */
+  readonly isStandby?: boolean;
 }
 
 /** Whether the extension is recent, and a fence of incarnation `inc` would end the lease that it extended. */

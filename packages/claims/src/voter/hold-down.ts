@@ -4,6 +4,9 @@
  * After a network outage every lease has expired. The first host to get through would otherwise fence the others,
  * although they are only paused and about to return. The outage is detected when it ends, at the first renewal of a
  * host that was itself silent that long. A single host that dies or returns causes no hold-down.
+ *
+ * A switch's ports return at different times, so each host that is still silent also gets a grace as long as its share
+ * of the outage. It gets only one until it returns, so that a flapping network cannot postpone its failover forever.
  */
 import type { Outbox } from "../base/outbox.ts";
 import { after, holderElapsedMs, type Now } from "../base/time.ts";
@@ -21,14 +24,28 @@ export function noteRenewal(
 ): void {
   const last = state.lastRenewalAt.get(from);
   const silent = (renewedAt: Now) => holderElapsedMs(renewedAt, now) >= config.profile.fenceMs;
+  // A host whose lease was extended was in contact for longer than its last renewal shows.
+  const lostForMs = (host: HostId, renewedAt: Now) => {
+    const expires = state.leases.get(host)?.expires;
+    return holderElapsedMs(
+      expires === undefined ? renewedAt : after(expires, -deps.rules.grantMs(config.profile)),
+      now,
+    );
+  };
   if (from !== state.self && last !== undefined && silent(last) && lostMostHosts(state, silent)) {
     state.holdDownUntil = after(now, deps.rules.holdDownMs());
+    for (const [host, renewedAt] of state.lastRenewalAt) {
+      if (host === state.self || !silent(renewedAt) || state.awaited.has(host)) continue;
+      const outageMs = Math.min(lostForMs(from, last), lostForMs(host, renewedAt));
+      state.awaited.set(host, after(now, deps.rules.standby.outageGraceMs(outageMs)));
+    }
     deps.outbox.log({
       level: "warning",
       code: "VOTER_HELD_DOWN",
       text: "most hosts were unreachable: this voter fences no host for 5 s",
     });
   }
+  state.awaited.delete(from);
   state.lastRenewalAt.set(from, now);
 }
 

@@ -29,11 +29,12 @@ export function extendLease(state: VoterState, host: HostId, inc: number, until:
 
 export function leaseView(state: VoterState, rules: Rules, host: HostId, now: Now): LeaseView {
   const lease = state.leases.get(host);
+  const isAhead = (until: Deadline | undefined) => until !== undefined && !rules.voterPassed(until, now);
   return {
     live: (lease !== undefined && !rules.voterPassed(lease.expires, now)) || state.long.remainingMs(host, now) > 0,
     onHold: state.holds.holdsHost(host),
     quarantined: !rules.voterPassed(state.quarantineUntil, now),
-    heldDown: state.holdDownUntil !== undefined && !rules.voterPassed(state.holdDownUntil, now),
+    heldDown: isAhead(state.holdDownUntil) || isAhead(state.awaited.get(host)),
   };
 }
 
@@ -50,7 +51,7 @@ export function isFenceEffective(state: VoterState, rules: Rules, host: HostId, 
 /** Returns the time until a FENCE of `host` can succeed at this voter; 0 if it can now. */
 export function fenceableInMs(state: VoterState, rules: Rules, host: HostId, now: Now): number {
   if (rules.mayFence(leaseView(state, rules, host, now))) return 0;
-  const until = [state.quarantineUntil, state.holdDownUntil, state.leases.get(host)?.expires];
+  const until = [state.quarantineUntil, state.holdDownUntil, state.awaited.get(host), state.leases.get(host)?.expires];
   const waits = until.filter((d): d is Deadline => d !== undefined).map((d) => voterRemainingMs(d, now));
   const heldMs = Math.max(state.long.remainingMs(host, now), state.holds.hostUntilMs(host) - now.bootMs);
   return Math.max(1, ...waits, Math.min(heldMs, holdReportedMaxMs));

@@ -42,6 +42,8 @@ export interface VoterState {
   /** Renewals that arrived although a newer incarnation was waiting. That one is a clone, not the host's next boot. */
   readonly contested: Map<HostId, RecentExtension>;
   readonly lastRenewalAt: Map<HostId, Now>;
+  /** The hosts that have not returned from a general outage, each with the end of its grace. */
+  readonly awaited: Map<HostId, Deadline>;
   quarantineUntil: Deadline;
   holdDownUntil: Deadline | undefined;
 }
@@ -83,6 +85,7 @@ export function loadVoter(
     waiting: new Map(),
     contested: new Map(),
     lastRenewalAt: new Map(),
+    awaited: new Map(),
     quarantineUntil,
     holdDownUntil: undefined,
   };

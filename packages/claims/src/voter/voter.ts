@@ -7,7 +7,7 @@
  */
 
 import { grantMs } from "../base/profile.ts";
-import { after, type Now, voterRemainingMs } from "../base/time.ts";
+import { after, earlier, type Now, voterRemainingMs } from "../base/time.ts";
 import type { HostId, VoterId } from "../base/types.ts";
 import type { Message, VoterRequest } from "../formats/messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
@@ -64,6 +64,23 @@ export class Voter {
 
   quarantineMs(now: Now): number {
     return Math.max(0, voterRemainingMs(this.#deps.state.quarantineUntil, now));
+  }
+
+  /**
+   * Lets the lease extender continue the leases that this voter or its standby granted before this agent run. The
+   * quarantine takes the place of their grants, because nobody is fenced until it ends (protocol, step 24).
+   */
+  extendForgottenLeases(now: Now): void {
+    const { state, rules, membership, outbox } = this.#deps;
+    const { number: cfg, profile } = membership.config;
+    if (!this.active || (state.sealed?.number ?? 0) > cfg || !rules.standby.extendsInQuarantine()) return;
+    const terms = { cfg, grantMs: rules.grantMs(profile) };
+    const expires = earlier(state.quarantineUntil, after(now, terms.grantMs));
+    for (const [host, known] of state.hosts) {
+      const { inc, nonce } = known;
+      if (rules.standby.grants(known, inc, nonce))
+        outbox.commandExtender({ kind: "grant", grant: { ...terms, host, inc, nonce, expires } });
+    }
   }
 
   tick(now: Now): void {

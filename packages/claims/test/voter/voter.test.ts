@@ -304,16 +304,30 @@ test("under a long profile a host is listed as late only in the last 10 s of its
   expect(v.advance(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
 });
 
-test("a voter that lost contact with most hosts for one lease length fences nobody for 5 s after contact returns", () => {
+test.each([
+  [4_000, 5_000],
+  [30_000, 30_000],
+  [600_000, 65_000],
+])("a voter that lost contact with most hosts for %i ms spares a late host for %i ms", (outageMs, graceMs) => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
-  v.advance(30_000);
+  v.advance(outageMs);
   v.renew("h2");
   expect(v.fence("h1")).toBe("live");
-  v.advance(4_900);
+  v.advance(graceMs - 100);
   expect(v.fence("h1")).toBe("live");
   v.advance(200);
   expect(v.fence("h1")).toBe("ack");
+});
+
+test("a host gets one grace per absence, and none once it has returned", () => {
+  const v = settled();
+  for (const host of ["h1", "h2", "h3"]) v.renew(host);
+  v.advance(30_000).renew("h2");
+  v.renew("h3");
+  expect(v.advance(6_000).fence("h3")).toBe("ack");
+  v.advance(30_000).renew("h2");
+  expect(v.advance(5_100).fence("h1")).toBe("ack");
 });
 
 test("fencing is not delayed if one host dies while the others keep renewing", () => {

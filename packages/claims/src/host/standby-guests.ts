@@ -1,0 +1,77 @@
+/** Lists the guests whose outage a standby must not hide, because it reads no policy itself (protocol, step 24). */
+import type { StandbyGuest } from "../base/standby-types.ts";
+import type { Now } from "../base/time.ts";
+import type { GuestId, HostId, PromisedGuest } from "../base/types.ts";
+import { obstacleOn } from "../guests/claiming/readiness.ts";
+import type { ControllerContext } from "../guests/context.ts";
+import { isHeld } from "../guests/orders/held-guests.ts";
+import { ownedClaim } from "../guests/state/claim.ts";
+import type { GuestState } from "../guests/state.ts";
+import { advertisedConditions, obstacleTo, readinessConditions } from "../placement/obstacles.ts";
+
+const refreshMs = 3_000;
+/** Bounds the work in a large fleet. One successor with an agent is enough. */
+const successorsMax = 5;
+
+export class StandbyGuests {
+  #listed: ReadonlyMap<GuestId, StandbyGuest>;
+  #refreshAtMs = 0;
+  #load = 0;
+
+  constructor(earlier: readonly StandbyGuest[]) {
+    this.#listed = new Map(earlier.map((entry) => [entry.guest, entry]));
+  }
+
+  /** Returns the list if it has changed. */
+  update(context: ControllerContext, hasFeedChanged: boolean, now: Now): readonly StandbyGuest[] | undefined {
+    const { here, all } = context;
+    const refreshes = now.bootMs >= this.#refreshAtMs;
+    if (!here.hypervisor || !here.policySeen || !(refreshes || hasFeedChanged || here.load !== this.#load))
+      return undefined;
+    if (refreshes) this.#refreshAtMs = now.bootMs + refreshMs;
+    this.#load = here.load;
+    const before = this.#listed;
+    const listed = new Map<GuestId, StandbyGuest>();
+    for (const g of all.values()) {
+      if (g.promise?.wanted !== "running" || !isExpectedHere(context, g)) continue;
+      const known = before.get(g.guest);
+      listed.set(g.guest, known !== undefined && !refreshes ? known : entryOf(context, g, g.promise, known));
+    }
+    this.#listed = listed;
+    const guests = [...listed.values()];
+    return listed.size === before.size && guests.every((each) => each === before.get(each.guest)) ? undefined : guests;
+  }
+}
+
+/** Includes claims and releases in progress, during which the register may name this host. */
+function isExpectedHere(context: ControllerContext, g: GuestState): boolean {
+  const { self, holds, holder, claimant } = context;
+  const isNamed = g.known?.owner === self && g.known.inc === holder.identity.inc;
+  const isClaiming = g.phase === "claiming" && claimant.isProposing(g.guest);
+  if (!isNamed && !isClaiming && (g.claim.is === "free" || g.claim.is === "lost")) return false;
+  return ownedClaim(g)?.pausedByHand !== true && !isHeld(context, g) && !holds.holdsHost(self);
+}
+
+/** Returns `known` itself if it is still correct. */
+function entryOf(
+  context: ControllerContext,
+  { guest, observed }: GuestState,
+  promise: PromisedGuest,
+  known: StandbyGuest | undefined,
+): StandbyGuest {
+  const adverts = context.gossip.store.hosts;
+  // An agent that has just started has no adverts yet.
+  const successors: HostId[] = known?.successors.filter((host) => !adverts.has(host)) ?? [];
+  for (const [host, advert] of adverts) {
+    if (successors.length >= successorsMax) break;
+    const conditions = {
+      ...advertisedConditions(advert, promise.placementKey),
+      ...readinessConditions(obstacleOn(context, host, guest)),
+      // A lease can return at any time. The standby's probes show which hosts are there.
+      lease: false,
+    };
+    if (host !== context.self && obstacleTo("place", conditions) === undefined) successors.push(host);
+  }
+  const uuid = observed?.uuid ?? promise.uuid ?? "";
+  return known?.uuid === uuid && known.successors.join() === successors.join() ? known : { guest, uuid, successors };
+}
