@@ -31,6 +31,7 @@ import type { AmendRegisters } from "../voter-set/reset-quorum.ts";
 import type { AgentRun } from "./agent-run.ts";
 import { registersAfterReset, unreportedSurvivor } from "./fleet-pins.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
+import { StandbyGuests } from "./standby-guests.ts";
 import { type AgentRunDependencies, noBoot, startAgentRun } from "./start-agent-run.ts";
 import { guestView, hostSummary, hostView } from "./view.ts";
 
@@ -44,6 +45,8 @@ export class HostMachine implements Host {
   readonly #outbox: Outbox;
   readonly #deps: AgentRunDependencies;
   #agentRun: AgentRun | undefined;
+  #standbyGuests: StandbyGuests | undefined;
+  #changedStandbyGuests: Ready["standbyGuests"];
   #wasLeased = false;
   #fedUntilMs = Number.NaN;
   #nextWakeMs: number | undefined;
@@ -57,13 +60,18 @@ export class HostMachine implements Host {
 
   step(event: HostEvent, now: Now): void {
     if (event.kind === "start") this.#agentRun = startAgentRun(this.#deps, this.#init, event, now);
+    if (event.kind === "start" && this.#init.standby)
+      this.#standbyGuests = new StandbyGuests(event.charter?.guests ?? []);
     const agentRun = this.#started;
     if (event.kind !== "start") this.#dispatch(agentRun, event, now);
     this.#finish(agentRun, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
   }
 
   takeReady(): Ready {
-    return this.#outbox.take(this.#nextWakeMs);
+    const ready = this.#outbox.take(this.#nextWakeMs);
+    const standbyGuests = this.#changedStandbyGuests;
+    this.#changedStandbyGuests = undefined;
+    return standbyGuests === undefined ? ready : { ...ready, standbyGuests };
   }
 
   view(now: Now): HostView {
@@ -326,6 +334,8 @@ export class HostMachine implements Host {
       guests.advertise(now);
       gossip.flush();
     }
+    this.#changedStandbyGuests =
+      this.#standbyGuests?.update(guests.context, guests.feedDirty, now) ?? this.#changedStandbyGuests;
     this.#feed(agentRun);
     holder.updateExtender(agentRun.bootId);
     this.#nextWakeMs = this.#earliestWake(agentRun, now);

@@ -80,7 +80,7 @@ export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderR
       extendLease(voter.state, host, inc, expires);
       // The report may have waited for a blocked main thread.
       const grantedMs = expires.bootMs - guests.context.rules.grantMs(membership.config.profile);
-      agentRun.extendedLeases.onGranted(host, inc, grantedMs);
+      agentRun.extendedLeases.onGranted(host, inc, grantedMs, report.isStandby);
       withdrawConfirmation(agentRun, host, inc);
     }
   }

@@ -110,6 +110,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     disk === undefined
       ? undefined
       : new Voter({ rules, outbox, membership }, { disk, self: host, life: identity.life, holds, durable }, now);
+  if (init.standby === true) voter?.extendForgottenLeases(now);
   const members = () => [...startupBarrier.listed, ...gossip.store.hosts.keys()];
   const shared = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(shared, now);

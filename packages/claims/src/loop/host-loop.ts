@@ -10,8 +10,10 @@ import type { HostEvent } from "../base/events.ts";
 import type { ExtenderCommand, ExtenderReport } from "../base/extender-types.ts";
 import type { Host } from "../base/host.ts";
 import type { Action, DeadManFeed, LogEvent, Ready, Send } from "../base/ready.ts";
+import type { StandbyCharter } from "../base/standby-types.ts";
 import type { Deadline, Now } from "../base/time.ts";
 import type { DurableRecord } from "../formats/records.ts";
+import { CharterKeeper } from "./charter-keeper.ts";
 
 /** No port blocks: each responds through a callback or a later event. */
 export interface LoopPorts {
@@ -31,11 +33,13 @@ export interface LoopPorts {
   commandExtender(command: ExtenderCommand): void;
   /** Returns every report that the lease extender has made up to this call. */
   takeReports(): readonly ExtenderReport[];
+  /** Replaces the standby's charter, or else removes it, before returning. Absent on a host without a standby. */
+  readonly publishCharter?: ((charter: StandbyCharter) => void) | undefined;
   /** The loop has ended because a clock, the state machine or a port threw. */
   failed(error: unknown): void;
 }
 
-/** An agent that has executed no batch for this long is stuck. It gives up its lease, so that its guests fail over. */
+/** An agent that has executed no batch for this long is stuck. It exits, or without a standby gives up its lease. */
 export const stuckMs = 60_000;
 
 /** Whose leases wait until a record of this kind is durable: all, this host's own, those of the host it names, or none. */
@@ -82,6 +86,7 @@ export class HostLoop {
   readonly #batches: Batch[] = [];
   /** By host, or for all hosts: the number of the last pending batch that their leases depend on. */
   readonly #blockedUpTo = new Map<string, number>();
+  #charter: CharterKeeper | undefined;
   #taken = 0;
   #fed: DeadManFeed | undefined;
   /** A deadline that overtook the batches up to this number, and replaces theirs. */
@@ -102,6 +107,8 @@ export class HostLoop {
   handle(event: HostEvent): void {
     if (this.#ended) return;
     this.#orFail(() => {
+      const { publishCharter } = this.#ports;
+      if (event.kind === "start" && publishCharter) this.#charter = new CharterKeeper(publishCharter, event);
       // Read the clock before the reports, so that no extended lease appears expired (protocol, step 17).
       const now = this.#ports.now();
       const reports = this.#ports.takeReports();
@@ -129,6 +136,7 @@ export class HostLoop {
     const ready = this.#machine.takeReady();
     if (ready.nextWakeMs !== undefined) this.#ports.wakeAt(ready.nextWakeMs, now);
     for (const logEvent of ready.notes) this.#ports.log(logEvent);
+    if (ready.standbyGuests !== undefined) this.#charter?.setGuests(ready.standbyGuests);
     const { persist, feed, send, act, keeper: extenderCommands } = ready;
     if (persist.length + send.length + act.length === 0 && feed === undefined && extenderCommands === undefined) return;
     const blocks = persist.length === 0 ? [] : persist.flatMap(blockedBy);
@@ -151,6 +159,7 @@ export class HostLoop {
 
   /** A fence, a seal or a new configuration revokes the extender's grants at once, even those in pending batches. */
   #revokeGrants(records: readonly DurableRecord[]): void {
+    this.#charter?.beforeWrite(records);
     const isAll = records.some(({ kind }) => kind === "voter-sealed" || kind === "voter-active" || kind === "config");
     const hosts = isAll
       ? [undefined]
@@ -217,7 +226,10 @@ export class HostLoop {
   #execute({ ready, number, takenMs, blocks }: Batch): void {
     const { persist, feed, send, act, keeper: extenderCommands = [] } = ready;
     for (const host of blocks) if (this.#blockedUpTo.get(host) === number) this.#blockedUpTo.delete(host);
-    if (persist.length > 0) this.#ports.stored(persist);
+    if (persist.length > 0) {
+      this.#charter?.afterWrite(persist);
+      this.#ports.stored(persist);
+    }
     const overtaken = this.#overtaken;
     if (feed !== undefined)
       this.#feed(overtaken && number <= overtaken.upTo ? { ...feed, deadline: overtaken.deadline } : feed);
@@ -232,8 +244,10 @@ export class HostLoop {
   }
 
   #commandExtender(commands: readonly ExtenderCommand[], workingMs: number): void {
-    for (const command of commands)
+    for (const command of commands) {
+      if (command.kind === "own") this.#charter?.setLease(command.lease);
       this.#ports.commandExtender(command.kind === "own" ? { ...command, giveUpMs: workingMs + stuckMs } : command);
+    }
   }
 
   #orFail(work: () => void): void {
