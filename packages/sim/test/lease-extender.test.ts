@@ -7,8 +7,8 @@ import { World } from "../src/world/world.ts";
 const atMs = 20_000;
 
 /** Lists each start and stop of the guest after the first fault. The guest starts on h1, and h2 to h4 vote. */
-function interruptions(faults: readonly Fault[], blocksDatagrams = false) {
-  const world = new World({ ...directedFleet([anyHost, ...faults]), blocksDatagrams });
+function interruptions(faults: readonly Fault[], blocksDatagrams = false, withoutStandby: number[] = []) {
+  const world = new World({ ...directedFleet([anyHost, ...faults]), blocksDatagrams, withoutStandby });
   world.runUntil(atMs - 1);
   const seen: { what: string; afterMs: number }[] = [];
   world.oracle.onExecution = (_, node, executing) =>
@@ -34,8 +34,32 @@ test("a guest keeps running through an outage of 2.7 s, wherever it falls betwee
     expect(interruptions([{ atMs: atMs + offsetMs, kind: "outage", forMs: 2_700 }])).toEqual([]);
 });
 
-test("a guest fails over when its agent stays blocked for a minute", () => {
-  const [stop, start] = interruptions([{ atMs, kind: "agent-stall", host: 0, forMs: 200_000 }]);
+test("an agent that stays blocked for a minute is replaced, and its guest keeps running", () => {
+  expect(interruptions([{ atMs, kind: "agent-stall", host: 0, forMs: 200_000 }])).toEqual([]);
+});
+
+test.each([0, 1, 2, 3])("a guest keeps running while all agents are down, and host %i returns first", (first) => {
+  const crash = (host: number): Fault => ({
+    atMs,
+    kind: "agent-crash",
+    host,
+    forMs: 20_000 * (1 + ((host + 4 - first) % 4)),
+  });
+  expect(interruptions([0, 1, 2, 3].map(crash))).toEqual([]);
+});
+
+test.each([1, 150, 900])("a guest keeps running while each of its agents crashes after %i ms", (livesMs) => {
+  const crash = (index: number): Fault => ({
+    atMs: atMs + index * (600 + livesMs),
+    kind: "agent-crash",
+    host: 0,
+    forMs: 600,
+  });
+  expect(interruptions([...Array(40).keys()].map(crash))).toEqual([]);
+});
+
+test("without a standby, a guest fails over when its agent stays blocked for a minute", () => {
+  const [stop, start] = interruptions([{ atMs, kind: "agent-stall", host: 0, forMs: 200_000 }], false, [0]);
   expect(stop?.what).toBe("stops on h1");
   expect(stop?.afterMs).toBeGreaterThan(stuckMs - 1_000);
   expect(start?.what).toMatch(/runs on h[23]/);

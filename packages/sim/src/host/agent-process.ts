@@ -91,6 +91,7 @@ export class AgentProcess {
       fleet: ports.fleet,
       seed,
       ...ports.settings,
+      standby: ports.hasStandby(machine.node),
       hypervisor: machine.isHypervisor,
     });
     this.#gossip = new GossipBatcher((push) => ports.send(machine.node, "*", push), this.#timer());
@@ -128,7 +129,7 @@ export class AgentProcess {
     const feed = withExtension(machine.feed, machine.extendedLease);
     const nonce = machine.generateNonce();
     const base = { kind: "start" as const, durable, bootId: machine.bootId, config: machine.configFile, nonce };
-    this.handle(feed === undefined ? base : { ...base, feed });
+    this.handle({ ...base, charter: machine.charter, ...(feed && { feed }) });
     this.handle({ kind: "members", hosts: this.#ports.members() });
     this.records?.start();
     if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined)
@@ -236,6 +237,10 @@ export class AgentProcess {
       beginAction: (action) => this.#executor.perform(action),
       log: (note) => this.#log(note),
       commandExtender: (order) => this.leaseThread.order(order),
+      publishCharter: (charter) => {
+        const votes = charter.votes ?? (flaws.keepsCharterVotes === true ? machine.charter?.votes : undefined);
+        if (this.#ports.hasStandby(machine.node)) machine.charter = { ...charter, votes };
+      },
       takeReports: () => this.leaseThread.takeReports(),
       failed: (error) => this.#ports.coreThrew(machine.name, error),
     };

@@ -1,5 +1,6 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
 import { type ExtenderPorts, LeaseExtender } from "@berth/claims/lease-keeper";
+import { Standby, type StandbyPorts } from "@berth/claims/standby";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** The part of the dead-man that the simulator uses, so that a mutant can supply a different implementation. */
@@ -10,6 +11,7 @@ export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
   readonly extender: (ports: ExtenderPorts) => LeaseExtender;
+  readonly standby: (ports: StandbyPorts) => Standby;
   /** @default the production rules */
   readonly replicas?: Rules["replicas"];
 }
@@ -34,6 +36,8 @@ export interface LoopFlaws {
   readonly dropsGrantReports?: boolean;
   /** Does not notify the lease extender that the voter is sealed. */
   readonly keepsGrants?: boolean;
+  /** Leaves the last votes in the standby's charter when the voter stops serving. */
+  readonly keepsCharterVotes?: boolean;
   /** Answers the reading of a running guest's replica with an earlier one, from before its peer was lost. */
   readonly readsOldReplicaState?: boolean;
   /** Treats the peer of a running guest's replica as in sync before its resync has finished. */
@@ -50,6 +54,7 @@ export const productionBuilds: Builds = {
   host: createHost,
   deadMan: createDeadMan,
   extender: (ports) => new LeaseExtender(ports),
+  standby: (ports) => new Standby(ports),
 };
 
 /** Creates a host that behaves like releases up to 0.2.0+500fbbe, which have no state version. */

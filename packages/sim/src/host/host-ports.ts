@@ -12,6 +12,7 @@ import type {
   Now,
   PromisedGuest,
   ReachablePeer,
+  StandbyCharter,
   StartObstacle,
 } from "@berth/claims";
 import type { StoredRecord } from "@berth/records/state-record";
@@ -45,6 +46,8 @@ export interface ProcessHost {
   feed: DeadManFeed | undefined;
   /** The content of the lease thread's file in tmpfs. */
   extendedLease: ExtendedLease | undefined;
+  /** The standby's file in tmpfs. */
+  charter: StandbyCharter | undefined;
   /** Counts the dead-man's polls, whether or not it feeds the watchdog. */
   heartbeat: number;
   /** Boot time at which the dead-man last had to stop guests, or 0 if it never did. */
@@ -62,6 +65,7 @@ export interface ProcessHost {
   generateNonce(): string;
   observation(): { readonly kind: "observed"; readonly guests: readonly GuestObservation[] };
   feedWatchdog(): void;
+  restartAgent(): void;
 }
 
 export type MigrationOutcome = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
@@ -78,6 +82,9 @@ export interface HostPorts {
   /** Sends to one machine by name, or to all others with `*`. */
   send(from: number, to: string, message: Message): void;
   sendDatagram(from: number, to: string, message: Extension): void;
+  hasStandby(node: number): boolean;
+  /** Whether datagrams pass to the lease thread of `host`, and back. */
+  answersProbe(from: number, host: string): boolean;
   /** Sends over the connection to a peer, if there is one. */
   notify(from: number, to: string, notice: Notice): void;
   reportStores(from: number, notice: StoresNotice): void;

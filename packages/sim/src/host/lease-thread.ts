@@ -46,6 +46,9 @@ export class LeaseThread {
         machine.extendedLease = lease;
       },
       send: (to, request) => ports.sendDatagram(machine.node, to, request),
+      endAgent: () => {
+        if (ports.hasStandby(machine.node)) machine.restartAgent();
+      },
     });
   }
 

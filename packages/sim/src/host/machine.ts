@@ -1,4 +1,12 @@
-import type { Configuration, DeadManFeed, ExtendedLease, GuestObservation, Now, PromisedGuest } from "@berth/claims";
+import type {
+  Configuration,
+  DeadManFeed,
+  ExtendedLease,
+  GuestObservation,
+  Now,
+  PromisedGuest,
+  StandbyCharter,
+} from "@berth/claims";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -8,6 +16,7 @@ import type { Disk } from "./disk.ts";
 import type { HostClock } from "./host-clock.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Hypervisor } from "./hypervisor.ts";
+import { StandbyProcess } from "./standby-process.ts";
 
 /**
  * Simulates one physical machine: power, clocks, disk, tmpfs, hypervisor, agent and dead-man.
@@ -33,6 +42,8 @@ export interface MachineDependencies {
 const bootResolutionMs = 10;
 /** The boot-time clock's reading when the first process of a boot can run. */
 const bootedMs = 8000;
+/** Time until the dead-man has noticed that the agent is gone, and the standby has started. */
+const standbyStartMs = 400;
 
 export class Machine implements ProcessHost {
   readonly node: number;
@@ -51,6 +62,8 @@ export class Machine implements ProcessHost {
   configFile: Configuration;
   feed: DeadManFeed | undefined;
   extendedLease: ExtendedLease | undefined;
+  charter: StandbyCharter | undefined;
+  standby: StandbyProcess | undefined;
   heartbeat = 0;
   stoppedMs = 0;
   frozenGuests: readonly string[] = [];
@@ -172,6 +185,7 @@ export class Machine implements ProcessHost {
 
   wipeDisk(): void {
     this.disk.wipe();
+    this.charter = undefined;
     this.wipedAtMs = this.#ports.queue.nowMs;
   }
 
@@ -198,6 +212,7 @@ export class Machine implements ProcessHost {
     this.waking = false;
     this.deadMan?.unhalt();
     this.agent?.unhalt();
+    this.standby?.wake();
     this.#reconcileAgent();
     if (this.#restartAtThaw) this.restartAgent();
     this.#restartAtThaw = false;
@@ -206,6 +221,12 @@ export class Machine implements ProcessHost {
   addAgentDownReason(by: 1 | -1): void {
     this.#agentDownReasons += by;
     this.#reconcileAgent();
+  }
+
+  /** An agent that is stopped on purpose leaves no charter. */
+  addPlannedStop(by: 1 | -1): void {
+    if (by > 0) this.charter = undefined;
+    this.addAgentDownReason(by);
   }
 
   restartAgent(): void {
@@ -234,7 +255,18 @@ export class Machine implements ProcessHost {
     } else if (!wanted && this.agent !== undefined) {
       this.agent.crash();
       this.agent = undefined;
+      this.#startStandbySoon();
     }
+  }
+
+  #startStandbySoon(): void {
+    const start = (): void => {
+      if (this.agent !== undefined || this.charter === undefined) return;
+      if (this.frozen || this.deadMan?.halted === true) this.#startStandbySoon();
+      else this.standby ??= new StandbyProcess(this, this.#ports);
+      this.standby?.wake();
+    };
+    this.#ports.queue.after(this.standby === undefined ? standbyStartMs : 50, start, undefined);
   }
 
   #startDeadMan(): void {
@@ -253,6 +285,8 @@ export class Machine implements ProcessHost {
     this.disk.powerLoss();
     for (const listener of this.onPowerOff) listener();
     this.feed = undefined;
+    this.charter = undefined;
+    this.standby = undefined;
     this.extendedLease = undefined;
     this.stoppedMs = 0;
     this.frozenGuests = [];

@@ -1,4 +1,5 @@
 import { LeaseExtender } from "@berth/claims/lease-keeper";
+import { Standby } from "@berth/claims/standby";
 import { createDeadManWith, createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 import type { Builds } from "../host/builds.ts";
 import type { GeneratorOptions } from "../seeds/generate-fleet.ts";
@@ -42,6 +43,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
     host: (init) => createHostWith(init, rules),
     deadMan: () => createDeadManWith(rules),
     extender: (ports) => new LeaseExtender(ports, rules),
+    standby: (ports) => new Standby(ports, rules),
     replicas: rules.replicas,
   };
 }

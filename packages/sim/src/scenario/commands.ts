@@ -58,6 +58,7 @@ class Draft {
   #memoryGib = 64;
   #blocksDatagrams = false;
   #isOrderly = false;
+  #hasStandby = true;
   #settings: NonNullable<FleetSpec["settings"]> = {};
   #guests: GuestSpec[] = [];
   #faults: Fault[] = [];
@@ -102,6 +103,9 @@ class Draft {
       case "tcp-only":
         this.#blocksDatagrams = true;
         break;
+      case "no-standby":
+        this.#hasStandby = false;
+        break;
       case "orderly":
         this.#isOrderly = true;
         break;
@@ -145,6 +149,7 @@ class Draft {
       memoryGib: this.#memoryGib,
       blocksDatagrams: this.#blocksDatagrams,
       settings: this.#settings,
+      ...(!this.#hasStandby && { withoutStandby: this.#hypervisors() }),
       ...(this.#isOrderly && { isOrderly: true }),
       guests: this.#guests,
       rho: this.#timing === "steady" ? 0 : rho,

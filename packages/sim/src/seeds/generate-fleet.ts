@@ -1,5 +1,6 @@
 import { grantMs, profiles } from "@berth/claims";
 import { withTroubledAdoption } from "../faults/adoption.ts";
+import { withAgentCrashes } from "../faults/agent-crashes.ts";
 import { withBlockedProtocols } from "../faults/blocked-protocols.ts";
 import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
@@ -70,6 +71,8 @@ export interface GeneratorOptions {
   readonly adoption?: boolean;
   /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
   readonly blocked?: boolean;
+  /** Adds agents that crash together or repeatedly, and a switch whose ports return at different times. */
+  readonly crashes?: boolean;
   /** Adds stops, starts, cordons and mistaken fences, and in a few fleets hundreds of stops or holds. */
   readonly commands?: boolean;
   /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
@@ -100,7 +103,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const voters = randomVoters(random, hosts + witnesses, random.pick(size.voters));
   const guests = generateGuests(random, hosts);
   const rho = profiles[profile].rho;
-  const base = { seed, profile, hosts, witnesses, spares, voters, guests, rho, timing };
+  const withoutStandby = randomWithoutStandby(seed, hosts + witnesses);
+  const base = { seed, profile, hosts, witnesses, spares, voters, guests, rho, timing, withoutStandby };
   const { fenceMs, stopMs: killMs, watchdogMs } = profiles[profile];
   const leaseMs = grantMs(profiles[profile]);
   const unkillable = watchdogMs > 0 || options.kinds?.includes("unkillable") === true;
@@ -133,7 +137,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
   const former = options.former === true ? withFormerGuests(replicated, window) : replicated;
   const blocked = options.blocked === true ? withBlockedProtocols(former, window) : former;
-  const commanded = options.commands === true ? withCommands(blocked, window) : blocked;
+  const crashing = options.crashes === true ? withAgentCrashes(blocked, window) : blocked;
+  const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
   const fleet = { ...adopting, faults: withoutCollisions(adopting.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
@@ -153,6 +158,7 @@ function randomOptions(seed: number): GeneratorOptions {
     pins: Prng.stream(seed, "mix pins").chance(0.3),
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
+    crashes: Prng.stream(seed, "mix crashes").chance(0.3),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     adoption: Prng.stream(seed, "mix adoption").chance(0.15),
     stores: Prng.stream(seed, "mix stores").chance(0.1),
@@ -186,6 +192,12 @@ function slowestCallMs({ faults }: FleetSpec): number {
 
 function sizeFor(hosts: number): Size {
   return { hosts, witnesses: 0, voters: [hosts < 3 ? 1 : hosts < 10 ? 3 : 5] };
+}
+
+/** In a quarter of all fleets, most members have no standby, as during an upgrade. */
+function randomWithoutStandby(seed: number, members: number): number[] {
+  const random = Prng.stream(seed, "standby");
+  return random.chance(0.25) ? [...Array(members).keys()].filter(() => random.chance(0.7)) : [];
 }
 
 function randomVoters(random: Prng, members: number, count: number): number[] {

@@ -10,6 +10,8 @@ export interface FleetSpec {
   readonly blocksDatagrams?: boolean;
   /** Whether no fault can excuse a pause or an unclean shutdown during a power-off. @default false */
   readonly isOrderly?: boolean;
+  /** Node numbers of the machines with `standby: false`, which behave as earlier releases do. @default none */
+  readonly withoutStandby?: readonly number[];
   readonly seed: number;
   readonly profile: ProfileName;
   /** Number of initial members with a hypervisor. Their node numbers start at 0. */

@@ -229,6 +229,13 @@ export class World implements Fleet {
   #arrive(envelope: Envelope<Message | StoresNotice | Extension>): void {
     const from = this.machineAt(envelope.from);
     const to = this.machineAt(envelope.to);
+    if (to.standby !== undefined && isExtension(envelope.message)) {
+      if (to.agent === undefined) {
+        this.#hashArrival(from, to, envelope.message.kind);
+        this.oracle.arrived(to, asRenewal(from, envelope.message));
+      }
+      if (to.standby.receive(from.identity, envelope.message)) return;
+    }
     if (to.agent === undefined) return;
     this.#hashArrival(from, to, envelope.message.kind);
     if (envelope.message.kind === "stores") {
@@ -291,6 +298,12 @@ export class World implements Fleet {
       steady: spec.timing === "steady",
       send: (from, to, message) => this.#send(this.machineAt(from), to, message),
       sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
+      hasStandby: (node) => spec.withoutStandby?.includes(node) !== true,
+      answersProbe: (from, host) => {
+        const to = this.#byName.get(host);
+        if (to?.agent?.stopped !== false || spec.blocksDatagrams === true) return false;
+        return this.network.isClear(from, to.node, true) && this.network.isClear(to.node, from, true);
+      },
       notify: (from, to, notice) => {
         const target = this.#byName.get(to);
         if (target !== undefined && this.#links?.send(this.machineAt(from), target, notice))
