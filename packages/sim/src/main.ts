@@ -28,6 +28,7 @@ const usage = `usage: npm run sim -- [options]
   --adoption                     add a running guest whose host is late, stalled or isolated before it adopts the guest
   --former                       add guests that leave policy and return after their registers were deleted
   --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
+  --crashes                      add agents that crash together or repeatedly, and a switch that reboots
   --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
   --stores                       add hosts that lose only their storage, so that their guests fail over
   --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
@@ -81,6 +82,7 @@ function readArguments() {
         pins: { type: "boolean" },
         adoption: { type: "boolean" },
         former: { type: "boolean" },
+        crashes: { type: "boolean" },
         blocked: { type: "boolean" },
         commands: { type: "boolean" },
         stores: { type: "boolean" },
@@ -120,6 +122,7 @@ function generatorOptions(): GeneratorOptions {
     ...(values.stores === undefined ? {} : { stores: values.stores }),
     ...(values.site === undefined ? {} : { site: values.site }),
     ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
+    ...(values.crashes === undefined ? {} : { crashes: values.crashes }),
     ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
     ...(values.pins === undefined ? {} : { pins: values.pins }),
     ...(values.adoption === undefined ? {} : { adoption: values.adoption }),
@@ -145,6 +148,7 @@ function replayFlags(): string {
     "adoption",
     "former",
     "blocked",
+    "crashes",
     "replicas",
     "commands",
     "stores",

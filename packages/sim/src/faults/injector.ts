@@ -249,7 +249,7 @@ const maintenance = {
     const exit = (): void => {
       if (machine.agent === agent && agent?.preparesRestart === true && fleet.queue.nowMs < untilMs)
         fleet.queue.after(20, exit, undefined);
-      else during(fleet, forMs, "", (by) => machine.addAgentDownReason(by));
+      else during(fleet, forMs, "", (by) => machine.addPlannedStop(by));
     };
     exit();
   },

@@ -21,6 +21,7 @@ import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
 import { replicaMutants } from "./replicas.ts";
 import { siteMutants } from "./site.ts";
+import { standbyMutants } from "./standby.ts";
 import { storageMutants } from "./storage.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
@@ -34,6 +35,7 @@ import { voterSetMutants } from "./voter-set.ts";
 export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...leaseExtenderMutants,
+  ...standbyMutants,
   ...quorumMutants,
   ...guestMutants,
   ...storageMutants,

@@ -89,10 +89,11 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   return `${guest.name} executes ${location}; ${could} could run it`;
 }
 
-/** A host that has lost only its connections keeps its guests. */
+/** A host that has lost only its connections, or only its agent, keeps its guests. */
 function keepsLeaseOverUdp({ oracle, queue }: Fleet, machine: Machine): boolean {
   const extendedMs = oracle.leases.extendedAtMs(machine.name);
-  return machine.isResponsive && queue.nowMs - extendedMs < oracle.outages.profile.fenceMs;
+  const isOnStandby = machine.agent === undefined && machine.standby !== undefined;
+  return (machine.isResponsive || isOnStandby) && queue.nowMs - extendedMs < oracle.outages.profile.fenceMs;
 }
 
 function canTalk({ network }: Fleet, a: Machine, b: Machine): boolean {
