@@ -4,7 +4,8 @@ import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { Ed25519PrivateKey } from "@libp2p/interface";
 import { peerIdFromPrivateKey, peerIdFromString } from "@libp2p/peer-id";
 import { createRawKey, privateKeyOf, publicKeyOf } from "./ed25519.ts";
-import { createKeyFile, type KeyFileKind, readKeyFile, removeKeyFile, replaceKeyFile } from "./key-file.ts";
+import { hostKeyFile, hostKeyKind as kind } from "./host-signer.ts";
+import { createKeyFile, readKeyFile, removeKeyFile, replaceKeyFile } from "./key-file.ts";
 
 /** A host's identity. Whoever has the private key is accepted as this host. */
 export interface HostKey {
@@ -14,12 +15,7 @@ export interface HostKey {
   readonly signer: KeyObject;
 }
 
-export const hostKeyFile = "host.key";
-const kind: KeyFileKind = {
-  header: "berth-host-key-1",
-  noun: "host key",
-  remedy: "restore it from a backup, or move it away and let this host join the fleet again under a new identity",
-};
+export { hostKeyFile };
 
 /**
  * Creates `host.key` on first use. A file that is corrupt or readable by others is refused, not replaced: a new key

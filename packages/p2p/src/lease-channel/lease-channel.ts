@@ -27,6 +27,8 @@ export interface ChannelIdentity {
 }
 
 export interface ChannelListener {
+  /** Set by the standby, so that an answered probe shows that the host has an agent. @default false */
+  readonly ignoresProbes?: boolean;
   /** Handles a message and returns the reply, if any. */
   receive(from: HostId, message: Extension): Extension | undefined;
   onProbed(host: HostId): void;
@@ -108,7 +110,7 @@ export class LeaseChannel {
 
   #respond(from: HostId, datagram: Datagram): Datagram | undefined {
     const { kind } = datagram;
-    if (kind === "probe") return { ...datagram, kind: "probed" };
+    if (kind === "probe") return this.#listener.ignoresProbes ? undefined : { ...datagram, kind: "probed" };
     if (kind !== "probed") return this.#listener.receive(from, { ...datagram, kind });
     if (datagram.attempt === this.#probe) this.#listener.onProbed(from);
     return undefined;
