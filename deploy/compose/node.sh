@@ -96,8 +96,9 @@ if [ -z "${BERTH_WITNESS:-}" ]; then
   virtlogd -d
   supervise libvirtd libvirtd &
   until virsh -q -c qemu:///system version > /dev/null 2>&1; do sleep 0.1; done
-  supervise dead-man berth dead-man &
 fi
+# A witness has no guests, but its dead-man starts the standby that keeps its vote.
+supervise dead-man berth dead-man &
 supervise agent berth agent &
 trap stop TERM INT
 wait

@@ -37,6 +37,7 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
 export const agentLayers: readonly string[] = [
   "store",
   "dead-man",
+  "standby",
   "core",
   "membership",
   "policy",

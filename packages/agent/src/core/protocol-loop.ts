@@ -14,6 +14,7 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { processTimer } from "@berth/runtime/process/process-timer";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
+import type { StandbyLink } from "../standby/standby-link.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import type { HostContext } from "./host-context.ts";
 import type { LeaseWorker } from "./lease/lease-worker.ts";
@@ -22,6 +23,7 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly machine: Host;
   readonly store: Pick<RecordStore, "put">;
   readonly link: Pick<DeadManLink, "writeFeed">;
+  readonly standby?: Pick<StandbyLink, "publish">;
   readonly extender: Pick<LeaseWorker, "send" | "takeReports" | "stop">;
   readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "liveness">;
 }
@@ -42,7 +44,7 @@ export class ProtocolLoop {
   #stepStartedMs = 0;
 
   constructor(dependencies: LoopDependencies) {
-    const { machine, clock, link, extender, network, events } = dependencies;
+    const { machine, clock, link, extender, network, events, standby } = dependencies;
     this.#deps = dependencies;
     this.#gossip = new GossipBatcher(
       (push) => network.broadcast(push),
@@ -65,6 +67,7 @@ export class ProtocolLoop {
         beginAction: (action) => events.emit("action", action),
         log: (note) => events.emit("protocol-note", note),
         commandExtender: (command) => extender.send(command),
+        publishCharter: standby && ((charter) => standby.publish("charter", charter)),
         takeReports: () => extender.takeReports(),
         failed: (error) => this.#failed(error),
       },

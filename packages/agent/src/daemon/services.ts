@@ -42,6 +42,7 @@ import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
 import { HostRequirements } from "../readiness/host-requirements.ts";
 import { ReadinessService } from "../readiness/readiness-service.ts";
+import type { StandbyLink } from "../standby/standby-link.ts";
 import { AgentWatch } from "../status/health/agent-watch.ts";
 import { DeadManMonitor } from "../status/health/dead-man-monitor.ts";
 import { DiskSpaceMonitor } from "../status/health/disk-space-monitor.ts";
@@ -72,6 +73,7 @@ import { storageHostOf } from "../storage/storage-host.ts";
 import { StoreProber } from "../storage/store-prober.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
+import { StandbyBriefing } from "./standby-briefing.ts";
 
 export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
   readonly key: HostKey;
@@ -79,6 +81,7 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
   readonly machine: Host;
   readonly store: RecordStore;
   readonly link: DeadManLink;
+  readonly standby: StandbyLink;
   readonly eventLog: EventLog;
   readonly log: AgentLog;
   readonly bootId: string;
@@ -126,6 +129,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.guestNetworks.replicated,
     services.agentWatch,
     new ReplicaRejoin(services),
+    new StandbyBriefing(services),
     new FormerGuests(services),
     new FleetPowerOff(services),
     maintenance,
@@ -152,6 +156,7 @@ function withState(resources: Resources) {
   const leaseWorker = new LeaseWorker(
     { fleet: home.fleet, self: home.self, signer: key.signer },
     deadManPaths(agent.runDir).lease,
+    agent.standby,
   );
   return { ...base, leaseWorker, protocol: new ProtocolLoop({ ...base, extender: leaseWorker }) };
 }

@@ -34,5 +34,5 @@ export function define(command: Command, session: Session): void {
 
 const help = `
 Runs as a separate unit, so that it keeps working when the agent is stopped, killed or starved. It needs permission
-to kill the guests' processes, and no network.
+to kill the guests' processes, and no network. If the agent crashes, it starts the standby, which keeps the lease.
 `;

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { agentClient } from "@berth/agent/api/client";
+import { announceWaiter } from "@berth/agent/standby/replica-waiter";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readAgentPaths } from "@berth/runtime/config/config-reader";
 import type { Command } from "commander";
@@ -14,13 +15,14 @@ export function define(command: Command, session: Session): void {
     .argument("<resource>", "the DRBD resource that has lost its peer")
     .addHelpText("after", help)
     .action(async (resource: string) => {
-      const { socketPath, stateDir } = await readAgentPaths({ env: session.terminal.environment });
+      const { socketPath, stateDir, runDir } = await readAgentPaths({ env: session.terminal.environment });
       const client = agentClient({ socketPath });
       for (;;) {
         const response = await client.fencePeer(resource).catch((error: unknown) => {
           // DRBD does not call its handler again, so keep retrying while the agent restarts.
           const isUnreachable = error instanceof AgentError && error.code === "AGENT_UNREACHABLE";
           if (!isUnreachable || !existsSync(join(stateDir, "fleet.json"))) throw error;
+          announceWaiter({ runDir, stateDir }, resource);
         });
         if (response?.kind === "recorded") return;
         if (response?.kind === "refused")

@@ -39,6 +39,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_HTTP_NAMES: (text) => ({ httpNames: text.split(",").map((name) => name.trim()) }),
   BERTH_PASS_PERIOD: (text, name) => ({ passPeriodSeconds: positive(name, text) }),
   BERTH_LOG_LEVEL: (text, name) => ({ logLevel: oneOf(name, text, levels) }),
+  BERTH_STANDBY: (text, name) => ({ standby: oneOf(name, text, ["true", "false"]) === "true" }),
   BERTH_RESTART_GRACE: (text, name) => ({ restartGraceSeconds: text === "0" ? 0 : positive(name, text) }),
   BERTH_POWER_UP_WAIT: (text, name) => ({ powerUpWaitSeconds: text === "0" ? 0 : positive(name, text) }),
   BERTH_BALANCE: (text, name) => ({ balance: oneOf(name, text, ["manual", "auto"]) }),

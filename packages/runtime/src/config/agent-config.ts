@@ -59,6 +59,8 @@ export interface AgentConfig {
   readonly storageFailoverSeconds: number;
   /** How long guests keep running after a planned stop of the agent; with 0, only the lease applies. @default 60 */
   readonly restartGraceSeconds: number;
+  /** Whether a standby keeps this host's lease and vote after a crash of the agent. @default true */
+  readonly standby: boolean;
   /**
    * How long the guests of other hosts keep running after this voter has powered off with the quorum, in addition to
    * their shutdown time. @default 600: enough for a reboot, or to power off the other hosts one by one
@@ -117,6 +119,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     powerUpWaitSeconds: 240,
     storageFailoverSeconds: 90,
     restartGraceSeconds: 60,
+    standby: true,
     shutdownGraceSeconds: 600,
     fleetPoweroff: true,
     balance: "manual",

@@ -78,12 +78,12 @@ const pathKeyPattern = /\b(run_dir|state_dir|socket)\b|\\/;
 /** Parses files only if needed, since parsing would dominate a short command. @throws AgentError CONFIG_INVALID */
 export async function readAgentPaths(
   init: ConfigInit,
-): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
+): Promise<{ readonly socketPath: string; readonly stateDir: string; readonly runDir: string }> {
   const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
   const maySetPaths = texts.some(({ text }) => pathKeyPattern.test(text.replace(/^\s*#.*/gm, "")));
   const files = maySetPaths ? await parseFiles(texts) : [];
   const agent = resolveAgentConfig([...files.map((file) => file.agent), environmentAgentConfig(init.env)]);
-  return { socketPath: agent.socketPath, stateDir: resolved(files, init).stateDir };
+  return { socketPath: agent.socketPath, runDir: agent.runDir, stateDir: resolved(files, init).stateDir };
 }
 
 /** For callers that must continue despite invalid files. @throws AgentError CONFIG_INVALID for an invalid variable */

@@ -42,6 +42,7 @@ power_up_wait: 0
 storage_failover_after: 0
 scsi_reservations: true
 restart_grace: 90
+standby: false
 shutdown_grace: 30
 fleet_poweroff: false
 sign_for_members: true
@@ -87,6 +88,7 @@ balance: auto
     storageFailoverSeconds: 0,
     scsiReservations: true,
     restartGraceSeconds: 90,
+    standby: false,
     shutdownGraceSeconds: 30,
     fleetPoweroff: false,
     signForMembers: true,

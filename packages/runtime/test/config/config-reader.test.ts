@@ -182,7 +182,7 @@ test.each([
   ['{ "run\\u005fdir": "/run/b" }', "/run/b/agent.sock", "/var/lib/berth"],
 ])("readAgentPaths agrees with the full configuration for %j", async (text, socketPath, stateDir) => {
   writeFileSync(file, text);
-  expect(await readAgentPaths({ file, env: {} })).toEqual({ socketPath, stateDir });
+  expect(await readAgentPaths({ file, env: {} })).toMatchObject({ socketPath, stateDir });
   const { agent, config } = await readAgentConfig({ file, env: {} });
   expect({ socketPath: agent.socketPath, stateDir: config.stateDir }).toEqual({ socketPath, stateDir });
 });
@@ -190,7 +190,7 @@ test.each([
 test("readAgentPaths uses the environment, and ignores errors in files that set no path", async () => {
   writeFileSync(file, "classes: 7\n");
   const paths = await readAgentPaths({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
-  expect(paths).toEqual({ socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });
+  expect(paths).toEqual({ runDir: "/run/b", socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });
   writeFileSync(file, "run_dir: 7\n");
   await expect(readAgentPaths({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });

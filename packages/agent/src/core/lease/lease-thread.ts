@@ -10,8 +10,10 @@ import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import { replaceTmpfsFile } from "../../dead-man/tmpfs-file.ts";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
-const { identity, leasePath, port } = workerData as ThreadData;
+const { identity, leasePath, endsStuckAgent, port } = workerData as ThreadData;
 const notify = (event: ChannelEvent) => parentPort?.postMessage(event);
+/** A standby closes the port only once it has noticed this agent, so the first attempts to bind it may fail. */
+const rebind = { everyMs: 50, left: 60 };
 let commands: ExtenderCommand[] = [];
 let timer: NodeJS.Timeout | undefined;
 
@@ -29,6 +31,8 @@ const extender = new LeaseExtender({
     return taken;
   },
   report: (report) => port.postMessage(report),
+  // A stuck main thread would run no handler for another signal.
+  endAgent: () => void (endsStuckAgent && process.kill(process.pid, "SIGKILL")),
   publish: (lease) => replaceTmpfsFile(leasePath, lease),
   send: (to, request) =>
     to === identity.self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request),
@@ -37,7 +41,10 @@ const extender = new LeaseExtender({
 const channel = new LeaseChannel(identity, {
   receive: (from, message) => extender.receive(from, message),
   onProbed: (host) => notify({ kind: "probed", host }),
-  onListenFailed: (endpoint, code) => notify({ kind: "listen-failed", endpoint, code }),
+  onListenFailed: (endpoint, code) => {
+    if (code === "EADDRINUSE" && rebind.left-- > 0) setTimeout(() => channel.listen([endpoint]), rebind.everyMs);
+    else notify({ kind: "listen-failed", endpoint, code });
+  },
 });
 
 function sendToOwnVoter(self: HostId, request: Extension): void {
@@ -55,3 +62,5 @@ parentPort?.on("message", ({ peers, listen, probe }: ChannelSettings) => {
   channel.listen(listen);
   channel.probe(probe);
 });
+
+notify({ kind: "started" });

@@ -14,14 +14,16 @@ interface LeaseWorkerEvents {
 }
 
 export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
+  /** Resolves once the thread has loaded its code, or has ended. */
+  readonly started: Promise<unknown>;
   readonly #worker: Worker;
   readonly #port;
   #reports: ExtenderReport[] = [];
 
-  constructor(identity: ChannelIdentity, leasePath: string) {
+  constructor(identity: ChannelIdentity, leasePath: string, endsStuckAgent = false) {
     super();
     const { port1, port2: port } = new MessageChannel();
-    const workerData: ThreadData = { identity, leasePath, port };
+    const workerData: ThreadData = { identity, leasePath, endsStuckAgent, port };
     const file = import.meta.url.endsWith(".ts") ? "./lease-thread.ts" : "./lease-thread.mjs";
     this.#port = port1;
     applyWorkerLimits();
@@ -31,6 +33,7 @@ export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
       transferList: [port],
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
     });
+    this.started = new Promise((resolve) => this.#worker.once("message", resolve).once("exit", resolve));
     this.#worker.on("message", (event: ChannelEvent) => this.emit("channel", event));
     this.#worker.on("error", (error) => this.emit("failed", error));
     port1.on("message", (report: ExtenderReport) => {

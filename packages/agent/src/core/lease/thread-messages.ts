@@ -6,6 +6,8 @@ export interface ThreadData {
   readonly identity: ChannelIdentity;
   /** The file in the run directory through which the dead-man learns of a lease extension. */
   readonly leasePath: string;
+  /** Whether a stuck agent is killed, so that the standby keeps its lease. */
+  readonly endsStuckAgent: boolean;
   /** Carries commands to the thread and reports back. */
   readonly port: MessagePort;
 }
@@ -18,5 +20,6 @@ export interface ChannelSettings {
 }
 
 export type ChannelEvent =
+  | { readonly kind: "started" }
   | { readonly kind: "probed"; readonly host: HostId }
   | { readonly kind: "listen-failed"; readonly endpoint: Endpoint; readonly code: string };

@@ -10,9 +10,11 @@ import type { ChannelEvent } from "../../core/lease/thread-messages.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
 import { peersOf } from "../../membership/member-readings.ts";
+import type { StandbyLink } from "../../standby/standby-link.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network" | "eventLog"> {
   readonly leaseWorker: LeaseWorker;
+  readonly standby: Pick<StandbyLink, "publish">;
   readonly membership: Membership;
   readonly protocol: Pick<ProtocolLoop, "config">;
 }
@@ -99,27 +101,39 @@ export class LeaseChannelMonitor implements Service {
       const endpoints = await endpointsOf(address);
       if (endpoints.length > 0) this.#endpoints.set(address, endpoints);
     }
-    const peers = this.#changedPeers(members);
+    const listen = this.#resolved(own);
+    const peers = this.#changedPeers(members, listen);
+    if (peers !== undefined) {
+      const listed = peers.map(({ publicKey, ...peer }) => ({
+        ...peer,
+        key: publicKey.export({ format: "jwk" }).x ?? "",
+      }));
+      this.#deps.standby.publish("channel", { fleet: home.fleet, self: home.self, listen, peers: listed });
+    }
     this.#listenProblems.clear();
-    leaseWorker.configure({ ...(peers && { peers }), listen: this.#resolved(own), probe: this.#toProbe(voters) });
+    leaseWorker.configure({ ...(peers && { peers }), listen, probe: this.#toProbe(voters) });
   }
 
   #resolved(addresses: readonly string[]): readonly Endpoint[] {
     return addresses.flatMap((address) => this.#endpoints.get(address) ?? []);
   }
 
-  #changedPeers(members: readonly Member[]): readonly ChannelPeer[] | undefined {
+  #changedPeers(
+    members: readonly Member[],
+    listen: readonly Endpoint[],
+  ): readonly (ChannelPeer & Pick<Member, "addresses">)[] | undefined {
     const peers = members.map(({ hostId: host, peerId, addresses }) => ({
       host,
       peerId,
+      addresses,
       endpoints: this.#resolved(addresses),
     }));
-    const text = JSON.stringify(peers);
+    const text = JSON.stringify([peers, listen]);
     if (text === this.#peersSent) return undefined;
     this.#peersSent = text;
-    return peers.flatMap(({ host, peerId, endpoints }) => {
+    return peers.flatMap(({ peerId, ...peer }) => {
       const publicKey = publicKeyOfPeer(peerId);
-      return publicKey === undefined ? [] : [{ host, publicKey, endpoints }];
+      return publicKey === undefined ? [] : [{ ...peer, publicKey }];
     });
   }
 
@@ -149,7 +163,7 @@ export class LeaseChannelMonitor implements Service {
   #onChannel(event: ChannelEvent): void {
     if (event.kind === "probed") this.#missed.delete(event.host);
     // A missing local address has its own finding.
-    else if (event.code !== "EADDRNOTAVAIL")
+    else if (event.kind === "listen-failed" && event.code !== "EADDRNOTAVAIL")
       this.#listenProblems.add(
         `this host cannot listen on UDP port ${event.endpoint.port} of ${event.endpoint.ip}: ${event.code}`,
       );
