@@ -51,6 +51,14 @@ groups:
           summary: "Guests not running on any host (fleet {{ $labels.fleet }})"
           description: "Run `berth explain guest/NAME` to see why each host does not start the guest. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_nowhere"
+      - alert: BerthAgentDown
+        expr: 'max by (fleet) (berth_finding{code="AGENT_DOWN",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Hosts without an agent (fleet {{ $labels.fleet }})"
+          description: "Read why the agent fails, and start it again. Until then its guests cannot be restarted, stopped or moved. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#agent_down"
       - alert: BerthGuestUnseen
         expr: 'max by (fleet) (berth_finding{code="GUEST_UNSEEN",level!="itself"}) > 0'
         for: 2m

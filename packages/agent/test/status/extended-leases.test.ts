@@ -36,6 +36,18 @@ it("announces no failover for a host that keeps its lease, and names the remedy"
   });
 });
 
+it("reports the missing agent of a host whose standby keeps its lease, and no broken connection", () => {
+  const built = snapshot();
+  const extendedLeases = [{ host: "h3", by: ["h1"], isStandby: true as const }];
+  const onStandby = { ...built, claims: { ...built.claims, extendedLeases } };
+  expect(finding(onStandby, "AGENT_DOWN")).toMatchObject({
+    headline: "h3 has no agent",
+    level: "now",
+    needs_look: true,
+  });
+  expect([finding(onStandby, "HOST_SILENT"), finding(onStandby, "GUEST_UNSEEN")]).toEqual([undefined, undefined]);
+});
+
 it("blames this host's connections, and announces no failover, while only extensions keep its own lease", () => {
   expect(finding(snapshot("h1"), "HOST_SILENT")?.headline).toBe("h1 keeps its lease, but has no peer connection");
   expect(finding(snapshot("h1"), "GUEST_UNSEEN")?.headline).toBe("1 guest of unreachable hosts may be down");

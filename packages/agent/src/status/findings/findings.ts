@@ -63,6 +63,14 @@ export const findingRules = {
     whatToDo: "Run `berth explain guest/NAME` to see why each host does not start the guest.",
     find: guests.runsNowhere,
   },
+  AGENT_DOWN: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Hosts without an agent",
+    whatToDo:
+      "Read why the agent fails, and start it again. Until then its guests cannot be restarted, stopped or moved.",
+    find: hosts.missingAgents,
+  },
   GUEST_UNSEEN: {
     level: "now",
     alert: { of: "fleet", after: "2m" },

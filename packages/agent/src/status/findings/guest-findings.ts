@@ -167,6 +167,9 @@ export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
   const leased = new Set(input.status.hosts.flatMap((host) => (host.lease_extended && !host.self ? host.name : [])));
   const owners = new Map(input.guests.map(({ name, owner }) => [name, owner ?? ""]));
   const staying = names.filter((name) => leased.has(owners.get(name) ?? ""));
+  const onStandby = new Set(input.status.hosts.flatMap((host) => (host.on_standby ? host.name : [])));
+  // AGENT_DOWN explains these guests.
+  if (names.every((name) => onStandby.has(owners.get(name) ?? ""))) return undefined;
   if (staying.length === names.length)
     return {
       headline: `${listed(names)} ${verb(names, "stays on a host that keeps its lease, but has", "stay on hosts that keep their leases, but have")} no peer connection`,

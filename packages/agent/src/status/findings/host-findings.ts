@@ -85,13 +85,29 @@ const isUnreachable = ({ state }: HostItem): boolean => state !== "up";
 const isLinkBroken = (host: HostItem): boolean =>
   isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
 
+export function missingAgents({ status }: FindingInput): FindingResult | undefined {
+  const names = status.hosts.filter((host) => host.on_standby).map(({ name }) => name);
+  const [first] = names;
+  if (first === undefined) return undefined;
+  return {
+    headline: `${listed(names)} ${verb(names, "has", "have")} no agent`,
+    lines: names.map(
+      (name) => `the agent of ${name} is down: its standby keeps the lease, and its guests run unmanaged`,
+    ),
+    on: first,
+    command: "journalctl -u berth-agent -n 50",
+  };
+}
+
 export function unreachableHosts({ status }: FindingInput): FindingResult | undefined {
-  const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host));
-  const cut = new Set(status.hosts.filter(isLinkBroken).map(({ name }) => name));
+  const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host) && !host.on_standby);
+  const explained = new Set(
+    status.hosts.filter((host) => isLinkBroken(host) || host.on_standby).map(({ name }) => name),
+  );
   // Drop the "reachable from" suffix: those reports date from before the host became unreachable.
   const suffixes = new Map(gone.map(({ name, heard_by }) => [name, reachableFromText(heard_by)]));
   const reasons = status.unheard
-    .filter(({ host }) => !cut.has(host))
+    .filter(({ host }) => !explained.has(host))
     .map(({ host, reason }) => reason.replace(suffixes.get(host) ?? "", ""));
   const lines = [...reasons, ...isolationLines(status)];
   if (lines.length === 0) return undefined;
@@ -150,8 +166,9 @@ export function cutLinks({ status }: FindingInput): FindingResult | undefined {
 }
 
 /** A host that was removed while away is refused by all peers without a reason, which looks like a partition. */
-function isolationLines({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
-  if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
+function isolationLines({ host, hosts, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
+  if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds || hosts.some((each) => each.on_standby))
+    return [];
   return [
     `no other host is reachable: ${host} is partitioned, the hosts have new addresses, another machine uses its key, or it was removed from fleet ${fleet}`,
     "if addresses changed, set `peer_addresses` on each host to the address of the host with the fleet key; the agents discover the others",

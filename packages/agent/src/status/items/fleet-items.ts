@@ -93,6 +93,8 @@ export interface HostItem {
   readonly heard_by: readonly string[];
   /** The host keeps its lease over UDP without a peer connection, so its guests do not fail over. */
   readonly lease_extended?: true;
+  /** The host's agent is down, and its standby keeps the lease. Only voters report this. */
+  readonly on_standby?: true;
   readonly role: string;
   /** Whether the host last reported that it has the fleet key. Absent if it has not reported. */
   readonly signer?: boolean;

@@ -68,6 +68,8 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
   const isExtended = self
     ? snapshot.claims.extendedLeases?.some((each) => each.host === host)
     : reachability.keepsLease;
+  const isOnStandby =
+    isExtended && snapshot.claims.extendedLeases?.some((each) => each.host === host && each.isStandby);
   const signer = snapshot.troubles?.get(host)?.signs;
   return {
     name: host,
@@ -76,6 +78,7 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
     ...(reachability.silence === "" ? {} : { state_reason: reachability.silence }),
     heard_by: reachability.heardBy,
     ...(isExtended && { lease_extended: true }),
+    ...(isOnStandby && { on_standby: true }),
     role: member?.role ?? peer?.member.role ?? "unknown",
     ...(signer !== undefined && { signer }),
     hypervisor: member?.hypervisor ?? true,
