@@ -17,6 +17,8 @@ export class Conditions {
   readonly #restarting = new Map<FleetHost, HostProcess>();
   readonly #faults = new Set<{ readonly host: FleetHost; readonly fault: Fault }>();
   readonly #fencedByOne = new Set<string>();
+  /** Whether agents have crashed with no other fault so far, in which case the standbys must keep every lease. */
+  #hasOnlyCrashes: boolean | undefined;
   readonly #expiriesBefore: readonly number[];
   readonly #timer: NodeJS.Timeout;
 
@@ -36,6 +38,7 @@ export class Conditions {
   async during(host: FleetHost, fault: Fault, work: () => Promise<void>): Promise<void> {
     const entry = { host, fault };
     this.#faults.add(entry);
+    this.#hasOnlyCrashes = (this.#hasOnlyCrashes ?? true) && fault.isCrash === true;
     this.#sample();
     await work().finally(() => this.#faults.delete(entry));
   }
@@ -66,7 +69,7 @@ export class Conditions {
   #sample(): void {
     const { hosts, fabric, promises } = this.#fleet;
     const atMs = nowMs();
-    const voters = hosts.filter((host) => this.#isResponsive(host));
+    const voters = hosts.filter((host) => this.#isResponsive(host) || this.#hasOnlyCrashes === true);
     const isCut = (a: FleetHost, b: FleetHost) => fabric.cuts.some(({ from, to }) => from === a.name && to === b.name);
     for (const host of hosts) {
       const reached = voters.filter((voter) => !isCut(host, voter) && !isCut(voter, host));

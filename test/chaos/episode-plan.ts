@@ -71,6 +71,9 @@ function areCompatible(one: PlannedFault, other: PlannedFault): boolean {
   // These faults run alone. Otherwise two of three votes could be lost permanently, or a rolling restart could wait for
   // a host that is down.
   if ([one, other].some(({ fault }) => exclusiveFaults.includes(fault.name))) return false;
+  // This fault kills the agent of every host, so it needs all hosts up and every dead-man working.
+  const all = [one, other].findIndex(({ fault }) => fault.name === "all agents crash");
+  if (all >= 0) return touched[1 - all] === "network";
   // A known limit, which the status reports: if both the agent and the dead-man are out of action and there is no
   // watchdog device, nothing stops the guest.
   if (touched.includes("dead-man") && touched.includes("network")) return false;

@@ -30,6 +30,8 @@ export interface Fault {
     | "state disk"
     | "mount"
     | "load";
+  /** The fault only kills agents, which by itself is no cause for a pause. */
+  readonly isCrash?: true;
   /** Range of the duration in milliseconds, sampled uniformly. */
   readonly lasts: readonly [minimum: number, maximum: number];
   begin(context: FaultContext): Promise<void>;

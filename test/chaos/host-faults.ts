@@ -43,6 +43,7 @@ function agentFaults({ any }: Durations): readonly Fault[] {
   return [
     {
       name: "agent killed, started again",
+      isCrash: true,
       weight: 3,
       touches: "agent",
       lasts: [0, 300],
@@ -51,11 +52,41 @@ function agentFaults({ any }: Durations): readonly Fault[] {
     },
     {
       name: "agent killed, away",
+      isCrash: true,
       weight: 2,
       touches: "agent",
       lasts: any,
       begin: ({ host }) => host.daemon("agent").kill(),
       end: ({ host }) => host.start("agent"),
+    },
+    {
+      name: "all agents crash",
+      isCrash: true,
+      weight: 2,
+      touches: "agent",
+      lasts: any,
+      begin: async ({ fleet }) => void (await Promise.all(fleet.hosts.map((host) => host.daemon("agent").kill()))),
+      end: async ({ fleet, choice }) => {
+        await Promise.all(
+          fleet.hosts.map((host) => fleet.pass(choice.between(...any)).then(() => host.start("agent"))),
+        );
+      },
+    },
+    {
+      name: "agent in a crash loop",
+      isCrash: true,
+      weight: 2,
+      touches: "agent",
+      lasts: [0, 0],
+      begin: async ({ fleet, host, choice }) => {
+        const livesMs = Array.from({ length: Math.floor(choice.between(4, 16)) }, () => choice.between(50, 2_000));
+        for (const lifeMs of livesMs) {
+          await host.daemon("agent").kill();
+          await host.start("agent");
+          await fleet.pass(lifeMs);
+        }
+      },
+      end: noCleanup,
     },
     {
       name: "agent restarted",

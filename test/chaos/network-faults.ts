@@ -52,6 +52,21 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
       end: async ({ fleet: f }) => void (await f.heal()),
     },
     {
+      name: "switch reboots",
+      weight: 2,
+      touches: "network",
+      lasts: [3 * long, 5 * long],
+      begin: ({ fleet: f }) => isolate(f, f.hosts),
+      end: async ({ fleet: f, choice }) => {
+        for (let down = f.hosts; down.length > 0; ) {
+          await f.pass(choice.between(0, 2 * long));
+          const back = choice.of(down);
+          down = down.filter((host) => host !== back);
+          await isolate(f, down);
+        }
+      },
+    },
+    {
       name: "link flaps",
       weight: 2,
       touches: "network",
@@ -68,6 +83,11 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
       end: noCleanup,
     },
   ];
+}
+
+async function isolate(fleet: Fleet, hosts: readonly FleetHost[]): Promise<void> {
+  const links = fleet.hosts.flatMap((host) => othersThan(fleet, host).map((to) => ({ from: host.name, to })));
+  await fleet.cut(links.filter(({ from, to }) => hosts.some(({ name }) => name === from || name === to)));
 }
 
 function othersThan(fleet: Fleet, host: FleetHost): readonly string[] {

@@ -88,12 +88,14 @@ describe("a guest stays on exactly one host", () => {
     await incident.finish({ guests: promised });
   });
 
-  it("when its agent is killed and stays down", async () => {
+  it("when its agent stays down, and a guest then crashes under the standby", async () => {
     const owner = await fleet.ownerOf("pair");
     const guestsOnOwner = await guestsOn(fleet, owner.name);
     const names = guestsOnOwner.map((text) => text.split(" ")[0] ?? "").filter((guest) => guest !== "lone");
     const incident = await Incident.begin(fleet, `agent of ${owner.name} killed, away`, promised);
     await owner.daemon("agent").kill();
+    await fleet.until("the standby runs", () => owner.deadManLog().includes("STANDBY_STARTED"), { withinMs: 30_000 });
+    await owner.signalGuest("pair", "KILL");
     incident.fault();
     await fleet.until(
       `${names} on another host`,
