@@ -139,7 +139,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/cli/test/library-faults.integration.test.ts",
       "packages/*/test/**/simulation.integration.test.ts",
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
-      "packages/sim/test/seeds/seeds-{adoption,blocked,data,former,maintenance,replicas,site,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{adoption,blocked,crashes,data,former,maintenance,replicas,site,stores}.integration.test.ts",
     ],
     needs: ["libvirt"],
   },
@@ -217,6 +217,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "a UPS, rolling reboots and notifications on systemd hosts with a real Linux guest",
     files: ["test/fleet/site/*.system.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest", "site-packages"],
+    serial: true,
+  },
+  standby: {
+    description: "crashes and crash loops of agents, on real hosts and under systemd with the package and a witness",
+    files: ["test/fleet/standby/*.test.ts"],
+    needs: ["libvirt", "systemd-host"],
     serial: true,
   },
   storage: {
