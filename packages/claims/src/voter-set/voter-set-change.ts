@@ -50,7 +50,7 @@ export class VoterSetChange {
 
   constructor(deps: ChangeContext, now: Now) {
     this.#deps = deps;
-    if (deps.membership.config.previous !== undefined) this.watch(now);
+    if (beginsWithCopy(deps.membership.config)) this.watch(now);
   }
 
   /** Begins a change of the voters or the profile. Logs a refusal if the number of voters is even or above 7. */
@@ -222,15 +222,15 @@ export class VoterSetChange {
     if (pendingChange !== undefined && pendingChange.number === config.number + 1)
       this.#run(config, pendingChange, "sealing", now);
     else if (config.previous !== undefined && this.#isStuck(now)) this.#run(config.previous, config, "sealing", now);
-    else if (config.previous !== undefined) this.#repeatIfLeftOut(now);
+    else if (beginsWithCopy(config)) this.#repeatIfLeftOut(now);
     if (this.#change !== undefined) return;
     if (this.#stragglers?.retry() === true) this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + stragglersMs);
     else this.#stragglers = undefined;
   }
 
   /**
-   * The copy for a voter that missed a change is lost when the coordinator's agent ends, and the old voters may no
-   * longer have their sealed state. A change to the same voters makes a new copy.
+   * The copy for a voter that missed a change or a reset is lost when the coordinator's agent ends, and the old voters
+   * may no longer have their sealed state. A change to the same voters makes a new copy.
    */
   #repeatIfLeftOut(now: Now): void {
     const { outbox, rules } = this.#deps;
@@ -284,6 +284,11 @@ export class VoterSetChange {
     if (holder.isLeased(now)) return !holder.isGrantedByCurrent(now);
     return holder.reachableVoters(now) < majority(membership.config.voters.length);
   }
+}
+
+/** Whether the voters of this configuration need a copy of the registers, as all but the founders do. */
+function beginsWithCopy({ previous, reset }: Configuration): boolean {
+  return previous !== undefined || reset !== undefined;
 }
 
 function isChangeReply(reply: VoterReply): boolean {

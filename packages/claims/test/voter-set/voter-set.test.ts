@@ -110,6 +110,32 @@ test("a change is not repeated while its coordinator has the copy", () => {
   expect(fleet.view("h3")).toMatchObject({ config: { number: 2 }, voter: { active: true } });
 });
 
+test.each([
+  ["keeps running", false],
+  ["restarts", true],
+])("a voter that missed a reset-quorum gets the registers if its agent %s, and no guest pauses", (_, restarts) => {
+  const { fleet } = settled();
+  for (const host of ["h2", "h3"]) fleet.powerOff(host);
+  fleet.advance(20_000);
+  fleet.drop = (_from, to, { kind }) => to === "h5" && (kind === "install" || kind === "activate");
+  const reset = { voters: voters(["h1", "h4", "h5"]), deadHosts: ["h2", "h3"], operator: "ada", reason: "flood" };
+  fleet.deliver("h1", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
+  for (const host of restarts ? ["h1", "h5"] : ["h1"]) {
+    fleet.stopAgent(host);
+    fleet.startAgent(host);
+  }
+  fleet.drop = () => false;
+  expect(fleet.view("h5")).toMatchObject({ config: { number: 2 }, voter: { active: false } });
+  const [owner] = fleet.running("g");
+  fleet.advance(60_000, () => expect(fleet.running("g")).toEqual([owner]));
+  expect(fleet.view("h5")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(fleet.machine("h5").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
+  expect(fleet.machine("h5").store.get("voter-host/h2")).toMatchObject({ value: { fenced: 1_000_001 } });
+  fleet.powerOff(owner === "h1" ? "h4" : "h1");
+  fleet.advance(15_000, () => expect(fleet.running("g")).toEqual([owner]));
+});
+
 test("two competing voter changes cannot both win", () => {
   const { fleet } = settled();
   fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
