@@ -29,7 +29,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "libc-bin": essential("getent"),
   sed: essential("sed"),
   tar: essential("tar"),
-  "util-linux": essential("blockdev"),
+  "util-linux": essential("blockdev flock"),
   passwd: { programs: "groupadd", relation: "Depends" },
   attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
   iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },

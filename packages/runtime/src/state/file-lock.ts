@@ -1,5 +1,6 @@
+import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { linkSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, linkSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "../agent-error.ts";
 import { readOrUndefined } from "./read-text.ts";
@@ -10,7 +11,8 @@ import { withReserve } from "./space-reserve.ts";
  * the lock of a killed holder is recognized and taken over.
  *
  * The lock is created by one `link(2)` of an already complete file, which fails if the name exists. No process ever
- * sees a half-written lock.
+ * sees a half-written lock. Processes that find a dead holder's file take turns through a kernel lock on that file.
+ * The file itself remains the lock, because older releases know no other.
  */
 export interface FileLock {
   release(): void;
@@ -27,15 +29,13 @@ export async function acquireFileLock(path: string, waitMs = defaultWaitMs): Pro
   for (;;) {
     if (tryLink(path, mine)) return { release: () => releaseOwn(path, mine) };
     const held = readOrUndefined(path);
-    if (held !== undefined && isStale(held)) {
-      removeStale(path, held);
-    } else if (performance.now() >= deadline) {
+    if (held !== undefined && isStale(held) && takeTurnToRemove(path, held)) continue;
+    if (performance.now() >= deadline) {
       throw new AgentError("STATE_FILE_LOCKED", `${path} is held by process ${holderOf(held)}`, {
         remedy: "wait for that process to exit, or stop it",
       });
-    } else {
-      await delay(retryMs);
     }
+    await delay(retryMs);
   }
 }
 
@@ -53,7 +53,32 @@ function tryLink(path: string, content: string): boolean {
   }
 }
 
-/** Moves a dead holder's lock aside. If a live process has replaced that lock in the meantime, its lock is restored. */
+/** Removes a dead holder's lock unless another process is doing so. Returns whether that lock is gone. */
+function takeTurnToRemove(path: string, stale: string): boolean {
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, "r");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return true;
+    throw error;
+  }
+  try {
+    if (lockInKernel(descriptor) === "busy") return false;
+    // The takeover also continues without a kernel lock, because a crashed agent could otherwise never restart.
+    if (readOrUndefined(path) === stale) removeStale(path, stale);
+    return readOrUndefined(path) !== stale;
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Node lacks `flock(2)`, so a child calls it. The lock belongs to the open file, and lasts until that is closed. */
+function lockInKernel(descriptor: number): "locked" | "busy" | "unavailable" {
+  const { status } = spawnSync("flock", ["-n", "0"], { stdio: [descriptor, "ignore", "ignore"] });
+  return status === 0 ? "locked" : status === 1 ? "busy" : "unavailable";
+}
+
+/** Moves a dead holder's lock aside. If a process without the kernel lock has just replaced it, that is restored. */
 function removeStale(path: string, stale: string): void {
   const aside = `${path}.stale.${process.pid}.${randomUUID()}`;
   try {
