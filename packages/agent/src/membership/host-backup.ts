@@ -10,8 +10,9 @@ import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
+import { openRecordStore } from "../store/open-record-store.ts";
 import { auditFile } from "./audit-trail.ts";
-import { fleetPaths, lockFleetFiles, readJson } from "./fleet-files.ts";
+import { fleetPaths, lockFleetFiles, readJson, writeJson } from "./fleet-files.ts";
 import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
 import { fleetKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
@@ -28,6 +29,10 @@ const backupSchema = z.object({
   files: z.record(z.string(), z.string()).exactOptional(),
   sealed: sealedSchema.exactOptional(),
 });
+
+/** Names the backup while it is being restored. */
+const restoreFile = "restore.json";
+const restoreSchema = z.object({ version: z.literal(1), fleet: z.string(), host: z.string(), at: z.string() });
 
 export interface HostBackup {
   readonly fleet: string;
@@ -70,7 +75,8 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
 }
 
 /**
- * Restores a backup on this machine, with an empty store and all tokens revoked.
+ * Restores a backup on this machine, with an empty store and all tokens revoked. An interrupted restore is completed by
+ * repeating it.
  *
  * @throws AgentError FLEET_EXISTS if the host is in a fleet; FLEET_INVALID for an invalid backup, or an unencrypted one
  * that other users can read; NOT_AUTHORISED
@@ -82,14 +88,11 @@ export async function restoreHost(
   refuseSecondFleet(stateDir);
   const { fleet, host, at, files } = await readBackup(file, passphrase);
   const paths = fleetPaths(stateDir);
-  if (existsSync(paths.store)) {
-    throw new AgentError("FLEET_EXISTS", `${paths.store} already exists: this host has its own state`, {
-      remedy: "move the state directory away, and restore into an empty one",
-    });
-  }
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   const lock = await lockFleetFiles(stateDir);
   try {
+    refuseSecondFleet(stateDir);
+    await beginRestore(stateDir, { fleet, host, at });
     await recordVoter(stateDir, {});
     // Write `fleet.json` last, so that a crash before that point does not leave a partly restored member.
     const home = paths.fleet.slice(stateDir.length + 1);
@@ -98,9 +101,43 @@ export async function restoreHost(
     revokeAllTokens(stateDir, Date.now());
     if (membership !== undefined) write(paths.fleet, membership);
     openFleetHome(stateDir);
+    rmSync(join(stateDir, restoreFile));
     return { fleet, host, at };
   } finally {
     lock.release();
+  }
+}
+
+/**
+ * Notes the backup, and discards the store of an interrupted attempt. That store is not reused, because it could be an
+ * old copy of one that has voted since.
+ */
+async function beginRestore(stateDir: string, backup: HostBackup): Promise<void> {
+  const [path, { store }] = [join(stateDir, restoreFile), fleetPaths(stateDir)];
+  const remedy = "move the state directory away, and restore into an empty one";
+  const begun = readJson(path, restoreSchema, remedy);
+  if (begun !== undefined && (begun.fleet !== backup.fleet || begun.host !== backup.host || begun.at !== backup.at)) {
+    throw new AgentError("FLEET_EXISTS", `${stateDir} contains an interrupted restore of ${begun.host}`, {
+      remedy: `repeat it with the backup of ${begun.at}, or ${remedy}`,
+    });
+  }
+  const discarded = `${store}.discarded`;
+  if (existsSync(store)) {
+    if (begun === undefined || !(await isUnused(store)))
+      throw new AgentError("FLEET_EXISTS", `${store} already exists: this host has its own state`, { remedy });
+    // The rename is atomic, so that a further crash leaves no damaged store.
+    renameSync(store, discarded);
+  }
+  if (begun === undefined) writeJson(path, { version: 1, ...backup });
+  else rmSync(discarded, { recursive: true, force: true });
+}
+
+async function isUnused(path: string): Promise<boolean> {
+  const store = await openRecordStore(path);
+  try {
+    return store.load().every(({ kind }) => kind === "voter-disk");
+  } finally {
+    await store.close();
   }
 }
 

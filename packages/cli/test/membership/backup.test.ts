@@ -73,3 +73,41 @@ describe("berth fleet backup and restore", () => {
     expect((await berth(`fleet restore ${join(directory, "none")}`, "h8")).exitCode).toBe(4);
   });
 });
+
+describe("an interrupted berth fleet restore", () => {
+  /** Restores h1's backup on h9, which fails after it has created the store. Returns the command. */
+  async function interrupt(): Promise<string> {
+    const [copy, obstacle] = [join(directory, "copy"), join(directory, "h9", "host.key.new")];
+    await berth(`fleet backup ${copy}`);
+    mkdirSync(obstacle, { recursive: true });
+    await expect(berth(`fleet restore ${copy}`, "h9")).rejects.toThrow("EISDIR");
+    expect(existsSync(join(directory, "h9", "store"))).toBe(true);
+    rmSync(obstacle, { recursive: true });
+    return `fleet restore ${copy}`;
+  }
+
+  it("is completed by the same command, with a new disk ID", async () => {
+    const restore = await interrupt();
+    const { disk } = await storeOf("h9");
+    expect(await berth(restore, "h9")).toMatchObject({ exitCode: 0 });
+    expect(openFleetHome(join(directory, "h9")).self).toBe("h1");
+    expect((await storeOf("h9")).disk).not.toBe(disk);
+    expect(existsSync(join(directory, "h9", "restore.json"))).toBe(false);
+  });
+
+  it("is not mixed with another backup", async () => {
+    await interrupt();
+    await berth(`fleet backup ${join(directory, "other")}`, "h2");
+    const { stderr } = await berth(`fleet restore ${join(directory, "other")}`, "h9");
+    expect(stderr).toContain("an interrupted restore of h1");
+  });
+
+  it("does not replace a store that has been used since", async () => {
+    const restore = await interrupt();
+    const store = await openRecordStore(join(directory, "h9", "store"));
+    await store.put([{ kind: "voter-active", value: { cfg: 1 } }]);
+    await store.close();
+    expect((await berth(restore, "h9")).stderr).toContain("this host has its own state");
+    expect((await storeOf("h9")).records).toHaveLength(2);
+  });
+});
