@@ -45,8 +45,10 @@ export class HomeRecorder {
   readonly #ports: HomePorts;
   readonly #deps: Dependencies;
   readonly #due = new Set<GuestId>();
-  /** Guests whose removal awaits its record. Policy may name a new guest of that name before the record is made. */
+  /** Removed guests that await a full recording. Policy may name a new guest of that name before then. */
   readonly #removed = new Set<GuestId>();
+  /** Removed guests that are queued for a record of the removal alone. */
+  readonly #unmarked = new Set<GuestId>();
   readonly #watches = new Map<GuestId, () => void>();
   #workers = 0;
 
@@ -74,7 +76,31 @@ export class HomeRecorder {
       if (off === undefined) this.#removed.delete(guest);
       else if (off === "removed" && off !== recorded) this.#removed.add(guest);
       if ((off !== recorded || this.#removed.has(guest)) && !this.#deps.queues.has(guest)) this.request(guest);
+      if (this.#removed.has(guest) && recorded !== "removed" && !this.#unmarked.has(guest)) {
+        this.#unmarked.add(guest);
+        if (this.#unmarked.size === 1) run(this.#markRemovals());
+      }
     }
+  }
+
+  /**
+   * Persists removals without waiting for the hypervisor or the disks, so that a restarted agent still knows them. A
+   * guest that is being recorded is left to the next poll, because its storage may hang.
+   */
+  *#markRemovals(): Task {
+    const { queues, report } = this.#deps;
+    for (const guest of this.#unmarked) {
+      const outcome = queues.has(guest) ? undefined : yield* attempt(queues.inTurn(guest, this.#markRemoval(guest)));
+      if (outcome?.ok === false) report(guest, outcome.error);
+      this.#unmarked.delete(guest);
+    }
+  }
+
+  *#markRemoval(guest: GuestId): Task {
+    const held = this.#ports.records.get(guest);
+    if (held === undefined || held.disks.length === 0 || !this.#removed.has(guest)) return;
+    if (this.#ports.guest(guest)?.owned === true || this.#offState(guest) === undefined) return;
+    yield* this.#deps.writer.commitAtHome(held, extended(held, { off: "removed" }));
   }
 
   isKeptOff(guest: GuestId): boolean {

@@ -219,6 +219,18 @@ describe("the home of a stopped guest", () => {
     tick();
     expect(extension()?.off).toBe(off);
   });
+
+  test("lifts a deleted guest's stop although the agent crashed before it had inspected the disks", () => {
+    const first = stopped();
+    Object.assign(first.world, { wanted: "removed", inactive: undefined, inspectMs: 60_000 });
+    first.poll();
+    const { world, poll, records, seen } = recordingHost([first.record() ?? []].flat());
+    Object.assign(world, { wanted: "down", inactive: undefined, view: first.world.view });
+    world.files.set("/vm/db", { status: { is: "missing" }, shared: false, ids: [], mount: "/vm" });
+    poll("off");
+    expect(records.get("db1")?.extension?.off).toBe("deleted");
+    expect(seen.steps).toContain("stop ended");
+  });
 });
 
 test("an owner records firmware state that is restored while its guest is off", () => {
