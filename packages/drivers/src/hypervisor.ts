@@ -15,6 +15,8 @@ export interface XmlResults {
   readonly texts: ReadonlyMap<string, string>;
   /** The hypervisor's error for each name that it refused. */
   readonly refused: ReadonlyMap<string, string>;
+  /** Refused names that are known to have no definition, such as Xen domains created with xl. @default none */
+  readonly withoutDefinition?: ReadonlySet<string>;
   /** Names whose XML lacks its passwords and cookies, because no privileged connection was available. @default none */
   readonly redacted?: ReadonlySet<string>;
 }

@@ -3,6 +3,7 @@ import { StartSequence, type StartSequencePorts } from "@berth/records/start/sta
 import type { HostContext } from "../core/host-context.ts";
 import { promiseOf, taskOf } from "../core/tasks.ts";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
+import { definitionIn } from "../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
@@ -46,7 +47,7 @@ export class StartPreparer {
       definitionOf: (guest) =>
         taskOf(async () => {
           const hypervisor = await hypervisors.of(guest);
-          return (await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) })).texts.get(guest);
+          return definitionIn(await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) }), guest);
         }),
       define: (guest, xml, reason) =>
         taskOf(async () => {

@@ -46,7 +46,8 @@ export class XenHypervisor extends LibvirtBasedHypervisor {
     const results = await this.libvirt.domainXml(names, view, options);
     const why = "it was created with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
     const unmanaged = this.#unmanaged.filter((name) => names.includes(name) && !results.texts.has(name));
-    return { ...results, refused: new Map([...results.refused, ...unmanaged.map((name) => [name, why] as const)]) };
+    const refused = new Map([...results.refused, ...unmanaged.map((name) => [name, why] as const)]);
+    return { ...results, refused, withoutDefinition: new Set(unmanaged) };
   };
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {

@@ -13,6 +13,7 @@ import { isComplete, type StoredRecord, storageOf } from "@berth/records/state-r
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { diskHost } from "@berth/storage";
+import { definitionIn } from "../../guests/definitions/definition-in.ts";
 import { definitionsPath } from "../../store/definitions-path.ts";
 import { inspectFirmware, installFirmware } from "./firmware-state.ts";
 import { installHistory, saveCopies, undefineWithCopy } from "./guest-metadata.ts";
@@ -85,8 +86,8 @@ export async function defineRecordedGuests(config: BerthConfig, self: string): P
 async function define(record: StoredRecord, connections: HypervisorConnections, stateDir: string, self: string) {
   const { guest, uuid, xml, firmware, extension } = record;
   const hypervisor = await hypervisorOf(record, connections);
-  const { texts } = await hypervisor.domainXml([guest], "active", { fresh: new Set([guest]) });
-  if (/^<domain\b[^>]*\sid=/.test(texts.get(guest) ?? "")) return "a domain of that name is running";
+  const results = await hypervisor.domainXml([guest], "active", { fresh: new Set([guest]) });
+  if (/^<domain\b[^>]*\sid=/.test(definitionIn(results, guest) ?? "")) return "a domain of that name is running";
   for (const former of identitiesOf(record))
     if (former.name !== guest || former.uuid !== uuid) await undefineWithCopy(hypervisor, former, stateDir);
   const found = await inspectFirmware(firmware, diskHost(), self);

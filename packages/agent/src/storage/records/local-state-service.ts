@@ -7,6 +7,7 @@ import type { HostContext } from "../../core/host-context.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { NoticeHandlers, Service } from "../../core/service.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
+import { definitionIn } from "../../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
 import type { GuestMetadata } from "./guest-metadata.ts";
@@ -49,7 +50,7 @@ export class LocalStateService implements Service {
       definitionOf: (guest) =>
         taskOf(async () => {
           if (!domains.byName.has(guest) || !hypervisors.hasMemory(guest)) return undefined;
-          return (await (await hypervisors.of(guest)).domainXml([guest], "inactive")).texts.get(guest);
+          return definitionIn(await (await hypervisors.of(guest)).domainXml([guest], "inactive"), guest);
         }),
       digest: (text) => hash("sha256", text, "base64"),
       publish: (guests) => {

@@ -13,6 +13,7 @@ import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
+import { definitionIn } from "../../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { guestRule } from "../../policy/promised-guests.ts";
 import { type DiskDependencies, hostDiskPorts } from "./disk-ports.ts";
@@ -124,10 +125,10 @@ export class StateRecorder implements Service {
   }
 
   async #definition(guest: GuestId, which: "active" | "inactive"): Promise<string | undefined> {
-    const { texts, redacted } = await (await this.#deps.hypervisors.of(guest)).domainXml([guest], which);
+    const results = await (await this.#deps.hypervisors.of(guest)).domainXml([guest], which);
     // With the passwords redacted, the next owner would start the guest unprotected.
-    if (redacted?.has(guest)) throw new AgentError("OPERATION_FAILED", "libvirt does not reveal its passwords");
-    return texts.get(guest);
+    if (results.redacted?.has(guest)) throw new AgentError("OPERATION_FAILED", "libvirt does not reveal its passwords");
+    return definitionIn(results, guest);
   }
 }
 
