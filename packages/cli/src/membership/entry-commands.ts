@@ -130,6 +130,8 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
     noteTokens(made, options, session);
   }
   const agent = startAgentUnit(stateDir, session);
+  const { profileSummary } = await import("./profile-summary.ts");
+  session.note(profileSummary(home.founding.profile));
   session.note(nextSteps);
   const details = { host: home.self, state_dir: stateDir, agent, tokens: made.map(tokenDetails) };
   const outcome = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;

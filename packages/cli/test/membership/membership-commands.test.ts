@@ -227,6 +227,16 @@ describe("berth fleet init, join and leave", () => {
   });
 
   it.each([
+    ["lan", "2 s without a network, and begins a failover after 5.1 s", "standard, these are 6 s and 18.2 s"],
+    ["standard", "6 s without a network, and begins a failover after 18.2 s", "lan, these are 2 s and 5.1 s"],
+  ])("init states the timing of the profile %s and its alternatives", async (profile, own, other) => {
+    const at = ["--state-dir", join(directory, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
+    const { stdout, stderr } = await run(["fleet", "init", "--profile", profile, ...at]);
+    expect(stderr).toContain(`Profile ${profile} rides out ${own}.\nWith profile ${other}. With a second network`);
+    expect(stdout).toBe("");
+  });
+
+  it.each([
     ["fleet join berth1-nonsense", /truncated or corrupted/],
     ["fleet join hello", /not a join token/],
     ["fleet init --host h9", /already a member of fleet shop, as h1/],
