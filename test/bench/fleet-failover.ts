@@ -17,7 +17,7 @@ export interface FailoverTimes {
   readonly startsAlone: readonly number[];
 }
 
-const guests = ["web1", "web2", "db1"];
+export const guests = ["web1", "web2", "db1"];
 
 /** Cuts the power of a guest's host `runs` times, and reboots the host each time. Yields after each run. */
 export async function* measureFailover(profile: ProfileName, runs: number): AsyncGenerator<FailoverTimes> {
@@ -56,7 +56,7 @@ export async function* compareFailover(
  *
  * @param phase where in the renewal period the power is cut, from 0 to 1
  */
-async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
+export async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
   await fleet.until("every voter is past its quarantine", () => votersPastQuarantine(fleet), { withinMs: 60_000 });
   const victim = await fleet.ownerOf("web1");
   const { renewMs } = fleet.profile;

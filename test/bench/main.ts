@@ -12,6 +12,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
+import { benchAvailability } from "./availability.ts";
+import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
@@ -43,8 +45,15 @@ const { values } = parseArgs({
     storage: { type: "string", multiple: true, default: [] },
     // Applies to the cases converge and mass-failover.
     guests: { type: "string", default: "50" },
-    // Applies to `--only host` and to the cases definitions, mass-failover, move and move-speed.
+    // Applies to `--only host` and to the cases baseline, definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
+    // Apply to the case availability.
+    rows: { type: "string" },
+    "on-isolated": { type: "string", default: "run_if_pinned" },
+    // Applies to the case baseline.
+    checkout: { type: "string" },
+    // Keeps the bundle, which another run may be using.
+    "no-build": { type: "boolean", default: false },
     minutes: { type: "string" },
   },
 });
@@ -55,9 +64,18 @@ if (
 }
 // These cases print their own tables and run alone.
 if (
-  ["converge", "definitions", "first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(
-    values.case.join(),
-  )
+  [
+    "availability",
+    "baseline",
+    "converge",
+    "definitions",
+    "first-write",
+    "mass-failover",
+    "move",
+    "move-speed",
+    "record-window",
+    "soak",
+  ].includes(values.case.join())
 )
   values.only = values.case.join();
 const [guests, rounds] = [countOf("guests"), countOf("rounds")];
@@ -83,7 +101,8 @@ try {
   if (hasCases) casesNamed(values.case);
   // Rebuild the bundle that `npm ci` built, because the sources may have changed since. A tiny run leaves it to
   // the tests beside it.
-  if (size !== "tiny") await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
+  if (size !== "tiny" && !values["no-build"])
+    await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
   if (values.only.includes("host")) await benchHost();
   if (values.only.includes("installed")) await benchPart("the installed package", measureInstalled);
   if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
@@ -92,6 +111,9 @@ try {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
+  if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"])))
+    process.exitCode = 1;
+  if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));
   if (values.only === "converge") await benchConverge(guests ?? 0);
   if (values.only === "definitions") await benchDefinitions();
   if (values.only === "record-window") await benchRecordWindow(3 * runs);

@@ -1,4 +1,7 @@
 export function markdown(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |\n`;
-  return `${line(head)}|${head.map(() => "---|").join("")}\n${rows.map(line).join("")}`;
+  return `${markdownRow(head)}|${head.map(() => "---|").join("")}\n${rows.map(markdownRow).join("")}`;
+}
+
+export function markdownRow(cells: readonly string[]): string {
+  return `| ${cells.join(" | ")} |\n`;
 }

@@ -1,0 +1,80 @@
+/** `--case baseline`: compares idle memory and failover time with those of another checkout, in one run. */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import { overlapsOf } from "../support/fleet/run-record.ts";
+import { renderTargets, type Target } from "./figures.ts";
+import { guests, timeFailover } from "./fleet-failover.ts";
+import { median } from "./fleet-figures.ts";
+import { markdown, markdownRow } from "./markdown.ts";
+import { memoryMib, processesIn } from "./usage.ts";
+
+type Pair = [current: number, other: number];
+
+export async function benchBaseline(directory: string | undefined, rounds: number): Promise<readonly Target[]> {
+  if (directory === undefined) throw new Error("--case baseline needs --checkout DIRECTORY");
+  const checkout = resolve(directory);
+  if (!hasFreshBundle(checkout)) throw new Error(`${checkout} has no current bundle; run \`npm ci\` there`);
+  const init = { profile: "lan", guests: guests.map((name) => ({ name, disk: "locked" as const })) } as const;
+  await using current = await Fleet.start(init);
+  await using other = await Fleet.start({ ...init, checkout });
+  for (const fleet of [current, other]) await fleet.calm(fleet.guests);
+  process.stdout.write(markdown(["Measure", "This checkout", checkout, "Ratio"], []));
+  // An agent returns the memory that the starts took after 15 idle seconds.
+  await current.pass(30_000);
+  const samples: Pair[] = [];
+  while (samples.length < 9) {
+    await current.pass(1_000);
+    samples.push([median(current.hosts.map(berthMib)), median(other.hosts.map(berthMib))]);
+  }
+  const memory = printMedians("Idle memory of a host", "MiB", samples);
+  const times: Pair[] = [];
+  while (times.length < rounds) {
+    const phase = (times.length + 0.5) / rounds;
+    times.push([await timeFailover(current, phase), await timeFailover(other, phase)]);
+    printMedians(`Failover ${times.length}`, "ms", times.slice(-1));
+  }
+  const targets = [
+    { what: "failover", limit: 1.03, seen: printMedians("Failover, median", "ms", times), unit: "x" },
+    { what: "idle memory", limit: 1.05, seen: memory, unit: "x" },
+    { what: "overlapping copies", limit: 0, seen: overlapsOf((await current.recorder.look()).spans).length, unit: "" },
+  ];
+  process.stdout.write(`\n${renderTargets(targets)}`);
+  return targets;
+}
+
+/** Prints a row, and returns the ratio of its medians. */
+function printMedians(title: string, unit: string, pairs: readonly Pair[]): number {
+  const [current, other] = [median(pairs.map((pair) => pair[0])), median(pairs.map((pair) => pair[1]))];
+  const cells = [current, other].map((value) => `${value.toFixed(0)} ${unit}`);
+  process.stdout.write(markdownRow([title, ...cells, (current / other).toFixed(3)]));
+  return current / other;
+}
+
+/** Returns the memory of the host's Node processes, which are all Berth's, and of their descendants. */
+function berthMib(host: FleetHost): number {
+  const proc = host.libvirtd.outsidePath("/proc");
+  const all = processesIn(proc);
+  const pids = new Set(all.filter(({ name }) => /^(node|MainThread|berth)/.test(name)).map(({ pid }) => pid));
+  if (pids.size < 2) throw new Error(`${host.name} lacks its agent or its dead-man`);
+  for (const known of pids) for (const { pid, parent } of all) if (parent === known) pids.add(pid);
+  try {
+    return memoryMib([...pids], proc);
+  } catch (error) {
+    // Repeat the sample if a short-lived child has exited meanwhile.
+    if ([...pids].every((pid) => existsSync(`${proc}/${pid}`))) throw error;
+    return berthMib(host);
+  }
+}
+
+/** Repeats the launcher's check. Without its bundle a checkout needs more memory, which would improve the ratio. */
+function hasFreshBundle(checkout: string): boolean {
+  const list = join(checkout, "packages/cli/dist/sources.json");
+  if (!existsSync(list)) return false;
+  const sources: [path: string, size: number, mtimeMs: number][] = JSON.parse(readFileSync(list, "utf8"));
+  return sources.every(([path, size, mtimeMs]) => {
+    const found = statSync(join(checkout, path), { throwIfNoEntry: false });
+    return found?.size === size && found.mtimeMs === mtimeMs;
+  });
+}
