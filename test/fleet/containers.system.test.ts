@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { laneSlots } from "../../packages/agent/src/guests/action-limiter.ts";
@@ -162,5 +162,56 @@ exit 1
     expect(runs()).toHaveLength(names.length);
     expect((await slow.libvirtd.run("virsh", "-q", "-c", "lxc:///system", "list", "--name")).stdout.trim()).toBe("");
     await expect.poll(() => slow.daemon("agent").log(), waitOptions).toContain("failed: this host has no lease");
+  });
+});
+
+describe("a container whose start outlasts the lease", () => {
+  it.each([
+    ["before its helper exists, while the agent hangs", "hook", "agent"],
+    ["in its helper, while the agent hangs", "helper", "agent"],
+    ["before its helper exists, while the dead-man hangs", "hook", "dead-man"],
+  ] as const)("never executes there if the start stalls %s", async (_title, place, daemon) => {
+    await using started = await Fleet.start({ guests: [], later: ["web1"], containers: true, berth: false });
+    fleet = started;
+    const [slow, ...others] = fleet.hosts as [FleetHost, ...FleetHost[]];
+    const [stalled, ended] = [join(fleet.storage, "stalled"), join(fleet.storage, "ended")];
+    const stall = `[ -e ${ended} ] || { touch ${stalled}; while [ -e ${stalled} ]; do sleep 0.05; done; }`;
+    // If the start succeeds, this hook withholds the result until the container has logged its run.
+    const hook = `#!/bin/sh
+case $2 in
+  start) ${place === "hook" ? stall : ":"} ;;
+  started) timeout 5 sh -c 'until [ $(cut -c-36 ${fleet.storage}/runs | sort -u | wc -l) -gt 1 ]; do :; done'; touch ${ended} ;;
+  release) touch ${ended} ;;
+esac
+`;
+    mkdirSync(slow.disk("/etc/libvirt/hooks/lxc.d"), { recursive: true });
+    writeFileSync(slow.disk("/etc/libvirt/hooks/lxc.d/slow"), hook, { mode: 0o755 });
+    if (place === "helper") {
+      const [helper, wrapper] = ["/usr/lib/libvirt/libvirt_lxc", join(fleet.storage, "wrapper")];
+      writeFileSync(wrapper, `#!/bin/sh\n${stall}\nexec ${fleet.storage}/libvirt_lxc "$@"\n`, { mode: 0o755 });
+      await slow.libvirtd.run("sh", "-ec", `cp ${helper} ${fleet.storage}; mount --bind ${wrapper} ${helper}`);
+    }
+    writeFileSync(join(fleet.storage, "program"), program);
+    for (const host of fleet.hosts) host.writePolicy(policy(fleet.storage, ["web1"], slow.name));
+    await fleet.startBerth();
+    await expect.poll(() => existsSync(stalled), waitOptions).toBe(true);
+
+    slow.daemon(daemon).signal("SIGSTOP");
+    await fleet.partition(
+      [slow.name],
+      others.map(({ name }) => name),
+    );
+    for (const host of others) host.writePolicy(policy(fleet.storage));
+    await expect.poll(runs, waitOptions).toHaveLength(1);
+    rmSync(stalled);
+    await expect.poll(() => existsSync(ended), waitOptions).toBe(true);
+    expect(runs()).toHaveLength(1);
+    expect(slow.deadManLog()).not.toContain("WATCHDOG_STOPPED");
+
+    slow.daemon(daemon).signal("SIGCONT");
+    await fleet.heal();
+    for (const host of others) host.writePolicy(policy(fleet.storage, ["web1"], slow.name));
+    await expect.poll(() => stateOn(slow), waitOptions).toBe("running");
+    await expectFailover(1);
   });
 });

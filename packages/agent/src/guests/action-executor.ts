@@ -197,8 +197,9 @@ export class ActionExecutor {
     if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "the action was already reported as failed");
   }
 
-  #requireEntitled({ guest }: Action): void {
-    const refusal = this.#deps.refusesExecution(guest);
+  #requireEntitled(action: Action): void {
+    this.#requireInProgress(action);
+    const refusal = this.#deps.refusesExecution(action.guest);
     if (refusal !== undefined) throw new TooLate("ABORTED", refusal);
   }
 

@@ -15,6 +15,7 @@ import {
 } from "./container-groups.ts";
 import { childrenOf, isHelperOf } from "./container-helper.ts";
 import { isSameContainer } from "./container-names.ts";
+import { cancelStart, isStartMarked, isStartPending } from "./pending-starts.ts";
 
 type Paths = ContainerPaths & ProcessPaths;
 
@@ -49,15 +50,17 @@ class ContainerFenceDriver implements FenceDriver {
   }
 
   has(named: NamedGuest): boolean {
+    const isStarting = this.#isStarting(named);
     const { groups, helper } = this.#find(named);
     if (helper !== undefined || groups.some(({ owner }) => owner !== undefined)) return true;
-    // A cgroup with a merely similar name must not keep a virtual machine from reaching its own driver.
-    return groups.length > 0 && guestProcess(named, this.#paths) === undefined;
+    // A leftover mark or a cgroup with a similar name must not keep a virtual machine from reaching its own driver.
+    return (isStarting || groups.length > 0) && guestProcess(named, this.#paths) === undefined;
   }
 
   async poll(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
     return guests.map((named) => {
       const { guest } = named;
+      if (this.#isStarting(named)) return { guest, state: "unknown" };
       const { groups, helper } = this.#find(named);
       const [first] = groups;
       if (!this.up || helper !== undefined) return { guest, state: "unknown" };
@@ -69,6 +72,8 @@ class ContainerFenceDriver implements FenceDriver {
   }
 
   async suspend(named: NamedGuest): Promise<CallOutcome> {
+    // Even a start that is already barred is not frozen, because its killed processes could then not exit.
+    if (this.#isStarting(named, isStartMarked)) return this.kill(named);
     const { groups, helper } = this.#find(named);
     const isComplete = this.up && helper === undefined;
     const results = await Promise.allSettled(groups.map(freeze));
@@ -89,6 +94,7 @@ class ContainerFenceDriver implements FenceDriver {
   sever(): void {}
 
   kill(named: NamedGuest): CallOutcome {
+    const isCancelled = cancelStart(named.guest, this.#paths);
     const { groups, helper } = this.#find(named);
     const killed = groups.map(killContainer);
     try {
@@ -97,10 +103,18 @@ class ContainerFenceDriver implements FenceDriver {
     } catch {
       return "failed";
     }
-    return this.up && killed.every(Boolean) ? "done" : "failed";
+    return this.up && isCancelled && killed.every(Boolean) ? "done" : "failed";
   }
 
   async close(): Promise<void> {}
+
+  #isStarting({ guest }: NamedGuest, check = isStartPending): boolean {
+    try {
+      return check(guest, this.#paths);
+    } catch {
+      return true;
+    }
+  }
 
   #find({ guest: name, uuid }: NamedGuest): FoundContainer {
     this.#refresh();

@@ -19,6 +19,7 @@ import {
 } from "./container-groups.ts";
 import { isHelperOf } from "./container-helper.ts";
 import { fitsMachine, machineName } from "./container-names.ts";
+import { cancelStart } from "./pending-starts.ts";
 
 type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly kind: Kind }>;
 
@@ -26,6 +27,7 @@ type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly ki
 const endDeadlineMs = 20_000;
 const pollMs = 20;
 const shutdownRetryMs = 200;
+const startCheckMs = 100;
 
 export interface ContainerHypervisorDependencies extends ContainerPaths {
   readonly libvirt: Hypervisor;
@@ -94,11 +96,31 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
   /** The lxc driver cannot start a container paused, so it runs for a few milliseconds until it is frozen. */
   async #start(step: StepOf<"start-domain">, mayBegin?: () => void): Promise<void> {
     const running = this.#groupOf(step.domain);
-    if (running === undefined)
-      await this.libvirt.perform({ ...step, paused: false, discardSave: false }, undefined, mayBegin);
+    if (running === undefined) await this.#launch(step, mayBegin);
     else if (step.paused !== (freezerState(running) === "frozen"))
       throw new AgentError("OPERATION_INVALID", `'${step.domain}' is already running`);
     if (step.paused) await this.#suspend({ ...step, kind: "suspend-domain" });
+  }
+
+  /** Cancels the start once it is no longer allowed, or if the call fails: libvirt may go on without its client. */
+  async #launch(step: StepOf<"start-domain">, mayBegin: () => void = () => {}): Promise<void> {
+    let refusal: unknown;
+    const timer = setInterval(() => {
+      try {
+        mayBegin();
+      } catch (error) {
+        refusal = error;
+        cancelStart(step.domain, this.#paths);
+      }
+    }, startCheckMs);
+    try {
+      await this.libvirt.perform({ ...step, paused: false, discardSave: false }, undefined, mayBegin);
+    } catch (error) {
+      cancelStart(step.domain, this.#paths);
+      throw refusal ?? error;
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   /** Tries libvirt first, so that its other clients see the pause too, and then freezes the cgroup. */

@@ -6,6 +6,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
+export const defaultRunDirectory = "/run/libvirt/lxc";
+
 /** `uuid` is empty if unknown. */
 export interface NamedContainer {
   readonly name: string;
@@ -19,7 +21,7 @@ export interface ContainerRecord extends NamedContainer {
 }
 
 /** Reads libvirt's PID files. Throws if they are temporarily unreadable. */
-export function readContainerRecords(directory = "/run/libvirt/lxc"): readonly ContainerRecord[] {
+export function readContainerRecords(directory = defaultRunDirectory): readonly ContainerRecord[] {
   return pidFiles(directory).flatMap((file) => {
     const name = file.slice(0, -".pid".length);
     const id = Number.parseInt(readTextOrUndefined(join(directory, file)) ?? "", 10);

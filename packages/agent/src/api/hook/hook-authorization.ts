@@ -89,6 +89,11 @@ async function checkData(
 function checkOwnership(context: HookContext, guest: GuestId, xml: string): HookVerdict {
   const { home, policy, ownership, ownStarts, moves, promisedBefore } = context;
   const isOwnStart = ownStarts.has(guest);
+  // libvirt may reach the hook long after the agent's call, when this host has a new lease but not the claim.
+  // Only a container would execute then, because other guests start paused.
+  const isContainer = policy.promises.get(guest)?.type === "zone" || xml.startsWith("<domain type='lxc'");
+  const refusal = isOwnStart && isContainer ? ownership.refusesExecution(guest) : undefined;
+  if (refusal !== undefined) return { kind: "refused", sentence: `${guest} may no longer start here: ${refusal}` };
   const verdict = hookVerdict({
     guest,
     self: home.self,
