@@ -208,9 +208,11 @@ export class PolicyService implements Service {
 
   #writeNames(guests: readonly PromisedGuest[]): void {
     const names = guests.map(({ guest }) => guest);
-    if (names.join("\n") === this.#persistedNames) return;
-    writePromisedGuests(this.#deps.config.stateDir, names);
-    this.#persistedNames = names.join("\n");
+    const uuids = guests.filter(({ wanted }) => wanted !== "down").map(({ uuid }) => uuid);
+    const text = [...names, ...uuids].join("\n");
+    if (text === this.#persistedNames) return;
+    writePromisedGuests(this.#deps.config.stateDir, names, uuids);
+    this.#persistedNames = text;
   }
 
   /** Conflicts are only warnings in the policy in force, because the claims keep the second guest from starting. */

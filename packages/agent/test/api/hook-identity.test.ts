@@ -64,8 +64,15 @@ describe("a guest that policy does not name", () => {
     expect(conflict({ gossip: [advert("h2", "web1", 3, "h2")] })).toContain("the UUID of web1, which h2 owns");
   });
 
+  test.each([undefined, "h1"])("is refused as a renamed guest whose owner is %s, until policy follows", (owner) => {
+    const under = (...guests: PromisedGuest[]) => conflict({ promised: guests, ownerOf: () => owner });
+    expect(under(promised("web1", { uuid }))).toContain("rename it in the policy too");
+    expect(under(promised("web1", { uuid, wanted: "down" }))).toBeUndefined();
+    expect(under(promised("web1", { uuid }), promised("copy", { uuid }))).toBeUndefined();
+  });
+
   test("is allowed if the matching guest has no owner, is owned by this host, or was released in a later epoch", () => {
-    const guests = [promised("web1", { uuid, disks: ["d"] })];
+    const guests = [promised("web1", { disks: ["d"] })];
     expect(conflict({ promised: guests, ownerOf: () => undefined })).toBeUndefined();
     expect(conflict({ promised: guests, ownerOf: () => "h1" })).toBeUndefined();
     expect(conflict({ gossip: [advert("h2", "web1", 3, "h2"), advert("h3", "web1", 4, null)] })).toBeUndefined();

@@ -8,7 +8,7 @@ import { doctorDomains, hookProof } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { ownedGuestsPath, readOwnedGuests } from "../../store/owned-guests-file.ts";
-import { readPromisedGuests } from "../../store/promised-guests-file.ts";
+import { isPromisedUuid, readPromisedGuests } from "../../store/promised-guests-file.ts";
 import { agentClient } from "../client.ts";
 import type { HookVerdict } from "../running-agent.ts";
 
@@ -43,7 +43,8 @@ export async function requestHookVerdict({
 }: HookRequest): Promise<HookVerdict> {
   if (!startOperations.has(operation) || subOperation === "end") return { kind: "allowed" };
   if (guest === doctorDomains.hook) return { kind: "refused", sentence: hookProof };
-  const isNamed = verdictFromFiles(guest, "", stateDir).kind === "refused";
+  const uuid = /<uuid>([^<]+)/.exec(xml ?? "")?.[1] ?? "";
+  const isNamed = verdictFromFiles(guest, uuid, "", stateDir).kind === "refused";
   const deadlineMs = isNamed ? verdictDeadlineMs : unnamedDeadlineMs;
   const client = agentClient({ socketPath: agent.socketPath, deadlineMs });
   try {
@@ -53,11 +54,11 @@ export async function requestHookVerdict({
       return client.hook(guest, operation);
     });
   } catch (error) {
-    return verdictFromFiles(guest, reasonOf(error), stateDir);
+    return verdictFromFiles(guest, uuid, reasonOf(error), stateDir);
   }
 }
 
-function verdictFromFiles(guest: string, why: string, stateDir: string): HookVerdict {
+function verdictFromFiles(guest: string, uuid: string, why: string, stateDir: string): HookVerdict {
   const noResponse = `this host's agent is not responding (${why})`;
   const owned = readOwnedGuests(ownedGuestsPath(stateDir));
   const promised = readPromisedGuests(stateDir);
@@ -70,8 +71,8 @@ function verdictFromFiles(guest: string, why: string, stateDir: string): HookVer
   }
   const isOwned = owned.kind === "known" && owned.guests.includes(guest);
   const isPromised = promised.kind === "known" && promised.guests.includes(guest);
-  if (!isOwned && !isPromised) return { kind: "allowed" };
-  const what = isOwned ? "owned it" : "protects it";
+  if (!isOwned && !isPromised && !isPromisedUuid(stateDir, uuid)) return { kind: "allowed" };
+  const what = isOwned ? "owned it" : isPromised ? "protects it" : "protects a guest with its UUID";
   const sentence = `${guest} may run on another host: this host ${what}, but ${noResponse}; start the agent first`;
   return { kind: "refused", sentence };
 }

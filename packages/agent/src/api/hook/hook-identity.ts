@@ -32,9 +32,16 @@ export function startIdentity(xml: string, host: DiskHost): StartIdentity {
   };
 }
 
-/** Returns a one-sentence reason if the start would duplicate a guest that another host owns, otherwise undefined. */
+/** Returns a one-sentence reason if the start could duplicate a guest of the fleet, otherwise undefined. */
 export function identityConflict(check: IdentityCheck): string | undefined {
-  return conflictByPolicy(check) ?? conflictByGossip(check);
+  return conflictByPolicy(check) ?? conflictByGossip(check) ?? conflictByRename(check);
+}
+
+/** No lease covers a domain that policy does not name, so not even the owner may run a guest under another name. */
+function conflictByRename({ guest, uuid, promised }: IdentityCheck): string | undefined {
+  const original = promised.find((other) => other.uuid === uuid && other.wanted !== "down")?.guest;
+  if (original === undefined || promised.some((other) => other.guest === guest)) return undefined;
+  return `${guest} has the UUID of ${original}, which Berth may start on another host: rename it in the policy too`;
 }
 
 function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: IdentityCheck): string | undefined {
