@@ -7,6 +7,7 @@ import { beginAdoption } from "./claiming/adoption.ts";
 import { isStrayCopy } from "./claiming/copies.ts";
 import { evaluateGossipMode } from "./claiming/gossip-mode.ts";
 import { releaseLeftoverPin } from "./claiming/pinned-elsewhere.ts";
+import { suspendRenamedCopy } from "./claiming/renamed-copies.ts";
 import { evaluateUnowned } from "./claiming/unowned.ts";
 import type { ControllerContext } from "./context.ts";
 import { exemptFromCordon } from "./leaving/drain-terms.ts";
@@ -44,6 +45,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
   const promise = effectivePromise(g);
   if (promise === undefined) {
     setPhase(g, "idle", unpromisedText(g, "not promised"));
+    suspendRenamedCopy(context, g, now);
     proposeRelease(context, g, now);
     return;
   }

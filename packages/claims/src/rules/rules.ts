@@ -251,6 +251,10 @@ export const productionRules = Object.freeze({
   mayLeaveRunning: (agreedMs: number): boolean => agreedMs >= 600_000,
   /** A local copy of a guest that is not promised here but owned elsewhere was started manually, and is stopped. */
   stopsStray: (ownedElsewhere: boolean): boolean => ownedElsewhere,
+  /** No lease covers a copy under a name that policy lacks, so the guest is not claimed while that copy may run. */
+  awaitsRenamedCopy: (mayRun: boolean): boolean => mayRun,
+  /** A copy under a name that policy lacks is suspended while the guest's owner runs it too. */
+  suspendsRenamedCopy: (ownerRunsIt: boolean): boolean => ownerRunsIt,
   /** Saved memory is restored only under the claim that saved it, since a later owner may have written to the disks. */
   restoresSaved: (underThisClaim: boolean): boolean => underThisClaim,
   /**

@@ -19,6 +19,7 @@ import { awaitsReport } from "./first-claim.ts";
 import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
+import { awaitsRenamedCopy } from "./renamed-copies.ts";
 
 const pollMs = 1_000;
 /** A guest that another host is adopting is polled less often in a large fleet, by this much per guest. */
@@ -39,7 +40,8 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   if (
     awaitsPinnedOwner(context, g, dueMs, now) ||
     isOwnedElsewhere(context, g, promise, silentMs, now) ||
-    awaitsReport(context, g, promise, now)
+    awaitsReport(context, g, promise, now) ||
+    awaitsRenamedCopy(context, g, promise, now)
   ) {
     noteOccupied(context, g, now);
     return;

@@ -18,6 +18,11 @@ export class DuplicateWatch {
       this.#reported.delete(uuid);
       return;
     }
+    // An advert under one name does not otherwise cause a local copy under another name to be evaluated.
+    for (const { advert } of this.#context.gossip.store.uuid(uuid)) {
+      const renamed = advert.guest === guest ? undefined : this.#context.all.get(advert.guest);
+      if (renamed?.observed !== undefined) this.#context.touch(renamed);
+    }
     if (this.#reported.get(uuid) === hosts) return;
     this.#reported.set(uuid, hosts);
     this.#context.outbox.log({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
