@@ -19,7 +19,7 @@ import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 interface Dependencies extends Pick<HostContext, "config" | "home" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "isDeleted" | "leftovers">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "recordToStart" | "waiver" | "isDeleted" | "leftovers">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
@@ -81,7 +81,7 @@ export class HostRequirements implements RequirementPorts {
       const view = ownership.guest(promise.name);
       return this.#subject(fit, host, {
         promise,
-        record: startCheck.recordOf(promise.name),
+        record: startCheck.recordToStart(promise.name),
         ownXml: own?.texts.get(promise.name),
         hasRunHere: startCheck.recordOf(promise.name)?.host === versionHost(this.#deps.home.self),
         isWaived: startCheck.waiver(promise.name) !== undefined,

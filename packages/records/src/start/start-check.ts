@@ -17,7 +17,7 @@ import { dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
-import { type ReceivedDisks, withReceivedDisks } from "./received-disks.ts";
+import { type ReceivedDisks, withFlatCopies, withReceivedDisks } from "./received-disks.ts";
 import { awaitHome, awaitRecords, type WaitPorts } from "./record-waits.ts";
 
 export interface StartCheckPorts
@@ -275,6 +275,25 @@ export class StartCheck {
     return { obstacle, facts };
   }
 
+  /** Returns `xml` without the backing images of disks that a migration has copied here since the last record. */
+  flattened(guest: GuestId, xml: string): string {
+    const record = this.recordOf(guest);
+    return record === undefined ? xml : withFlatCopies(xml, record, this.#receivedFor(record));
+  }
+
+  /** The guest's record as a start here would use it, with the copies that a migration has brought since. */
+  recordToStart(guest: GuestId): StoredRecord | undefined {
+    const record = this.recordOf(guest);
+    const received = record && this.#receivedFor(record);
+    if (record === undefined || received === undefined) return record;
+    const expected = withReceivedDisks(record, received);
+    return expected === record ? record : { ...expected, xml: withFlatCopies(record.xml, record, received) };
+  }
+
+  #receivedFor({ guest, disks }: StateRecord): ReceivedDisks | undefined {
+    return disks.some(({ shared }) => !shared) ? this.#ports.receivedDisks(guest) : undefined;
+  }
+
   checkChain(guest: GuestId, xml: string): Task<StartVerdict> {
     return checkChain(this.#ports, guest, this.recordOf(guest), xml);
   }
@@ -295,7 +314,11 @@ export class StartCheck {
     const unrestored = this.awaitsRestore(guest, required)
       ? `its definition and firmware state from ${this.recordOf(guest)?.host} are restored only when Berth starts it`
       : undefined;
-    this.enforce(guest, { obstacle: obstacle ?? unrestored });
+    const stacked =
+      this.flattened(guest, xml) === xml
+        ? undefined
+        : "its definition names backing images below a disk that was copied here as one image";
+    this.enforce(guest, { obstacle: obstacle ?? unrestored ?? stacked });
     yield* acquire(xml);
     this.enforce(guest, yield* this.checkChain(guest, xml));
     this.onStarted(guest);
@@ -341,11 +364,11 @@ export class StartCheck {
   *#gather(subjects: readonly Subject[]): Task<StartFacts[]> {
     if (subjects.every(({ record }) => record.disks.length + record.firmware.length === 0))
       return subjects.map(({ record }) => ({ record, starting: [], disks: [], firmware: [] }));
-    const expected = subjects.map(({ record, moves }) => {
-      const hasLocalDisk = record.disks.some(({ shared }) => !shared);
-      const received = hasLocalDisk ? this.#ports.receivedDisks(record.guest) : undefined;
-      return { held: record, record: withReceivedDisks(record, received), moves };
-    });
+    const expected = subjects.map(({ record, moves }) => ({
+      held: record,
+      record: withReceivedDisks(record, this.#receivedFor(record)),
+      moves,
+    }));
     const sources = expected.flatMap(({ record, moves }) => [
       ...record.disks.map(({ source }) => moves?.sources.get(source.place) ?? source),
       ...(record.extension?.bases ?? []).map(({ path }) => sourceAt(path)),

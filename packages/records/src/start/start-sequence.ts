@@ -140,7 +140,9 @@ export class StartSequence {
   *#checkChain(guest: GuestId, acquire: Acquire): Task {
     const ports = this.#ports;
     const { startCheck } = ports;
-    const xml = (yield* ports.definitionOf(guest)) ?? "";
+    const defined = (yield* ports.definitionOf(guest)) ?? "";
+    const xml = startCheck.flattened(guest, defined);
+    if (xml !== defined) yield* ports.define(guest, xml, "a migration has copied its disk here as one image");
     yield* acquire(xml);
     const verdict = yield* startCheck.checkChain(guest, xml);
     const { overlays = [] } = verdict;

@@ -152,6 +152,7 @@ export class Arrival {
       ticket,
       run,
       paths,
+      targets: disks.map(({ target }) => target),
       side: "arriving",
       at: new Date().toISOString(),
     });

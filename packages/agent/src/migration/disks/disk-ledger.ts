@@ -26,6 +26,8 @@ const entrySchema = z.object({
   /** At the destination: the author and epoch of the record whose disks are copied. */
   run: z.object({ host: z.string(), epoch: z.number() }).optional(),
   paths: z.array(z.string()),
+  /** At the destination: the disks' targets, in the order of `paths`. */
+  targets: z.array(z.string()).optional(),
 });
 
 /** The ledger entry for the copied disks of one migration, on one of the two hosts. Stored as JSON. */

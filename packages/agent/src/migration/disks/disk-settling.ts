@@ -48,12 +48,17 @@ async function settleCopies(context: MigrationContext, entry: DiskEntry): Promis
 /** Lets the guest start from the copies even if it ends before this host has recorded them. */
 async function keepReceipt(
   { config, policy, self, readiness, startCheck }: MigrationContext,
-  { guest, run, paths }: DiskEntry,
+  { guest, run, paths, targets }: DiskEntry,
 ): Promise<void> {
   const record = startCheck.recordOf(guest);
   if (run === undefined || (record !== undefined && record.epoch > run.epoch)) return;
   const found = await inspectDisks(paths.map(sourceAt), diskHost(policy.resolveVolume), self);
-  const copies = found.map(({ shared, ids }, index) => ({ path: paths[index] as string, shared, ids }));
+  const copies = found.map(({ shared, ids }, index) => ({
+    path: paths[index] as string,
+    target: targets?.[index],
+    shared,
+    ids,
+  }));
   writeReceipt(config.stateDir, guest, { ...run, copies: copies.filter(({ ids }) => ids.length > 0) });
   readiness.request([guest]);
 }

@@ -11,7 +11,9 @@ const receiptSchema = z.object({
   version: z.literal(1),
   epoch: z.number(),
   host: z.string(),
-  copies: z.array(z.object({ path: z.string(), shared: z.boolean(), ids: z.array(z.string()) })),
+  copies: z.array(
+    z.object({ path: z.string(), target: z.string().optional(), shared: z.boolean(), ids: z.array(z.string()) }),
+  ),
 });
 
 const fileOf = (stateDir: string, guest: GuestId) => join(stateDir, "moves", `${encodeURIComponent(guest)}.receipt`);
