@@ -1,4 +1,5 @@
 /** Finds the layers of a shared device that keep their metadata in one host's memory, whichever back end is below. */
+import { createHash } from "node:crypto";
 import { basename } from "node:path";
 import type { CachedMetadata } from "@berth/records/start/metadata-check";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -21,6 +22,21 @@ export function cachedMetadataOf({ backend, location: { device } }: Disk): Cache
   if (volume === undefined || volume.layout === "plain" || listedGroups().get(volume.group)?.usesLockd === true)
     return undefined;
   return { unit: `${volume.group}/${volume.pool ?? volume.name}`, isLoaded: volume.isActive };
+}
+
+/**
+ * Identifies the shared pool of a logical volume, or the volume itself if it may be a snapshot's origin. The result is
+ * equal on all hosts and keys a register at the voters, so it must never change.
+ */
+export function sharedPoolOf(disk: Disk): string | undefined {
+  const { id, volume } = disk.location.device ?? {};
+  const [group] = /^LVM-[^-]{32}/.exec(id ?? "") ?? [];
+  if (group === undefined || volume === undefined || volume.layout === "plain") return undefined;
+  if (cachedMetadataOf(disk) === undefined) return undefined;
+  return `pool-v1-${createHash("sha256")
+    .update(`${group}/${volume.pool ?? volume.name}`)
+    .digest("hex")
+    .slice(0, 32)}`;
 }
 
 /** An array without redundancy has no state to lose, and a clustered one shares it. */

@@ -12,7 +12,7 @@ export type {
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
 export type { BlockDevice } from "./block-device.ts";
-export { acquireDisk, cachedMetadataOf } from "./cached-metadata.ts";
+export { acquireDisk, cachedMetadataOf, sharedPoolOf } from "./cached-metadata.ts";
 export {
   type ClassifiedDisk,
   classifyDisk,

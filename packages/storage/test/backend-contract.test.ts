@@ -5,7 +5,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { fakeHost } from "../../../test/support/fake-disk-host.ts";
 import { backendOf } from "../src/backend-table.ts";
-import { acquireDisk, cachedMetadataOf } from "../src/cached-metadata.ts";
+import { acquireDisk, cachedMetadataOf, sharedPoolOf } from "../src/cached-metadata.ts";
 import * as drbdConfiguration from "../src/drbd/config.ts";
 import {
   type Acquisition,
@@ -162,6 +162,17 @@ describe.each(storageBackends)("$name", (backend) => {
         expect(cachedMetadataOf(stacked)).toEqual(isShared ? { unit, isLoaded: true } : undefined);
         if (isShared) await expect(acquireDisk(stacked, { purpose: "migration" } as Acquisition)).rejects.toThrow(unit);
       }
+    });
+
+    test("identifies a thin pool by its group's UUID, and only if it is shared", () => {
+      const poolOf = (groupId: string, name: string, pool: string) => {
+        const volume = { group: "vg", name, pool, isActive: true, layout: "pooled", physical: [] } as const;
+        const id = `LVM-${groupId.repeat(32)}${name.repeat(32)}`;
+        return sharedPoolOf({ backend, location: { device: { id, layers: [], volume } } });
+      };
+      const pools = [poolOf("1", "a", "p"), poolOf("2", "a", "p"), poolOf("1", "a", "q")];
+      expect(poolOf("1", "b", "p")).toBe(pools[0]);
+      expect(new Set(pools.filter(Boolean)).size).toBe(backend.shared ? 3 : 0);
     });
 
     test("becomes unknown or is unaffected when the host's storage fails", () => {
