@@ -201,6 +201,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/placement/*.system.test.ts"],
     needs: ["libvirt", "gcc"],
   },
+  pools: {
+    description: "new guests in a shared thin pool, in User-mode Linux",
+    files: ["test/storage/pools/*.test.ts"],
+    needs: ["libvirt", "storage-lab"],
+    serial: true,
+  },
   releases: {
     description:
       "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",

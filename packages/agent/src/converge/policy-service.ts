@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
 import { poolVolumes } from "@berth/drivers/driver-table";
 import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
+import { withPoolClaims } from "@berth/records/start/pool-claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
@@ -19,6 +20,7 @@ import { changedGuests } from "../policy/changed-guests.ts";
 import { creationTag } from "../policy/creation-tag.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
+import { poolFacts } from "../policy/pool-facts.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
 import { type StartResourcesContext, startResources } from "../policy/start-resources.ts";
@@ -43,7 +45,7 @@ interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "use">;
   readonly managed: Pick<ManagedPass, "prepare">;
-  readonly records: Pick<StateRecordStore, "get">;
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
 }
 
 /**
@@ -63,6 +65,7 @@ export class PolicyService implements Service {
   #loggedFindings: ReadonlySet<string> = new Set();
   #conflicts: { readonly promises: PolicyInForce["promises"]; readonly findings: readonly Diagnostic[] } | undefined;
   #needsRetry = false;
+  #claimsPools = false;
   #batchMs = batchMs.min;
   #loading: Promise<PolicyInForce> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -71,6 +74,11 @@ export class PolicyService implements Service {
     this.#deps = dependencies;
     this.#loader = new PolicyLoader(dependencies.config);
     this.#pools = poolVolumes(dependencies.config);
+  }
+
+  /** Whether a guest claims a shared pool, which any guest's next record can make unnecessary. */
+  get claimsPools(): boolean {
+    return this.#claimsPools;
   }
 
   async start(): Promise<void> {
@@ -114,10 +122,12 @@ export class PolicyService implements Service {
     void managed.prepare(types);
     const context = this.#context();
     const rules = { ...agent, shutdownTimeoutMs: config.shutdownTimeoutMs };
-    const { guests, diagnostics } = promisedGuests({ promises, guarded }, rules, (promise) => ({
+    const { guests: stated, diagnostics } = promisedGuests({ promises, guarded }, rules, (promise) => ({
       ...startResources(promise, context),
       isCreated: promise.meta.length > 0 && promise.meta.includes(creationTag(promise.name, home.members)),
     }));
+    const guests = withPoolClaims(stated, poolFacts(policy.promises, this.#deps.records, context));
+    this.#claimsPools = guests.some((each, index) => each !== stated[index]);
     this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises, context.disks)]);
     this.#persist(() => this.#writeNames(guests));
     const text = JSON.stringify(guests);

@@ -267,7 +267,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("record-changed", (guest) => {
     const { mode, acquiresDisks = false } = policy.guests.get(guest) ?? {};
     const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
-    if (policy.needsDefinition(guest) || hasNewDisk) policyService.submitSoon();
+    if (policy.needsDefinition(guest) || hasNewDisk || policyService.claimsPools) policyService.submitSoon();
   });
   events.on("hypervisors-changed", () => policyService.submit());
   events.on("definitions-changed", () => policyService.submitSoon());

@@ -39,7 +39,7 @@ function service() {
     protocol: { handle: (event) => event.kind === "policy" && submitted.push(event.guests.map(({ guest }) => guest)) },
     hypervisors: new HostHypervisors(context),
     managed: { prepare: async () => {} },
-    records: { get: () => undefined },
+    records: { get: () => undefined, guests: [] },
   });
   return { parts: policyService, told: submitted, problems, changed };
 }
