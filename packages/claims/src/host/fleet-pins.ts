@@ -1,7 +1,7 @@
 /** Keeps pins in force where the registers alone would not: against older releases, and through `reset-quorum`. */
 
 import type { Now } from "../base/time.ts";
-import type { GuestId, HostId, Register } from "../base/types.ts";
+import type { Ballot, GuestId, HostId, Register } from "../base/types.ts";
 import { resourcesOf } from "../claimant/resource-claims.ts";
 import { tombstone } from "../formats/collect-messages.ts";
 import { decodeGuestAdvert, type GuestReport } from "../formats/guest-adverts.ts";

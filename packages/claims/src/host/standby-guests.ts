@@ -1,10 +1,12 @@
 /** Lists the guests whose outage a standby must not hide, because it reads no policy itself (protocol, step 24). */
+
 import type { StandbyGuest } from "../base/standby-types.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../base/types.ts";
 import { obstacleOn } from "../guests/claiming/readiness.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { isHeld } from "../guests/orders/held-guests.ts";
+import { needsNoLease } from "../guests/running/pinning.ts";
 import { ownedClaim } from "../guests/state/claim.ts";
 import type { GuestState } from "../guests/state.ts";
 import { advertisedConditions, obstacleTo, readinessConditions } from "../placement/obstacles.ts";
@@ -46,6 +48,8 @@ export class StandbyGuests {
 /** Includes claims and releases in progress, during which the register may name this host. */
 function isExpectedHere(context: ControllerContext, g: GuestState): boolean {
   const { self, holds, holder, claimant } = context;
+  // Giving up the lease would not let another host take a pinned guest.
+  if (needsNoLease(context, g)) return false;
   const isNamed = g.known?.owner === self && g.known.inc === holder.identity.inc;
   const isClaiming = g.phase === "claiming" && claimant.isProposing(g.guest);
   if (!isNamed && !isClaiming && (g.claim.is === "free" || g.claim.is === "lost")) return false;

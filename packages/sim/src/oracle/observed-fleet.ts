@@ -16,6 +16,7 @@ export interface ObservedFleet {
     readonly claims: ClaimOracle;
     readonly executions: ExecutionOracle;
     readonly data: ReadonlyMap<string, unknown>;
+    isPinnedTo(machine: Machine, guest: string): boolean;
     report(code: ViolationCode, text: string): void;
   };
   machineNamed(name: string): Machine | undefined;
