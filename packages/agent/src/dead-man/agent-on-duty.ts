@@ -1,8 +1,9 @@
 /** The file in which an agent names itself before it votes. The standby acts only once that agent has ended. */
-import { readFileSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
 import { readBootId } from "@berth/runtime/clock/host-clock";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { readTmpfsFile } from "./tmpfs-file.ts";
 
 export interface AgentOnDuty extends ProcessIdentity {
@@ -61,6 +62,6 @@ export function ownProcess(): ProcessIdentity {
 
 /** Returns the fields of proc_pid_stat(5) that follow the command name. */
 function statusFields(pid: number): readonly string[] {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const stat = readUtf8(`/proc/${pid}/stat`, "state");
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }

@@ -25,14 +25,17 @@ export function superviseStandby(settings: { readonly runDir: string }, onFailur
   let served = "";
   let isBusy = false;
   const run = () =>
-    new Promise<void>((resolve, reject) => {
+    new Promise<number>((resolve, reject) => {
       const { Worker } = process.getBuiltinModule("node:worker_threads");
-      new Worker(spawner, { eval: true, workerData, execArgv: [] })
-        .on("error", reject)
-        .on("exit", (code) => (code === 0 ? resolve() : reject(new Error(`exit status ${code}`))));
+      new Worker(spawner, { eval: true, workerData, execArgv: [] }).on("error", reject).on("exit", resolve);
     });
   const release = () => {
     isBusy = false;
+  };
+  const retry = (why: string) => {
+    served = "";
+    onFailure(why);
+    setTimeout(release, retryMs);
   };
   setInterval(() => {
     const agent = !isBusy && existsSync(path) ? readAgentOnDuty(settings.runDir) : undefined;
@@ -40,10 +43,9 @@ export function superviseStandby(settings: { readonly runDir: string }, onFailur
     if (agent === undefined || name === served || !hasEnded(agent)) return;
     isBusy = true;
     served = name;
-    run().then(release, (error: Error) => {
-      served = "";
-      onFailure(error.message);
-      setTimeout(release, retryMs);
-    });
+    run().then(
+      (status) => (status === 0 ? release() : retry(`exit status ${status}`)),
+      (error: Error) => retry(error.message),
+    );
   }, checkMs).unref();
 }
