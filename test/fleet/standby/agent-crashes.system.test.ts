@@ -70,3 +70,22 @@ it.each(["loses its network", "has a guest that crashes"])(
     await incident.finish({ on, ended: [`web on ${owner.name}`], withinMs: 120_000 });
   },
 );
+
+it.each([
+  ["throws", 'throw new TypeError("a bug")'],
+  ["is stuck", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"],
+])("an agent whose main thread %s exits, and its guest keeps running", async (what, code) => {
+  const owner = await fleet.ownerOf("web");
+  const handler = encodeURIComponent(`process.on("SIGUSR2", () => { ${code} })`);
+  vi.stubEnv("NODE_OPTIONS", `--import=data:text/javascript,${handler}`);
+  await owner.restart("agent").finally(() => vi.unstubAllEnvs());
+  const { incident } = await begin(`the agent ${what}`);
+  // The long lease of the restart would hide a missing standby.
+  const remainingMs = async () => (await owner.snapshot()).claims.leaseRemainingMs;
+  await expect.poll(remainingMs, { timeout: 90_000, interval: 500 }).toBeLessThanOrEqual(fleet.profile.fenceMs);
+  process.kill(owner.daemon("agent").pid, "SIGUSR2");
+  await owner.daemon("agent").ended;
+  await runsForTwoLeases(owner);
+  await owner.start("agent");
+  await incident.finish({ on: [owner.name], undisturbed: ["web"], withinMs: 250_000 });
+});
