@@ -87,7 +87,7 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
 
 async function isolate(fleet: Fleet, hosts: readonly FleetHost[]): Promise<void> {
   const links = fleet.hosts.flatMap((host) => othersThan(fleet, host).map((to) => ({ from: host.name, to })));
-  await fleet.cut(links.filter(({ from, to }) => hosts.some(({ name }) => name === from || name === to)));
+  await fleet.fabric.cut(links.filter(({ from, to }) => hosts.some(({ name }) => name === from || name === to)));
 }
 
 function othersThan(fleet: Fleet, host: FleetHost): readonly string[] {
