@@ -135,11 +135,8 @@ ignores_pins() {
 # dpkg ignores a refusal by the installed package. But an older release tests itself with this host's configuration
 # before it becomes active, and fails at a key that it does not know.
 block_older_release() {
-  cat > "$root$pin_guard" << 'END'
-# This file keeps an older release from becoming active while the fleet uses pinned claims.
-# Installing release 0.4.0 or later again removes it.
-refuse_downgrade: true
-END
+  printf '%s\n' "# The fleet uses pinned claims. Installing release 0.4.0 or later again removes this file." \
+    "refuse_downgrade: true" > "$root$pin_guard"
 }
 
 warn_of_pushed_policy() {

@@ -200,8 +200,8 @@ withAndWithoutRule(
 );
 
 withAndWithoutRule(
-  "no hold-down, so that the first host to reconnect after an outage fences the others",
-  { holdDownMs: () => 0 },
+  "no hold-down or grace, so that the first host to reconnect after an outage fences the others",
+  { holdDownMs: () => 0, standby: { ...productionRules.standby, outageGraceMs: () => 0 } },
   (rules) => {
     const { fleet } = settled(rules);
     const cut = (hostsCut: readonly string[], value: boolean) => {

@@ -64,7 +64,9 @@ export class StandbyFiles {
     return content?.version === version ? (content as StandbyContents[Name]) : undefined;
   }
 
-  /** Removes a file that cannot be replaced, as on a full tmpfs, because the standby must not act on an outdated one. */
+  /**
+   * Removes a file that cannot be replaced, as on a full tmpfs, because the standby must not act on an outdated one.
+   */
   write<Name extends keyof StandbyContents>(name: Name, content: StandbyContents[Name]): boolean {
     try {
       replaceTmpfsFile(standbyPath(this.#runDir, name), { ...content, version });

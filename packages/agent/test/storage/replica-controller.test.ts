@@ -63,7 +63,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     },
     hypervisors: {
       hasMemory: () => false,
-      of: async () => ({ domainXml: async () => ({ texts: new Map([["db", xml]]) }) }),
+      of: async () => ({ domainXml: async () => ({ texts: new Map([["db", xml]]), refused: new Map() }) }),
     },
     recordExchange: { publish() {} },
     events: { emit: () => controller.onRecordChanged("db") },
