@@ -52,6 +52,10 @@ export class CombinedFenceDriver implements FenceDriver {
     for (const driver of this.#all) driver.recordStorage(guests.filter((guest) => this.#driverOf(guest) === driver));
   }
 
+  severOrphans(): void {
+    for (const driver of this.#all) driver.severOrphans?.();
+  }
+
   sever(guest: NamedGuest): void {
     this.#driverOf(guest).sever(guest);
   }

@@ -43,6 +43,8 @@ export interface FenceDriver {
   recordStorage(guests: readonly TrackedGuest[]): void;
   /** Destroys the guest's connections to storage, including those that a killed process has left to the kernel. */
   sever(guest: NamedGuest): void;
+  /** Does the same for recorded guests whose processes have exited. Cheap enough for every poll. */
+  severOrphans?(): void;
   /** Kills a guest immediately, independently of libvirt. `recorded` is the guest's last known process. */
   kill(guest: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed";
   close(): Promise<void>;

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
 import { openFiles, writesOutliveProcess } from "./open-files.ts";
 import { connectionsOf, destroyConnections, type Endpoints, tcpConnections } from "./tcp-connections.ts";
@@ -5,6 +6,8 @@ import { connectionsOf, destroyConnections, type Endpoints, tcpConnections } fro
 interface StorageUse {
   readonly connections: readonly Endpoints[];
   readonly writesOutlive: boolean;
+  /** The process that has the connections, until it is seen to have exited. */
+  readonly pid?: number;
   /** The process's open files, and how often they have been the same since. */
   readonly basis?: { readonly opened: string; readonly repeats: number };
 }
@@ -36,7 +39,7 @@ export class GuestStorage {
       const writesOutlive = writesOutliveProcess(pid, files);
       if (files.length === 0 || writesOutlive === undefined) continue;
       all ??= tcpConnections();
-      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive, basis });
+      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive, basis, pid });
     }
   }
 
@@ -69,6 +72,15 @@ export class GuestStorage {
     const connections = [...new Map(all.map((ends) => [JSON.stringify(ends), ends])).values()];
     this.#recorded.set(guest, { connections, writesOutlive });
     this.#severing.set(guest, connections);
+  }
+
+  /**
+   * Destroys the connections that exited processes have left behind. If QEMU crashes while its storage is unreachable,
+   * the kernel would send its last writes after the guest's next run has begun.
+   */
+  severOrphans(): void {
+    for (const [guest, { pid, connections }] of this.#recorded)
+      if (pid !== undefined && connections.length > 0 && !existsSync(`/proc/${pid}`)) this.sever(guest, undefined);
   }
 
   #severAll(): void {

@@ -104,6 +104,10 @@ class LibvirtFenceDriver implements FenceDriver {
     this.#storage.record(new Map(live));
   }
 
+  severOrphans(): void {
+    this.#storage.severOrphans();
+  }
+
   sever(named: NamedGuest): void {
     this.#storage.sever(named.guest, guestProcess(named, this.#paths));
   }

@@ -75,6 +75,10 @@ export class XenFenceDriver implements FenceDriver {
     this.#rest.recordStorage(guests);
   }
 
+  severOrphans(): void {
+    this.#rest.severOrphans?.();
+  }
+
   sever(named: NamedGuest): void {
     this.#rest.sever(named);
   }

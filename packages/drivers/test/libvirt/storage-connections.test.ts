@@ -1,7 +1,15 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { connectionsOf, destroyConnections, openFiles, probeConnectionDestroy, tcpConnections } from "@berth/storage";
+import {
+  connectionsOf,
+  destroyConnections,
+  GuestStorage,
+  openFiles,
+  probeConnectionDestroy,
+  tcpConnections,
+} from "@berth/storage";
 import { expect, test, vi } from "vitest";
 import { isAlive, processAt } from "../../src/libvirt/guest-process.ts";
 
@@ -47,4 +55,29 @@ ctypes.CDLL(None).syscall(93 if platform.machine() == "aarch64" else 60, 0)`;
   child.kill("SIGKILL");
   await once(child, "exit");
   expect(isAlive(before)).toBe(false);
+});
+
+test("destroys the connection of a crashed process with its unsent writes, and leaves that of a live one", async () => {
+  const server = createServer({ pauseOnConnect: true });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const accepted = once(server, "connection");
+  const program = `import socket; socket.create_connection(("127.0.0.1", ${port})).sendall(bytes(50_000_000))`;
+  const child = spawn("python3", ["-c", program], { stdio: "ignore" });
+  const [peer] = await accepted;
+  // The columns are the remote port, the state and the number of unsent bytes.
+  const unsent = new RegExp(`:${port.toString(16).padStart(4, "0")} .. (?!0{8})`, "i");
+  const hasUnsent = () => unsent.test(readFileSync("/proc/net/tcp", "utf8"));
+  await expect.poll(hasUnsent).toBe(true);
+  const storage = new GuestStorage();
+  storage.record(new Map([["g", { pid: child.pid ?? 0, startTicks: 0 }]]));
+  storage.severOrphans();
+  const canDestroy = (await probeConnectionDestroy()) === undefined;
+  child.kill("SIGKILL");
+  await once(child, "exit");
+  expect(hasUnsent()).toBe(true);
+  storage.severOrphans();
+  await expect.poll(hasUnsent, { timeout: 10_000 }).toBe(!canDestroy);
+  peer.destroy();
+  server.close();
 });

@@ -255,8 +255,10 @@ const maintenance = {
   },
   "guest-crash": ({ guest, forMs }, { fleet }) => {
     const crash = (name: string): void => {
-      for (const { node, process } of [...fleet.oracle.executions.copiesOf(name)])
+      for (const { node, process } of [...fleet.oracle.executions.copiesOf(name)]) {
+        process.hasCrashed = true;
         fleet.machineAt(node).hypervisor.end(process, "crash");
+      }
     };
     for (let inMs = 0; inMs < forMs; inMs += 2_000) fleet.queue.after(inMs, crash, guestName(fleet, guest));
   },

@@ -86,7 +86,10 @@ export class DeadManProcess {
     return {
       now: () => machine.now(),
       wakeAt: (bootMs) => this.#schedule(bootMs),
-      readFeed: () => withExtension(machine.feed, machine.extendedLease),
+      readFeed: () => {
+        machine.storage.severCrashed();
+        return withExtension(machine.feed, machine.extendedLease);
+      },
       observe: (done) => {
         const slow = Math.min(hypervisor.slowness * 2, stateDeadlineMs);
         this.#ports.queue.after(slow, () => this.#hold(() => done(this.#observation())), undefined);

@@ -31,6 +31,7 @@ export interface GuestProcess {
   copiedAfter?: number;
   /** True time since which every resume has failed to reacquire the disk. Undefined after a successful resume. */
   refusedSinceMs?: number | undefined;
+  hasCrashed?: true;
 }
 
 export type EndedBy = "destroy" | "kill" | "power" | "shutdown" | "save" | "move" | "crash";

@@ -153,6 +153,12 @@ export class HostStorage implements StorageContact {
     }
   }
 
+  /** Like {@link sever}, for what crashed processes have left behind. */
+  severCrashed(): void {
+    if (this.#orphans.length > 0)
+      this.#orphans = this.#orphans.filter(({ process, disk }) => !process.hasCrashed || disk.client !== "process");
+  }
+
   /** The storage rejects this host's requests to the disk, even those in flight or under another guest name. */
   fence(guest: string): void {
     const disk = this.#diskOf(guest);
