@@ -65,8 +65,9 @@ export class DomainReports {
     return before === undefined;
   }
 
-  /** An operator has confirmed that the host is off, so it runs nothing. */
+  /** An operator has confirmed that the host is off, so it runs nothing. Gossip would not repeat that after a crash. */
   onConfirmedOff(host: HostId, now: Now): void {
+    if (this.#reports.get(host)?.names.size !== 0) this.#persistAtMs = 0;
     this.#set(host, { names: new Set() }, now);
   }
 
