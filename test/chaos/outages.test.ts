@@ -147,7 +147,7 @@ test("does not excuse the termination of a migrated copy unless the handover was
   expect(causes({ ...dropped, condition: partitioned(10_000, 17_000) })).toContain("end: interrupted handover");
 });
 
-test.each(["libvirtd", "load"] as const)(
+test.each(["libvirtd", "load", "mount"] as const)(
   "excuses a kill on a slow host (%s) only after the host has waited for its lease",
   (part) => {
     const killedAt = (closeMs: number, faults: HostCondition["faults"] = [part]) =>

@@ -140,7 +140,7 @@ function causeOfKill(input: OutageInput, host: string, lastMs: number, closeMs: 
   // A QEMU that was stopped externally could be continued while the host has no lease, so it must be killed.
   if (had("qemu")) return "cannot be frozen";
   const wasSpared = stoppedMs >= frozenWithLocksMs - toleranceMs;
-  return wasSpared && (had("libvirtd") || had("load")) ? "frozen with its locks" : undefined;
+  return wasSpared && (had("libvirtd") || had("load") || had("mount")) ? "frozen with its locks" : undefined;
 }
 
 /** A copy that never executed matters only if a migration delivered the guest's memory and the source is gone. */

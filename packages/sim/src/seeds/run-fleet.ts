@@ -20,6 +20,7 @@ export interface FleetResult {
 }
 
 const sliceMs = 10_000;
+const outageGraceMs = 65_000;
 const lockedOutMs = 120_000;
 /** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
@@ -42,6 +43,14 @@ function awaitLockedOutCopies(world: World): void {
   const processes = world.machines.flatMap(({ hypervisor }) => [...hypervisor.processes.values()]);
   if (processes.some(({ refusedSinceMs }) => refusedSinceMs !== undefined))
     runUntil(world, world.queue.nowMs + lockedOutMs);
+}
+
+/** A host that died while no host had a quorum fails over only after the voters' grace (docs/protocol.md). */
+function awaitOutageGrace(world: World): void {
+  const alive = world.members().filter(({ powered }) => powered);
+  if (alive.length === 0 || alive.length === world.members().length) return;
+  const endedMs = Math.min(...alive.map((machine) => world.oracle.outages.reach.of(machine).lostMs));
+  if (livenessViolation(world).length > 0) runUntil(world, endedMs + outageGraceMs + failoverDeadlineMs(world));
 }
 
 function firstViolation(world: World, missingNow: () => string[], code: ViolationCode): Violation | undefined {
@@ -68,6 +77,7 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);
   runUntil(world, untilMs);
+  awaitOutageGrace(world);
   const violation =
     firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? runFinalFailure(world, spec);
   if (violation !== undefined) world.log("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
