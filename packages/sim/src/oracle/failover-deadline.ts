@@ -84,6 +84,9 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   );
   const where = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node));
   if (stuck || (where.length === 1 && where.every(mayKeep))) return undefined;
+  // A host that has never read the policy has not adopted its guest, and a second start would duplicate it.
+  const isUnadopted = fleet.oracle.executions.copiesOf(guest.name)[0]?.exemption !== undefined;
+  if (where.length === 1 && isUnadopted && where[0]?.isPolicyBroken === true) return undefined;
   const could = able.map(({ name }) => name).join(", ");
   const location = where.length === 0 ? "nowhere" : `on ${where.map(({ name }) => name).join(" and ")}`;
   return `${guest.name} executes ${location}; ${could} could run it`;

@@ -50,6 +50,8 @@ function awaitOutageGrace(world: World): void {
   const alive = world.members().filter(({ powered }) => powered);
   if (alive.length === 0 || alive.length === world.members().length) return;
   const endedMs = Math.min(...alive.map((machine) => world.oracle.outages.reach.of(machine).lostMs));
+  // The fleet's first start is no outage.
+  if (world.spec.faults.every(({ atMs }) => atMs > endedMs)) return;
   if (livenessViolation(world).length > 0) runUntil(world, endedMs + outageGraceMs + failoverDeadlineMs(world));
 }
 
