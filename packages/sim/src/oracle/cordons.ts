@@ -29,7 +29,9 @@ export class CordonOracle {
 
   /** Records that the guest executes on its owner. */
   ran(guest: string, machine: Machine): void {
-    this.#lastRanOn.set(guest, { machine, atMs: this.#fleet.queue.nowMs });
+    // Of two copies in gossip mode, the one that began last need not be the one that stays.
+    if (this.#fleet.oracle.executions.copiesOf(guest).length > 1) this.#lastRanOn.delete(guest);
+    else this.#lastRanOn.set(guest, { machine, atMs: this.#fleet.queue.nowMs });
   }
 
   /** No register shows that another host has taken the guest over. */
