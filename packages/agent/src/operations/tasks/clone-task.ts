@@ -75,7 +75,7 @@ export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clo
     ],
     paths,
     xml: writeXml(clone),
-    async run(onProgress, signal) {
+    async run({ onProgress, signal }) {
       await imageFiles.remove(paths.map(draftOf));
       try {
         if (variables !== undefined) await runTool(["cp", variables, draftOf(nvram)]);

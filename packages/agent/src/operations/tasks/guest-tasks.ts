@@ -11,9 +11,10 @@ import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { localImageUsers } from "./image-users.ts";
+import { taskText } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
-import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
-import { TaskRunner, taskText } from "./task-runner.ts";
+import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
+import { TaskRunner } from "./task-runner.ts";
 
 /** Serves the calls of `guest-calls.ts`, and sends them for this host's commands. */
 export class GuestTasks implements Service {
@@ -86,7 +87,7 @@ export class GuestTasks implements Service {
   }
 
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
-    await using images = await this.#runner.open(guest);
+    await using images = await openImages(this.#deps, guest);
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
     const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
       const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;

@@ -175,7 +175,7 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
       `The snapshot ${name} is deleted, and ${guest} keeps its current data.`,
       ...overlays.map(({ path, base }) => `${path} is merged into ${base}.`),
     ],
-    run: (_, signal) => (overlays.length > 0 ? merge(subject, snapshot, signal) : images.deleteSnapshot(snapshot)),
+    run: ({ signal }) => (overlays.length > 0 ? merge(subject, snapshot, signal) : images.deleteSnapshot(snapshot)),
   };
 }
 

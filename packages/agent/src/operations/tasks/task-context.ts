@@ -1,6 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
-import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
+import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
@@ -24,8 +24,39 @@ export type TaskOf<Kind extends GuestTask["kind"]> = Extract<GuestTask, { readon
 
 /** A task is planned twice: for the operator to confirm, and again just before it runs. */
 export interface PlannedTask extends TaskPlan {
-  run(onProgress: (fraction: number) => void, signal: AbortSignal): Promise<void>;
+  /** What another host needs to recover the task, as JSON. A quorum stores it before `run` is called. */
+  readonly intent?: object;
+  /** Whether the task changes files that only this host can reach, so that no other host can recover it. */
+  readonly isLocal?: boolean;
+  run(control: TaskControl): Promise<void>;
 }
+
+export interface TaskControl {
+  /** Aborts when the operator cancels, the agent stops or the host loses its lease. */
+  readonly signal: AbortSignal;
+  onProgress(fraction: number): void;
+  warn(text: string): void;
+  /** Replaces the intent at a quorum. Rejects if there is none, or if another host has taken the job over. */
+  save(intent: object): Promise<void>;
+}
+
+/** A task whose `run` has failed, or was interrupted at any point, on this host or on one that has lost its lease. */
+export interface InterruptedTask extends TaskControl {
+  readonly deps: TaskDependencies;
+  readonly guest: GuestId;
+  readonly jobId: string;
+  readonly intent: unknown;
+}
+
+/** Both functions can be repeated. If one rejects, the job waits, shows the message, and calls it again later. */
+export interface TaskRecovery<Task extends GuestTask> {
+  /** Completes the task or removes its traces. `kept` says why neither is safe, and names the command that continues. */
+  recover(subject: InterruptedTask, task: Task): Promise<"done" | "undone" | { readonly kept: string }>;
+  /** Removes what a completed task has created, because a later step of its job was refused. */
+  undo?(subject: InterruptedTask, task: Task): Promise<void>;
+}
+
+export type TaskRecoveries = { readonly [Kind in GuestTask["kind"]]?: TaskRecovery<TaskOf<Kind>> };
 
 export interface TaskDisk extends InspectedDisk {
   readonly target: string;
@@ -39,6 +70,8 @@ export interface TaskDisk extends InspectedDisk {
 export interface TaskGuest {
   readonly deps: TaskDependencies;
   readonly guest: GuestId;
+  /** A UUID, by which the task can tell its own temporary files. */
+  readonly jobId: string;
   readonly images: GuestImages;
   readonly isActive: boolean;
   readonly definition: XmlElement;
@@ -69,7 +102,19 @@ export async function inspect(
   return found;
 }
 
-export async function readTaskGuest(deps: TaskDependencies, guest: GuestId, images: GuestImages): Promise<TaskGuest> {
+export function openImages({ hypervisors }: TaskDependencies, guest: GuestId): Promise<GuestImages> {
+  const uri = hypervisors.uriOf(guest);
+  if (!hypervisors.hasMemory(guest) || !uri.startsWith("qemu"))
+    throw refusal(`this needs the images of a KVM guest, and ${guest} has none`);
+  return GuestImages.open(uri, guest);
+}
+
+export async function readTaskGuest(
+  deps: TaskDependencies,
+  guest: GuestId,
+  images: GuestImages,
+  jobId: string,
+): Promise<TaskGuest> {
   const [isActive, definition] = [await images.isActive(), await images.definition()];
   const [written, elements] = [writtenDisks(definition), disksByTarget(definition)];
   const found = await inspect(
@@ -87,7 +132,7 @@ export async function readTaskGuest(deps: TaskDependencies, guest: GuestId, imag
       file: here.stamp && here.path,
     };
   });
-  return { deps, guest, images, isActive, definition, disks };
+  return { deps, guest, jobId, images, isActive, definition, disks };
 }
 
 /** Returns `stem` with the extension, numbered if necessary so that no file has the name. */
