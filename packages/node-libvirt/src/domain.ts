@@ -284,6 +284,8 @@ export const domainProcedures = {
   abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
   /** Takes the XML of the backup, and that of a checkpoint to create at the same moment. */
   beginBackup: procedure("DOMAIN_BACKUP_BEGIN", 421, [domain, text, withoutFlags(nullable(text))], nothing),
+  /** Describes the running backup job. @throws LibvirtError `VIR_ERR_NO_DOMAIN_BACKUP` */
+  backupXml: procedure("DOMAIN_BACKUP_GET_XML_DESC", 422, [withoutFlags(domain)], text),
   /** The source is libvirt's DHCP leases, the guest agent (not on a read-only connection) or the host's ARP table. */
   interfaceAddresses: procedure("DOMAIN_INTERFACE_ADDRESSES", 353, [domain, addressSource], interfaces),
   /** Reads the guest's clock through its guest agent. */

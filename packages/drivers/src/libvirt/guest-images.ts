@@ -15,7 +15,8 @@ import {
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { imageFiles } from "@berth/storage";
-import { type Connection, connect, type Domain } from "node-libvirt";
+import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
+import { GuestFileSystems } from "./guest-file-systems.ts";
 import { rootOf } from "./migration/running-disks.ts";
 import { notesIn, type SnapshotNotes, withNotes } from "./snapshot-notes.ts";
 
@@ -52,15 +53,18 @@ interface QemuDrive {
 
 const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 const progressMs = 250;
+const abortTimeoutMs = 30_000;
 
 /** One-time operations on the images of a QEMU guest. They can take hours, so they have their own connection. */
 export class GuestImages {
+  readonly fileSystems: GuestFileSystems;
   readonly #libvirt: Connection;
   readonly #domain: Domain;
 
   private constructor(libvirt: Connection, domain: Domain) {
     this.#libvirt = libvirt;
     this.#domain = domain;
+    this.fileSystems = new GuestFileSystems(libvirt, domain);
   }
 
   static async open(uri: string, guest: string): Promise<GuestImages> {
@@ -95,11 +99,15 @@ export class GuestImages {
     return this.#libvirt.domains.blockResize(this.#domain, target, bytes, { bytes: true });
   }
 
-  /** Copies disks of the running guest to new qcow2 files, all as they were at the same moment. */
+  /**
+   * Copies disks of the running guest to new qcow2 files, all as they were at the same moment.
+   * @param around encloses that moment
+   */
   async backUp(
     files: ReadonlyMap<string, string>,
     onProgress: (fraction: number) => void,
     signal: AbortSignal,
+    around = (capture: () => Promise<void>) => capture(),
   ): Promise<void> {
     const { domains } = this.#libvirt;
     const disks = [...files].map(([name, file]) =>
@@ -108,13 +116,9 @@ export class GuestImages {
         newElement("target", { file }),
       ]),
     );
-    await domains.beginBackup(
-      this.#domain,
-      writeXml(newElement("domainbackup", {}, [newElement("disks", {}, disks)])),
-      null,
-      noDeadline,
-    );
+    const xml = writeXml(newElement("domainbackup", {}, [newElement("disks", {}, disks)]));
     try {
+      await around(() => domains.beginBackup(this.#domain, xml, null, noDeadline));
       for (
         let job = await domains.jobStats(this.#domain);
         job.type !== "none";
@@ -124,7 +128,7 @@ export class GuestImages {
         await delay(progressMs, undefined, { signal }).catch(() => signal.throwIfAborted());
       }
     } catch (error) {
-      await domains.abortJob(this.#domain).catch(() => {});
+      await this.abortBackUp([...files.values()]).catch(() => {});
       throw error;
     }
     const { type, params } = await domains.jobStats(this.#domain, { completed: true });
@@ -133,6 +137,30 @@ export class GuestImages {
         "OPERATION_FAILED",
         `the copy did not complete: ${params.get("errmsg") ?? `the job is ${type}`}`,
       );
+  }
+
+  /** Ends the guest's backup job if it writes to one of `files`, and waits for that. Any other job continues. */
+  async abortBackUp(files: readonly string[]): Promise<void> {
+    const isWriting = async () => (await this.#backupTargets()).some((file) => files.includes(file));
+    if (!(await isWriting())) return;
+    await this.#libvirt.domains.abortJob(this.#domain).catch(async (error: unknown) => {
+      if (await isWriting()) throw error;
+    });
+    for (const endMs = performance.now() + abortTimeoutMs; await isWriting(); await delay(progressMs))
+      if (performance.now() > endMs)
+        throw new AgentError("OPERATION_FAILED", `QEMU has not yet ended the copy to ${files.join(", ")}`);
+  }
+
+  async #backupTargets(): Promise<readonly string[]> {
+    try {
+      const root = rootOf(await this.#libvirt.domains.backupXml(this.#domain));
+      const disks = childrenNamed(descend(root, "disks") ?? root, "disk");
+      return disks.flatMap((disk) => descend(disk, "target")?.attributes.get("file") ?? []);
+    } catch (error) {
+      if (error instanceof LibvirtError && error.code === "VIR_ERR_NO_DOMAIN_BACKUP") return [];
+      if (await this.isActive()) throw error;
+      return [];
+    }
   }
 
   /** Oldest first. */
