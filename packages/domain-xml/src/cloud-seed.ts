@@ -1,13 +1,14 @@
 /** The seed's content is in the definition's metadata, so any host that has the definition can build the seed. */
 import type { CloudLogin } from "@berth/model";
 import { guestDisks } from "./guest-disks.ts";
-import { childNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
+import { childNamed, childrenNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** Local to each host, whatever storage is shared, and writable under the agent's systemd unit. */
 export const seedDirectory = "/run/libvirt/berth/seeds";
 
 const userDataName = "seed:user-data";
 const setupName = "setup:cloud-init";
+export const staticAddressesName = "ip:static";
 
 export function isSeedPath(path: string): boolean {
   return path.startsWith(`${seedDirectory}/`) && /^[^/]+\.iso$/.test(path.slice(seedDirectory.length + 1));
@@ -24,7 +25,7 @@ export function seedDisk(guest: string): XmlElement {
 }
 
 /** The content is JSON, which cloud-init reads as YAML. */
-export function userDataElement({ user, keys, password }: CloudLogin): XmlElement {
+export function userDataElement({ user, keys, password, keepsDefaultUser }: CloudLogin): XmlElement {
   const account = {
     name: user,
     shell: "/bin/bash",
@@ -33,7 +34,8 @@ export function userDataElement({ user, keys, password }: CloudLogin): XmlElemen
     ...(password !== undefined && { hashed_passwd: password, lock_passwd: false }),
   };
   const hasLogin = keys.length > 0 || password !== undefined;
-  const config = hasLogin ? { users: [account], ...(user === "root" && { disable_root: false }) } : {};
+  const users = keepsDefaultUser ? ["default", account] : [account];
+  const config = hasLogin ? { users, ...(user === "root" && { disable_root: false }) } : {};
   return newElement(userDataName, { "xmlns:seed": "urn:berth:seed:1" }, [JSON.stringify(config)]);
 }
 
@@ -41,6 +43,37 @@ export function userDataElement({ user, keys, password }: CloudLogin): XmlElemen
 export function setupElement({ userData, hotplug }: CloudLogin): XmlElement | undefined {
   if (userData === undefined && hotplug === undefined) return undefined;
   return newElement(setupName, { "xmlns:setup": "urn:berth:setup:1", hotplug: hotplug && "online" }, [userData]);
+}
+
+export function staticAddressesElement({ ip }: CloudLogin): XmlElement | undefined {
+  if (ip === undefined) return undefined;
+  const elements = (name: string, values: readonly string[]) => values.map((value) => newElement(name, {}, [value]));
+  return newElement(staticAddressesName, { "xmlns:ip": "urn:berth:ip:1" }, [
+    ...elements("ip:address", ip.addresses),
+    ...elements("ip:gateway", ip.gateways),
+    ...elements("ip:dns", ip.dns),
+  ]);
+}
+
+/** Uses version 1 of cloud-init's format, which it translates for every distribution. */
+function networkConfig(domain: XmlElement): string | undefined {
+  const stated = descend(domain, "metadata", staticAddressesName);
+  const mac = descend(domain, "devices", "interface", "mac")?.attributes.get("address");
+  if (stated === undefined || mac === undefined) return undefined;
+  const values = (name: string) => childrenNamed(stated, name).map(textOf);
+  const [addresses, dns] = [values("ip:address"), values("ip:dns")];
+  const subnets = addresses.map((address, index) => {
+    const isOfFamily = (other: string) => other.includes(":") === address.includes(":");
+    // ifupdown adds addresses in order, so the route comes with the last one, when its gateway is reachable.
+    const isLastOfFamily = addresses.findLastIndex(isOfFamily) === index;
+    return {
+      type: address.includes(":") ? "static6" : "static",
+      address,
+      ...(isLastOfFamily && { gateway: values("ip:gateway").find(isOfFamily) }),
+      ...(index === 0 && dns.length > 0 && { dns_nameservers: dns }),
+    };
+  });
+  return `${JSON.stringify({ version: 1, config: [{ type: "physical", name: "eth0", mac_address: mac, subnets }] })}\n`;
 }
 
 /** Debian leaves added CPUs and memory offline. */
@@ -71,7 +104,12 @@ export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
   const identity = { "instance-id": text(childNamed(domain, "uuid")), "local-hostname": name };
   const userData = text(descend(domain, "metadata", userDataName)) ?? "{}";
   const login = `#cloud-config\n${userData}\n`;
-  const files = { "meta-data": `${JSON.stringify(identity)}\n`, "user-data": login };
+  const network = networkConfig(domain);
+  const files = {
+    "meta-data": `${JSON.stringify(identity)}\n`,
+    "user-data": login,
+    ...(network !== undefined && { "network-config": network }),
+  };
   const setup = descend(domain, "metadata", setupName);
   if (setup === undefined) return { path, files };
   // Berth's own settings are vendor data, which the operator's user data overrides key by key.

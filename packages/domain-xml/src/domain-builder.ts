@@ -3,7 +3,7 @@
  * UUID and MAC address are derived from the guest's name, so every host builds the same guest.
  */
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
-import { seedDisk, setupElement, userDataElement } from "./cloud-seed.ts";
+import { seedDisk, setupElement, staticAddressesElement, userDataElement } from "./cloud-seed.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
 import { buildMachine } from "./vmware/machine-building.ts";
@@ -188,6 +188,7 @@ export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">
     guest.interface && addressesElement(guest.interface),
     guest.login && userDataElement(guest.login),
     guest.login && setupElement(guest.login),
+    guest.login && staticAddressesElement(guest.login),
   ]);
 }
 

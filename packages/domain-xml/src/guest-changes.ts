@@ -65,11 +65,13 @@ function vcpuElement(cpus: number, maximum: number): XmlElement {
   return newElement("vcpu", { current: String(cpus) }, [String(maximum)]);
 }
 
-export function diskDevice(target: string, file: string, format: string): XmlElement {
+/** @param serial appears in the guest as /dev/disk/by-id/virtio-SERIAL, cut to 20 characters */
+export function diskDevice(target: string, file: string, format: string, serial?: string): XmlElement {
   return newElement("disk", { type: "file", device: "disk" }, [
     newElement("driver", { name: "qemu", type: format, discard: "unmap" }),
     newElement("source", { file }),
     newElement("target", { dev: target, bus: "virtio" }),
+    serial === undefined ? undefined : newElement("serial", {}, [serial]),
   ]);
 }
 
@@ -87,10 +89,24 @@ export function withMedium(drive: XmlElement, file: string | undefined): XmlElem
   return file === undefined ? empty : withChild(empty, newElement("source", { file }));
 }
 
-export function nicDevice(type: "bridge" | "network", name: string, mac: string): XmlElement {
+export function nicDevice(type: "bridge" | "network", name: string, mac: string, vlan?: number): XmlElement {
   return newElement("interface", { type }, [
     newElement("mac", { address: mac }),
     newElement("source", { [type]: name }),
+    vlan === undefined ? undefined : newElement("vlan", {}, [newElement("tag", { id: String(vlan) })]),
     newElement("model", { type: "virtio" }),
   ]);
+}
+
+/** libvirt 9 tags a guest's traffic only on Open vSwitch and on SR-IOV functions. */
+export function canTagVlans(network: XmlElement): boolean {
+  const mode = descend(network, "forward")?.attributes.get("mode");
+  const defaults = childrenNamed(network, "portgroup").filter((group) => attributeOf(group, "default") === "yes");
+  const ports = [network, ...defaults].map((each) => descend(each, "virtualport")?.attributes.get("type"));
+  return mode === "hostdev" || mode === "passthrough" || ports.includes("openvswitch");
+}
+
+/** libvirt chooses the model that suits the guest's architecture. */
+export function tpmDevice(): XmlElement {
+  return newElement("tpm", {}, [newElement("backend", { type: "emulator", version: "2.0" })]);
 }

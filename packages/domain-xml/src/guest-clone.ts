@@ -1,4 +1,4 @@
-import { isSeedPath, seedDisk } from "./cloud-seed.ts";
+import { isSeedPath, seedDisk, staticAddressesName } from "./cloud-seed.ts";
 import { describeSource, hasEncryptedImage, withImageOf } from "./disk-images.ts";
 import { exclusiveResources } from "./exclusive-resources.ts";
 import { diskDevice } from "./guest-changes.ts";
@@ -31,6 +31,7 @@ export function clonedDefinition(original: XmlElement, identity: CloneIdentity):
     genid: (element) => withText(element, ""),
     title: () => undefined,
     "metadata/berth:guest": () => undefined,
+    [`metadata/${staticAddressesName}`]: () => undefined,
     "os/nvram": (element) => withText(withAttribute(element, "type", undefined), nvram),
     "sysinfo/system/entry": (entry) => (entry.attributes.get("name") === "uuid" ? withText(entry, uuid) : entry),
     devices: (element) => ({

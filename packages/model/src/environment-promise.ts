@@ -84,6 +84,18 @@ export interface CloudLogin {
   readonly userData?: string;
   /** Whether the guest is told to use the CPUs and memory that are added while it runs. */
   readonly hotplug?: true;
+  /** Whether the image's default user is created beside `user`. */
+  readonly keepsDefaultUser?: true;
+  readonly ip?: StaticAddresses;
+}
+
+/** The settings of a guest's first interface, in place of DHCP. */
+export interface StaticAddresses {
+  /** Each has a prefix length. */
+  readonly addresses: readonly string[];
+  /** At most one for IPv4 and one for IPv6. */
+  readonly gateways: readonly string[];
+  readonly dns: readonly string[];
 }
 
 export interface GuestPromise extends EnvironmentPromiseBase {
@@ -94,6 +106,8 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly login?: CloudLogin;
   /** The XML of further devices of a guest that is built from resources, from the tag `libvirt_device`. */
   readonly devices?: readonly string[];
+  /** From the tag `libvirt_firmware`. It applies only when the guest is built. */
+  readonly firmware?: "efi";
   /** Names an invalid tag that keeps the guest from being built. An existing guest still runs and fails over. */
   readonly buildProblem?: string;
 }

@@ -251,6 +251,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
       ? { seedPath: seedPath(promise, context.settings) }
       : {}),
     ...(context.xml.efiImages?.has(resources.baseline ?? diskPath ?? "") === true ? { firmware: "efi" } : {}),
+    ...(promise.firmware === undefined ? {} : { firmware: promise.firmware }),
     ...(network === undefined ? {} : { network }),
     ...(promise.interface === undefined ? {} : { interface: promise.interface }),
     ...(promise.login === undefined ? {} : { login: promise.login }),

@@ -33,9 +33,19 @@ export { generatedHeading } from "./evaluate/load-policy.ts";
 export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
-export { defaultCloudUser, deviceTag, isPublicKey, isUserName, tagValues } from "./guest-environments/build-tags.ts";
+export {
+  defaultCloudUser,
+  deviceTag,
+  firmwareTag,
+  isBuildTag,
+  isUserName,
+  passwordHashPattern,
+  tagValues,
+} from "./guest-environments/build-tags.ts";
 export { contradictionOf, environmentKey } from "./guest-environments/contradiction.ts";
 export { dependenciesOf } from "./guest-environments/dependencies.ts";
+export { isIntactKey, isPublicKey } from "./guest-environments/public-key.ts";
+export { addressProblem } from "./guest-environments/static-addresses.ts";
 export { canonify } from "./hard-classes/canonify.ts";
 export { hardClasses, hostNames } from "./hard-classes/hard-classes.ts";
 export type { BrokenDownTime, HostFacts, InterfaceFacts, UserFacts } from "./hard-classes/host-facts.ts";

@@ -1,23 +1,17 @@
-import type { CloudLogin, GuestPromise } from "@berth/model";
+import { tpmDevice, writeInline } from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
-import { canonify, deviceTag, formatPolicy, quoted } from "@berth/policy";
+import { canonify, deviceTag, firmwareTag, formatPolicy, quoted, tagValues } from "@berth/policy";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
+import type { NewGuest } from "./new-guest-schema.ts";
+import { inspectUserData } from "./user-data.ts";
 
-export interface NewGuest extends CloudLogin {
-  readonly name: string;
-  readonly hostClass: string;
-  /** Without a cloud image, the disk is empty and the login does not apply. */
-  readonly image?: string | undefined;
-  readonly cpus: number;
-  readonly memoryMib: number;
-  readonly diskMib: number;
-  readonly network?: string | undefined;
-  /** The XML of further devices. */
-  readonly devices?: readonly string[];
-  /** Further `meta` tags. */
-  readonly tags?: readonly string[];
-}
+/** Each class with the tags that a release without it would ignore, newest first. */
+const guards = [
+  ["berth_guest_tags_2", [firmwareTag, "cloud_address", "cloud_default_user"]],
+  ["berth_guest_tags", [deviceTag, "cloud_password", "cloud_user_data"]],
+] as const;
 
 export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
   const { name, image, network, devices = [] } = guest;
@@ -28,17 +22,18 @@ export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
   const tags = [
     ...(image === undefined ? [] : cloudTags(guest)),
     ...devices.map((xml) => `${deviceTag}=${xml}`),
+    ...(guest.uefi ? [`${firmwareTag}=efi`, `${deviceTag}=${writeInline(tpmDevice())}`] : []),
     ...(guest.tags ?? []),
   ];
-  const hasOnlyKeys = devices.length === 0 && (guest.password ?? guest.userData) === undefined;
+  const guard = guards.find(([, names]) => names.some((tag) => tagValues(tags, tag).length > 0))?.[0];
   const nic =
     network === undefined ? "" : `body environment_interface ${label}\n{\n  env_network => ${quoted(network)};\n}\n`;
   const text = `${selfStarting("new", label, appending)}
 bundle agent ${label}
 {
 guest_environments:
-  # cf-agent and older releases lack this class. They would start the guest without its ${hasOnlyKeys ? "key" : "tags"}.
-  ${hasOnlyKeys ? "berth_cloud_init" : "berth_guest_tags"}::
+  # cf-agent and older releases lack this class. They would start the guest without its ${guard === undefined ? "key" : "tags"}.
+  ${guard ?? "berth_cloud_init"}::
     ${quoted(name)}
       environment_type      => "kvm",
       environment_host      => ${quoted(guest.hostClass)},
@@ -59,13 +54,20 @@ ${nic}`;
   return formatted.kind === "formatted" ? formatted.text : text;
 }
 
-function cloudTags({ user, keys, password, userData, hotplug }: CloudLogin): readonly string[] {
+function cloudTags({ user, keys, password, userData, hotplug, ip }: NewGuest): readonly string[] {
+  const hasLogin = keys.length > 0 || password !== undefined;
+  const keepsDefaultUser =
+    hasLogin && userData !== undefined && inspectUserData(Buffer.from(userData, "base64"), true).needsDefaultUser;
   return [
-    ...(keys.length > 0 || password !== undefined ? [`cloud_user=${user}`] : []),
+    ...(hasLogin ? [`cloud_user=${user}`] : []),
     ...keys.map((key) => `cloud_key=${key}`),
     ...(password === undefined ? [] : [`cloud_password=${password}`]),
     ...(userData === undefined ? [] : [`cloud_user_data=${userData}`]),
     ...(hotplug ? ["cloud_hotplug=online"] : []),
+    ...(keepsDefaultUser ? ["cloud_default_user=keep"] : []),
+    ...(ip?.addresses.map((address) => `cloud_address=${address}`) ?? []),
+    ...(ip?.gateways.map((address) => `cloud_gateway=${address}`) ?? []),
+    ...(ip?.dns.map((address) => `cloud_dns=${address}`) ?? []),
   ];
 }
 

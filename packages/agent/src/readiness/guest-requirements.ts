@@ -28,9 +28,8 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   if (existing !== undefined && (!describes || isUnchanged))
     return [...needsOf(existing), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
   const before = isWaived ? undefined : record?.policy?.stated;
-  const ofDevices = promise.devices && needsOf(`<domain><devices>${promise.devices.join("")}</devices></domain>`);
-  const tagged = ofDevices?.filter(({ kind }) => kind !== "machine" && kind !== "device-model") ?? [];
-  const stated = spec === undefined ? [...builtRequirements(basis), ...tagged] : needsOf(spec.xml);
+  const stated =
+    spec === undefined ? [...builtRequirements(basis), ...taggedRequirements(promise, needsOf)] : needsOf(spec.xml);
   // Convergence reverts no change to something that this host lacks, such as an ejected and deleted medium.
   const removed =
     before === undefined || existing === undefined ? [] : requirementsBeyond(needsOf(before), needsOf(existing));
@@ -46,6 +45,15 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
     const isFallback = isWaived && each.kind === "path" && recorded.place.startsWith("/");
     return isFallback ? { unless: recorded.place, ...each } : [];
   });
+}
+
+/** The machine type is not known yet. For a UEFI guest, the default one shows whether OVMF and swtpm are installed. */
+function taggedRequirements({ devices, firmware }: GuestPromise, needsOf: (xml: string) => readonly Requirement[]) {
+  if (devices === undefined && firmware === undefined) return [];
+  const os = firmware === undefined ? "" : `<os firmware='${firmware}'/>`;
+  return needsOf(`<domain>${os}<devices>${devices?.join("") ?? ""}</devices></domain>`).filter(({ kind }) =>
+    kind === "machine" ? firmware !== undefined : kind !== "device-model",
+  );
 }
 
 export function requirementsBeyond(

@@ -1,17 +1,17 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { type NewGuest, newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
+import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
+import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
 import { isSharedPath } from "@berth/agent/policy/shared-path";
-import { defaultCloudUser } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { creationTags } from "../guests/creation-tags.ts";
-import { type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
+import { addGuestOptions, type GuestOptions, noteNextSteps, readNewGuest } from "../guests/guest-options.ts";
 import { requireOnHosts } from "../guests/remote-guest.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
@@ -19,27 +19,15 @@ import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
 
 export function define(command: Command, session: Session): void {
-  command
+  addGuestOptions(command)
     .argument("<guest>", "its name")
-    .option("--image <file>", "cloud image, at this path on every host")
-    .option("--iso <file>", "instead: install on an empty disk from this ISO image")
-    .option("--pxe", "instead: install on an empty disk from the network")
-    .option("--ssh-key <file>", "public keys")
-    .option("--password-file <file>", "password for the console")
-    .option("--user-data <file>", "your own cloud-init user data")
-    .option("--memory <size>", "memory", "2G")
-    .option("--cpus <count>", "virtual CPUs", "2")
-    .option("--disk <size>", "disk size (default: 20G, or the image's)")
-    .option("--network <name>", "virtual network", "default")
-    .addOption(new Option("--bridge <name>", "instead: a bridge of the hosts").conflicts("network"))
-    .option("--host <class>", "hosts that may run it", "any")
-    .option("--user <name>", "login, with sudo", defaultCloudUser)
+
     .option("--push", "add it to the fleet's policy, and wait");
   addSignOptions(command).action((name: string, options: NewOptions) => create(name, options, session));
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
-  const described = await readNewGuest(name, options);
+  const described = await readNewGuest(name, options, session);
   const { config } = await readDaemonConfig(options, session);
   const guest = { ...described, tags: await creationTags(name, config.stateDir) };
   const announce = async () => {
@@ -81,21 +69,4 @@ async function checkHosts(name: string, options: NewOptions, session: Session): 
   const guest = { name, client: await connect(options, session) };
   if (options.bridge !== undefined) await requireOnHosts({ kind: "bridge", name: options.bridge }, guest, session);
   if (options.iso !== undefined) await requireOnHosts({ kind: "file", name: resolve(options.iso) }, guest, session);
-}
-
-function noteNextSteps(
-  { name, image, user, keys, password, userData }: NewGuest,
-  { iso }: NewOptions,
-  session: Session,
-): void {
-  if (keys.length > 0 || password !== undefined) session.note(`The login is ${user}.`);
-  if ((password ?? userData) !== undefined)
-    session.note(
-      "The guest's definition will contain its password hash and user data. Every local user of its hosts can read that.",
-    );
-  if (image === undefined)
-    session.note(
-      `Install it on its display: \`berth console ${name} --vnc\`. It boots from its disk once that is bootable.`,
-    );
-  if (iso !== undefined) session.note(`Afterward, eject the installer: \`berth detach ${name} --cdrom\`.`);
 }

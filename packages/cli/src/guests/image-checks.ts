@@ -1,5 +1,5 @@
 /** A guest is built on its image only once, so a failed download must be noticed before. A blank image is valid. */
-import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { accessSync, closeSync, constants, openSync, readSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { runTool, ToolError } from "@berth/storage";
 import { CliError } from "../core/cli-error.ts";
@@ -10,32 +10,74 @@ const sectorBytes = 512;
 const volumeAt = 32_768;
 const downloadAgain = "Download it again, and compare its checksum.";
 
-/** Returns the image's virtual disk size, which a qcow2 header stores at byte 24. @throws CliError USAGE */
+type ImageFormat = "qcow2" | "raw";
+
+/** Returns the virtual size of a new guest's image. @throws CliError USAGE */
 export async function imageBytes(path: string): Promise<number> {
-  const { header, size } = readStart("--image", path);
+  const { format, bytes } = await checkImage("--image", path);
   // The agent infers the format from the file extension, and defaults to qcow2.
-  if (header.toString("latin1", 0, 4) === "QFI\xfb") {
-    if (/\.(?:raw|vmdk|vdi)$/.test(path))
-      throw usage(`--image ${path} is a qcow2 image with the name of another format`, "Rename it to end in .qcow2.");
-    await requireIntact(path);
-    return Number(header.readBigUInt64BE(24));
+  if (format === "qcow2" && /\.(?:raw|vmdk|vdi)$/.test(path))
+    throw usage(`--image ${path} is a qcow2 image with the name of another format`, "Rename it to end in .qcow2.");
+  if (format === "raw" && !path.endsWith(".raw")) throw notQcow2(`--image ${path}`);
+  return bytes;
+}
+
+/** Returns undefined if the file is not on this host, or if this user may not read it. @throws CliError USAGE */
+export async function checkAttachedImage(path: string): Promise<{ readonly format: ImageFormat } | undefined> {
+  try {
+    accessSync(path, constants.R_OK);
+  } catch {
+    return undefined;
   }
-  if (!path.endsWith(".raw"))
+  const subject = `--disk ${path}`;
+  const { format, namesOtherFiles } = await checkImage("--disk", path);
+  if (format === "raw" && path.endsWith(".qcow2")) throw notQcow2(subject);
+  // A guest can write a qcow2 header onto its raw disk, and name any file of the host as the backing image.
+  if (format === "qcow2" && (path.endsWith(".raw") || (namesOtherFiles && !path.endsWith(".qcow2"))))
     throw usage(
-      `--image ${path} is not a qcow2 image`,
-      "Unpack it if it is compressed, convert it with `qemu-img convert -O qcow2`, or name a raw image *.raw.",
+      `${subject} has a qcow2 header${namesOtherFiles ? " that refers to another file" : ""}, but may be a raw disk`,
+      "If it is a qcow2 image, rename it to end in .qcow2.",
     );
-  requireRawImage(`--image ${path}`, header, size, partitionedBytes(header));
-  return size;
+  return { format };
+}
+
+function notQcow2(subject: string): CliError {
+  return usage(
+    `${subject} is not a qcow2 image`,
+    "Unpack it if it is compressed, convert it with `qemu-img convert -O qcow2`, or name a raw image *.raw.",
+  );
+}
+
+/** The signatures of VMDK and its descriptor, VHD, VHDX, QED and VDI. */
+const otherFormats = /^(?:KDMV|# Disk DescriptorFile|conectix|vhdxfile|QED\0|.{64}\x7f.\xda\xbe)/s;
+
+async function checkImage(
+  option: string,
+  path: string,
+): Promise<{ format: ImageFormat; bytes: number; namesOtherFiles?: boolean }> {
+  const subject = `${option} ${path}`;
+  const { header, size } = readStart(option, path);
+  const start = header.toString("latin1", 0, sectorBytes);
+  if (otherFormats.test(start))
+    throw usage(`${subject} is not a qcow2 image or a raw one`, "Convert it with `qemu-img convert -O qcow2`.");
+  if (!start.startsWith("QFI\xfb")) {
+    requireRawImage(subject, header, size, partitionedBytes(header));
+    return { format: "raw", bytes: size };
+  }
+  await requireIntact(subject, path);
+  // The offsets are those of QEMU's qcow2 specification.
+  const hasBacking = header.readBigUInt64BE(8) !== 0n;
+  const hasDataFile = header.readUInt32BE(4) >= 3 && (header.readUInt8(79) & 4) !== 0;
+  return { format: "qcow2", bytes: Number(header.readBigUInt64BE(24)), namesOtherFiles: hasBacking || hasDataFile };
 }
 
 /** @throws CliError USAGE */
-export function isoPath(typed: string): string {
+export function isoPath(typed: string, option = "--iso"): string {
   const path = resolve(typed);
-  const { header, size } = readStart("--iso", path);
+  const { header, size } = readStart(option, path);
   const hasVolume = header.toString("latin1", volumeAt, volumeAt + 6) === "\x01CD001";
   requireRawImage(
-    `--iso ${path}`,
+    `${option} ${path}`,
     header,
     size,
     hasVolume ? header.readUInt32LE(volumeAt + 80) * header.readUInt16LE(volumeAt + 128) : 0,
@@ -82,7 +124,7 @@ function partitionedBytes(header: Buffer): number {
     : 0;
 }
 
-async function requireIntact(path: string): Promise<void> {
+async function requireIntact(subject: string, path: string): Promise<void> {
   try {
     await runTool(["qemu-img", "check", "--force-share", "-f", "qcow2", path], { timeoutMs: 600_000 });
   } catch (error) {
@@ -90,7 +132,7 @@ async function requireIntact(path: string): Promise<void> {
     // Exit code 3 means leaked clusters, which are harmless. Policy may also be written on a machine without QEMU.
     if (error.exit !== 3 && error.exit !== "missing")
       throw usage(
-        `--image ${path} is incomplete or damaged: ${error.output.split("\n", 1)[0] || error.summary}`,
+        `${subject} is incomplete or damaged: ${error.output.split("\n", 1)[0] || error.summary}`,
         downloadAgain,
       );
   }

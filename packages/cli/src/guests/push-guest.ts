@@ -2,7 +2,8 @@
 
 import { realpathSync } from "node:fs";
 import { basename } from "node:path";
-import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/converge/new-guest-policy";
+import { newGuestPolicy, writtenPaths } from "@berth/agent/converge/new-guest-policy";
+import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
 import type { GuestPromise } from "@berth/model";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";

@@ -91,13 +91,13 @@ function bitsMatch(left: string | undefined, right: string | undefined, length: 
   return left.length === right.length && left.slice(0, length) === right.slice(0, length);
 }
 
-function ipv4Bits(address: string): string | undefined {
+export function ipv4Bits(address: string): string | undefined {
   const parts = address.split(".");
   if (parts.length !== 4 || !parts.every((part) => /^\d{1,3}$/.test(part) && Number(part) < 256)) return undefined;
   return parts.map((part) => Number(part).toString(2).padStart(8, "0")).join("");
 }
 
-function ipv6Bits(address: string): string | undefined {
+export function ipv6Bits(address: string): string | undefined {
   const [head = "", tail, ...more] = address.split("::");
   const left = head === "" ? [] : head.split(":");
   const right = tail === undefined || tail === "" ? [] : tail.split(":");

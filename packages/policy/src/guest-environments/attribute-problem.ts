@@ -66,6 +66,10 @@ function integerProblems(attribute: GuestAttribute, text: string): readonly Attr
     const message = `${attribute.name} must be from ${min} to ${max}, not ${text}${meaning}`;
     return [error("GUEST_OUT_OF_RANGE", message)];
   }
+  if (attribute.name === "env_disk" && number.suffix !== "") {
+    const message = `env_disk is in MiB and the suffix multiplies it: ${text} is ${sizeText(number.value * 1024)}, and a disk never shrinks`;
+    return [{ code: "GUEST_DISK_SUFFIX", severity: "warning", message }];
+  }
   return attribute.name === "env_memory" ? memoryProblems(text, number.value, number.suffix) : [];
 }
 

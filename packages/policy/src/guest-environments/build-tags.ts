@@ -1,6 +1,8 @@
-import type { CloudLogin, EnvironmentResources, GuestPromise } from "@berth/model";
+import type { CloudLogin, EnvironmentResources, GuestPromise, StaticAddresses } from "@berth/model";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
+import { isIntactKey, isPublicKey } from "./public-key.ts";
+import { addressProblem } from "./static-addresses.ts";
 
 export const defaultCloudUser = "berth";
 
@@ -8,9 +10,7 @@ export function isUserName(text: string): boolean {
   return /^[a-z_][a-z0-9_-]{0,31}$/.test(text);
 }
 
-export function isPublicKey(text: string): boolean {
-  return /^(?:ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z0-9+/]{32,}={0,2}(?: \P{Cc}*)?$/u.test(text);
-}
+export const passwordHashPattern = /^\$\w+\$[\w$./=]{20,}$/;
 
 interface Guest {
   readonly type: string;
@@ -19,6 +19,12 @@ interface Guest {
 }
 
 export const deviceTag = "libvirt_device";
+export const firmwareTag = "libvirt_firmware";
+
+/** Whether a tag describes part of a built definition, and so has no place beside `env_spec`. */
+export function isBuildTag(entry: string): boolean {
+  return ["cloud_", deviceTag, firmwareTag].some((prefix) => entry.trim().startsWith(prefix));
+}
 
 export function tagValues(meta: readonly string[], tag: string): readonly string[] {
   return meta.flatMap((entry) => {
@@ -27,11 +33,12 @@ export function tagValues(meta: readonly string[], tag: string): readonly string
   });
 }
 
-/** A site may have used these names before release 0.3.0 gave them a meaning, so an invalid value is only a warning. */
+/** A site may have used these names before Berth gave them a meaning, so an invalid value is only a warning. */
 const lenientTags: readonly (readonly [tag: string, pattern: RegExp, expected: string])[] = [
-  ["cloud_password", /^\$\w+\$[\w$./=]{20,}$/, "a hash, as `openssl passwd -6` prints it"],
+  ["cloud_password", passwordHashPattern, "a hash, as `openssl passwd -6` prints it"],
   ["cloud_user_data", /^[A-Za-z0-9+/]+={0,2}$/, "in base64, on one line"],
   [deviceTag, /^<.*>$/s, "libvirt's XML of one device"],
+  [firmwareTag, /^efi$/, "efi"],
 ];
 
 /** Reads the tags from which a guest is built. An invalid one prevents that, as cloud-init acts only at first boot. */
@@ -39,30 +46,66 @@ export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,
   guest: Guest,
-): Pick<GuestPromise, "login" | "devices" | "buildProblem"> {
+): Pick<GuestPromise, "login" | "devices" | "firmware" | "buildProblem"> {
   if (guest.meta.length === 0) return {};
   const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
   const problems = guest.meta.map((entry) => lenientProblem(guest, entry));
   const meta = guest.meta.filter((_, index) => problems[index] === undefined);
-  for (const { why, blocksBuild } of problems.filter((each) => each !== undefined)) {
-    const message = `meta: ${why}; the tag is ignored${blocksBuild ? ", and the guest is not built if it is missing" : ""}`;
-    iteration.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
-  }
-  const [login, devices] = [loginOf(meta), tagValues(meta, deviceTag)];
+  const warn = (message: string) =>
+    iteration.context.state.findings.add("GUEST_META_INVALID", position, `meta: ${message}`, { severity: "warning" });
+  const [account, devices] = [loginOf(meta), tagValues(meta, deviceTag)];
+  const ip = addressesOf(meta);
+  const ipProblem = ip && addressTagProblem(ip, account);
+  const login = account && { ...account, ...(ip && !ipProblem && { ip }) };
+  problems.push(ipProblem);
+  for (const { why, blocksBuild } of problems.filter((each) => each !== undefined))
+    warn(`${why}; the tag is ignored${blocksBuild ? ", and the guest is not built if it is missing" : ""}`);
   const error = login && loginProblem(guest, login);
   if (error !== undefined) {
     reader.fail("GUEST_META_INVALID", position, `meta: ${error}`);
     return {};
   }
+  for (const [index, key] of login?.keys.entries() ?? [])
+    if (!isIntactKey(key))
+      warn(
+        `the data of cloud_key number ${index + 1} is not a complete ${key.split(" ")[0]} key, so sshd ignores it; copy it again from its .pub file`,
+      );
   const buildProblem = problems.find((each) => each?.blocksBuild)?.why;
-  return { ...(login && { login }), ...(devices.length > 0 && { devices }), ...(buildProblem && { buildProblem }) };
+  return {
+    ...(login && { login }),
+    ...(devices.length > 0 && { devices }),
+    ...(tagValues(meta, firmwareTag).length > 0 && { firmware: "efi" }),
+    ...(buildProblem && { buildProblem }),
+  };
 }
 
-function lenientProblem({ type, resources }: Guest, entry: string): { why: string; blocksBuild: boolean } | undefined {
+interface TagProblem {
+  readonly why: string;
+  readonly blocksBuild: boolean;
+}
+
+function addressesOf(meta: readonly string[]): StaticAddresses | undefined {
+  const addresses = tagValues(meta, "cloud_address");
+  if (addresses.length === 0) return undefined;
+  return { addresses, gateways: tagValues(meta, "cloud_gateway"), dns: tagValues(meta, "cloud_dns") };
+}
+
+function addressTagProblem(ip: StaticAddresses, login: CloudLogin | undefined): TagProblem | undefined {
+  if (login === undefined)
+    return { why: "cloud_address needs a cloud_key, cloud_password or cloud_user_data", blocksBuild: false };
+  const problem = addressProblem(ip);
+  return problem === undefined ? undefined : { why: `cloud_address cannot be used: ${problem}`, blocksBuild: true };
+}
+
+function lenientProblem({ type, resources }: Guest, entry: string): TagProblem | undefined {
   for (const [tag, pattern, expected] of lenientTags) {
     const [value] = tagValues([entry], tag);
     if (value === undefined) continue;
-    if (type !== "kvm" || resources.spec !== undefined || (tag === deviceTag && Object.keys(resources).length === 0)) {
+    if (
+      type !== "kvm" ||
+      resources.spec !== undefined ||
+      (tag.startsWith("libvirt_") && Object.keys(resources).length === 0)
+    ) {
       const why = `${tag} applies only to a guest of type kvm that is built from resources such as env_memory`;
       return { why, blocksBuild: false };
     }
@@ -81,6 +124,7 @@ function loginOf(meta: readonly string[]): CloudLogin | undefined {
     ...(password !== undefined && { password }),
     ...(userData !== undefined && { userData }),
     ...(tagValues(meta, "cloud_hotplug").includes("online") && { hotplug: true }),
+    ...(tagValues(meta, "cloud_default_user").includes("keep") && { keepsDefaultUser: true }),
   };
 }
 

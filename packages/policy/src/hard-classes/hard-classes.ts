@@ -27,6 +27,7 @@ function agentClasses(): string[] {
     "berth",
     "berth_cloud_init",
     "berth_guest_tags",
+    "berth_guest_tags_2",
     "feature",
     ...features,
   ];

@@ -1,0 +1,98 @@
+/** What `berth new` and the API accept as a new guest. The field names are part of the API. */
+import { parseXml } from "@berth/domain-xml";
+import {
+  addressProblem,
+  isBuildTag,
+  isIntactKey,
+  isUserName,
+  parseClassExpression,
+  passwordHashPattern,
+} from "@berth/policy";
+import { z } from "zod";
+import { inspectUserData, UserDataError } from "./user-data.ts";
+
+export const guestLimits = { cpusMax: 240, memoryMibMin: 64, mibMax: 64 * 1024 ** 2 } as const;
+
+export const newGuestName = z
+  .string()
+  .regex(/^(?!.*\.\.)[A-Za-z0-9][\w.-]{0,62}$/, "must be a host name of up to 63 ASCII letters, digits and dashes");
+
+/** Policy takes `$(` for a variable, however it is escaped. */
+export function isLiteral(text: string): boolean {
+  return !/\$[({]|\p{Cc}/u.test(text);
+}
+
+const literal = z
+  .string()
+  .min(1)
+  .max(16_384)
+  .refine(isLiteral, "must contain no variable's syntax or control character");
+const listOf = <Item extends z.ZodType>(item: Item) => z.array(item).max(1024).readonly();
+
+const fields = z.strictObject({
+  name: newGuestName,
+  hostClass: z
+    .string()
+    .max(16_384)
+    .refine((text) => parseClassExpression(text).ok, "must be a class expression")
+    .describe("The class of the hosts that may run the guest."),
+  image: literal
+    .regex(/^\//, "must be an absolute path")
+    .optional()
+    .describe("A cloud image, at this path on every host. Without one, the disk is empty."),
+  cpus: z.int().min(1).max(guestLimits.cpusMax),
+  memoryMib: z.int().min(guestLimits.memoryMibMin).max(guestLimits.mibMax),
+  diskMib: z.int().min(1).max(guestLimits.mibMax),
+  uefi: z.boolean().optional().describe("Gives the guest UEFI firmware and a TPM 2.0."),
+  network: literal
+    .regex(/^[^/]+$/, "must be a network name")
+    .optional()
+    .describe("A virtual network."),
+  devices: listOf(literal.refine((xml) => /^<\w.*>$/.test(xml) && parseXml(xml).ok, "must be the XML of one device"))
+    .optional()
+    .describe("libvirt's XML of further devices, each on one line."),
+  tags: listOf(
+    literal.refine(
+      (tag) => !isBuildTag(tag) && !/^@[({]/.test(tag),
+      "must be neither a list reference nor a tag that another field sets",
+    ),
+  )
+    .optional()
+    .describe("Further meta tags."),
+  user: z
+    .string()
+    .refine(isUserName, "must be a user name of lower-case letters, digits, _ and -")
+    .describe("The login, which is created if it has a key or a password."),
+  keys: listOf(z.string().max(16_384).refine(isIntactKey, "must be one complete SSH public key")),
+  password: z
+    .string()
+    .max(1024)
+    .regex(passwordHashPattern, "must be a hash, as `openssl passwd -6` prints it")
+    .optional(),
+  userData: z.base64().optional().describe("User data for cloud-init, of up to 16 KiB."),
+  hotplug: z.literal(true).optional().describe("Makes the guest use CPUs and memory that are added while it runs."),
+  ip: z
+    .strictObject({ addresses: listOf(literal), gateways: listOf(literal), dns: listOf(literal) })
+    .optional()
+    .describe("Static addresses of the first interface, each with its prefix length. The default is DHCP."),
+});
+
+export const newGuestSchema = fields.superRefine(({ image, keys, password, userData, ip }, context) => {
+  const report = (field: string, message: string | undefined) => {
+    if (message !== undefined) context.addIssue({ code: "custom", path: [field], message });
+  };
+  const hasLogin = keys.length > 0 || password !== undefined;
+  if (image === undefined && (hasLogin || (userData ?? ip) !== undefined))
+    report("image", "is required with keys, password, userData or ip");
+  if (image !== undefined && !hasLogin && userData === undefined)
+    report("keys", "nobody could log in without keys, password or userData");
+  report("ip", ip && addressProblem(ip));
+  try {
+    if (userData !== undefined) inspectUserData(Buffer.from(userData, "base64"), hasLogin);
+  } catch (error) {
+    if (!(error instanceof UserDataError)) throw error;
+    report("userData", error.message);
+  }
+});
+
+export type NewGuest = Readonly<z.infer<typeof newGuestSchema>>;
