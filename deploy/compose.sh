@@ -15,6 +15,7 @@
 #
 # To run two fleets, give each its own COMPOSE_PROJECT_NAME and BERTH_NET (such as 10.79.0).
 set -euo pipefail
+case ${1:-} in -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;; esac
 cd "$(dirname "$0")/.."
 export COMPOSE_PROJECT_NAME=${COMPOSE_PROJECT_NAME:-berth}
 net=${BERTH_NET:-10.78.0}
@@ -26,7 +27,7 @@ compose+=(-f docker-compose.yml)
 if [ -c /dev/kvm ] && [ -z "${BERTH_WITHOUT_KVM:-}" ]; then compose+=(-f deploy/compose/kvm.yml); fi
 
 log() { printf '%s\n' "$*" >&2; }
-usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "deploy/compose.sh" >&2; exit 64; }
+usage() { deploy/compose.sh --help >&2; exit 64; }
 
 # Prints the id of a node's container, running or not, or nothing if it does not exist.
 container() {

@@ -1,17 +1,10 @@
-/**
- * `npm run bench [-- --json FILE] [--quick | --tiny] [--only host|checks|kvm|installed|views|readiness|fleet|scale]
- * [--case NAME ...] [--minutes N]`
- *
- * Compares Berth with cf-agent and virsh on one host, and a fleet with Pacemaker, Keepalived, Serf and etcd, in one run
- * on one machine. Quote the ratios, because absolute times depend on the machine.
- */
-
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
+import { exitOnHelp } from "../repo/script-help.ts";
 import { benchAvailability } from "./availability.ts";
 import { benchBaseline } from "./baseline.ts";
 import { benchChecks } from "./checks.ts";
@@ -34,6 +27,24 @@ import { benchSoak } from "./soak.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
 
+exitOnHelp(`Usage: npm run bench -- [OPTIONS]
+Compares Berth with cf-agent and virsh on one host, and a fleet with Pacemaker, Keepalived, Serf and etcd, in one run on
+one machine. Quote the ratios, because absolute times depend on the machine. docs/benchmarks.md describes the cases.
+  --only PART          host, checks, kvm, installed, views, readiness, fleet or scale
+  --case NAME          run only this case; may be repeated for the parts fleet and scale
+  --quick              run fewer rounds
+  --tiny               only show that a part works, as CI does
+  --minutes N          limit the time of the fleet part
+  --json FILE          keep every sample
+  --rounds N           for --only host and the cases baseline, definitions, mass-failover, move and move-speed
+  --guests N           for the cases converge and mass-failover (default: 50)
+  --storage NAME       for the case first-write; may be repeated
+  --checkout DIR       for the case baseline: the other checkout
+  --rows LIST          for the case availability: events such as link-10, or the groups link, switch, peer, host, agent
+                       and adoption, separated by commas
+  --on-isolated VALUE  for the case availability (default: run_if_pinned)
+  --no-build           keep the bundle, so that two runs can share it; first run: npx node packages/cli/build/bundle.ts`);
+
 const { values } = parseArgs({
   options: {
     json: { type: "string" },
@@ -41,18 +52,12 @@ const { values } = parseArgs({
     tiny: { type: "boolean", default: false },
     only: { type: "string", default: "host installed views readiness fleet" },
     case: { type: "string", multiple: true, default: [] },
-    // Applies to the case first-write.
     storage: { type: "string", multiple: true, default: [] },
-    // Applies to the cases converge and mass-failover.
     guests: { type: "string", default: "50" },
-    // Applies to `--only host` and to the cases baseline, definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
-    // Apply to the case availability.
     rows: { type: "string" },
     "on-isolated": { type: "string", default: "run_if_pinned" },
-    // Applies to the case baseline.
     checkout: { type: "string" },
-    // Keeps the bundle, which another run may be using.
     "no-build": { type: "boolean", default: false },
     minutes: { type: "string" },
   },

@@ -6,16 +6,6 @@
  *
  * Slow state disks are simulated with a preloaded library, hung mounts with a FUSE mount that has no server, and CPU
  * and memory pressure with cgroup v1.
- *
- * Example: `npm run chaos -- --minutes 30 --seed 7`. Other options:
- * - `--profile` is fast (the default), lan, lan-watchdog, standard or wan. Faults and deadlines scale with it. The last
- *   three give each host a simulated watchdog device, which reboots the host when it expires.
- * - `--moves` live-migrates guests during the faults.
- * - `--data` first makes snapshots, disk moves, stale copies and hosts that lack an image.
- * - `--episodes 100 --fleets 2` splits the episodes between two fleets.
- * - `--verbose` prints each pause and termination with its cause.
- * - `--bound-seconds 120` sets the time allowed for a guest to recover, which otherwise follows from the profile.
- * - `--seed 7 --from 12 --episodes 1` repeats one episode.
  */
 
 import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -23,6 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { grantMs, profiles } from "@berth/claims";
+import { exitOnHelp } from "../repo/script-help.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { launcher } from "../support/fleet/fleet-host.ts";
 import { withBallast } from "../support/fleet/moving-guests.ts";
@@ -35,6 +26,23 @@ import { missingForResourceFaults, preparePolicyMount } from "./resource-faults.
 import { buildSlowDisk } from "./slow-disk.ts";
 import { tally } from "./tally.ts";
 import { WatchdogResets } from "./watchdog-resets.ts";
+
+exitOnHelp(`Usage: npm run chaos -- [OPTIONS]
+Injects random faults into private hosts with real guests, and exits with 1 if a guarantee is broken.
+  --minutes N        how long to run (default: 30, or no limit with --episodes)
+  --seed N           the seed of the faults (default: 1)
+  --episodes N       the number of episodes
+  --from N           the first episode; --seed 7 --from 12 --episodes 1 repeats one
+  --fleets N         split the episodes between this many fleets
+  --hosts N          the hosts of a fleet (default: 3)
+  --guests N         its guests (default: 4)
+  --profile NAME     fast (the default), lan, lan-watchdog, standard or wan. Faults and deadlines scale with it. The last
+                     three give each host a named pipe as its watchdog device, which reboots the host when it expires
+  --moves            migrate guests during the faults
+  --data             first make snapshots, disk moves, stale copies and hosts that lack an image
+  --clock            add faults that set the wall clock of the whole machine
+  --bound-seconds N  the time allowed for a guest to recover, which otherwise follows from the profile
+  --verbose          print each pause and termination with its cause`);
 
 const { values } = parseArgs({
   options: {

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { exitOnHelp } from "../repo/script-help.ts";
 import { failuresOf, runSequences, shrink } from "./run.ts";
 import { drawSequence, parseSequence, storageSequences } from "./sequences.ts";
 
@@ -11,10 +12,12 @@ const usage = `Usage: npm run differential -- [OPTIONS] ["SEQUENCE"...]
   --checkout DIR  test the agents of another checkout
   --control       run without Berth, to test the comparison itself`;
 
+exitOnHelp(usage);
+
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seeds: text, seed: text, storage: flag, shrink: text, checkout: text, control: flag, help: flag },
+  options: { seeds: text, seed: text, storage: flag, shrink: text, checkout: text, control: flag },
 });
 const seed = Number(values.seed ?? randomInt(1e9));
 const sequences = [

@@ -3,6 +3,7 @@
 # Within the bounds below, the protocol holds in every reachable state (up to 64-bit hash collisions), and each
 # weakening is caught with its shortest counterexample. docs/benchmarks.md gives the size of the searches.
 set -eu
+case ${1:-} in -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;; esac
 here=$(cd "$(dirname "$0")" && pwd)
 memory=${1:-6000}
 work=$(mktemp -d)

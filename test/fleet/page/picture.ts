@@ -1,9 +1,12 @@
-/** `npm run picture` takes the README's screenshot of the status page, shortly after a real host has lost power. */
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { exitOnHelp } from "../../repo/script-help.ts";
 import { Browser, browserProblem } from "../../support/browser/browser.ts";
 import { startLiveFleet } from "./live-fleet.ts";
 import { servePage } from "./page-server.ts";
+
+exitOnHelp(`Usage: npm run picture
+Takes the README's screenshot of the status page, shortly after a real host has lost power.`);
 
 const file = fileURLToPath(new URL("../../../docs/status-page.png", import.meta.url));
 const guestCount = 10;

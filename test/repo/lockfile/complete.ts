@@ -1,6 +1,9 @@
-/** `npm run lockfile` adds the entries that npm omitted from package-lock.json. Run it after every `npm install`. */
 import { writeFileSync } from "node:fs";
+import { exitOnHelp } from "../script-help.ts";
 import { type LockedPackage, lockfilePath, missingPackages, packagesWithEngines, readLockfile } from "./lockfile.ts";
+
+exitOnHelp(`Usage: npm run lockfile
+Adds the entries that npm omitted from package-lock.json. Run it after every npm install.`);
 
 const systems = ["android", "darwin", "freebsd", "linux", "netbsd", "openbsd", "openharmony", "sunos", "win32"];
 const cpus = ["arm64", "arm", "ia32", "loong64", "ppc64", "riscv64", "s390x", "x64"];

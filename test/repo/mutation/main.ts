@@ -1,4 +1,5 @@
 /** Mutation testing. Exit codes: 0 enough mutants were caught, 1 too few, 2 the unmutated code fails, 64 usage. */
+
 import { randomInt } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -6,6 +7,7 @@ import { join, relative } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { scenarioNames } from "../../../packages/sim/src/scenario/directories.ts";
+import { exitOnHelp } from "../script-help.ts";
 import { listFiles } from "../tidy/source-file.ts";
 import { defaultTargets, drawMutants, readTargets } from "./draw.ts";
 import { Judge, type Verdict } from "./judge.ts";
@@ -18,6 +20,8 @@ const usage = `usage: npm run mutation -- [options] [FILE|DIRECTORY|GLOB...]
   --seeds N    the number of simulator seeds, of which each mutant gets those that reach it; default: 200
   --unit-only  run no scenarios and no seeds
   --jobs N     the number of mutants that are judged at a time; default: one per core`;
+
+exitOnHelp(usage);
 
 const requiredPercent = 90;
 const seedOptions = ["--data", "--replicas", "--commands", "--mixed", "--mixed --data"];

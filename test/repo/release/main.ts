@@ -1,11 +1,16 @@
-/** `npm run test:release [-- STEP... | --table]` verifies a commit with every suite. See CONTRIBUTING.md. */
 import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { exitOnHelp } from "../script-help.ts";
 import { suites } from "../setup/suites.ts";
 import { hasPassed, resultTable, runSteps, type Step } from "./run-steps.ts";
+
+exitOnHelp(`Usage: npm run test:release -- [STEP...] [--table]
+Verifies a commit with every suite, and skips the steps that it has passed. See docs/testing.md.
+  STEP...  run only these steps, such as: simulator differential
+  --table  run nothing, and list the steps with their results`);
 
 const git = (...args: string[]) => execFileSync("git", args, { encoding: "utf8" }).trim();
 

@@ -1,12 +1,14 @@
-/**
- * `npm run test:setup -- [--strict] [NAME...]` installs the prerequisites of the three tiers and of the named extended
- * suites. It skips and reports suites that cannot run on this machine. With `--strict`, any missing prerequisite is an
- * error.
- */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { exitOnHelp } from "../script-help.ts";
 import { missingPackages, obstacleTo, prerequisites, taggedPrerequisites, unmet } from "./prerequisites.ts";
-import { requireSuites, suites, tiers } from "./suites.ts";
+import { requireSuites, suiteList, suites, tiers } from "./suites.ts";
+
+exitOnHelp(`Usage: npm run test:setup -- [--strict] [SUITE...]
+Installs the prerequisites of the three tiers and of the named suites. It skips and reports suites that cannot run on
+this machine. With --strict, any missing prerequisite is an error.
+
+${suiteList(suites)}`);
 
 const args = process.argv.slice(2);
 const names = [...Object.keys(tiers), ...args.filter((arg) => arg !== "--strict")];

@@ -1,12 +1,15 @@
-/**
- * `run.ts NAME... [--strict] [VITEST ARGUMENTS]` runs suites. With `--strict` a skipped test fails the run. The first
- * name may be `quick`, which adds the tiers that are not named, without their slow files.
- */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { inLoopbackNamespace } from "../../support/loopback-namespace.ts";
+import { exitOnHelp } from "../script-help.ts";
 import { unmet } from "./prerequisites.ts";
-import { requireSuites, suites, tiers } from "./suites.ts";
+import { requireSuites, suiteList, suites, tiers } from "./suites.ts";
+
+exitOnHelp(`Usage: npm run test:extended -- SUITE... [--strict] [VITEST ARGUMENTS]
+Runs test suites. With --strict, a skipped test fails the run. The first name may be quick, which adds the tiers that
+are not named, without their slow files.
+
+${suiteList(suites)}`);
 
 const args = process.argv.slice(2);
 // The first argument must name a suite. Options and file filters follow the suite names.

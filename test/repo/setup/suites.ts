@@ -69,6 +69,7 @@ export const slowFiles: readonly string[] = [
   "test/platform/deploy/packages.integration.test.ts",
   "test/platform/deploy/set-up.integration.test.ts",
   "test/support/libvirtd.system.test.ts",
+  "test/repo/script-help.integration.test.ts",
 ];
 
 /** Suites that are too slow for `npm test` or need large packages. Run one with `npm run test:extended -- NAME`. */
@@ -286,7 +287,12 @@ export function requireSuites(names: readonly string[], command: string): void {
   const unknown = names.filter((name) => !Object.hasOwn(suites, name));
   if (names.length > 0 && unknown.length === 0) return;
   const problem = unknown.length > 0 ? `There is no test suite "${unknown[0]}".` : "Name a test suite.";
-  const rows = Object.entries(extendedSuites).map(([name, { description }]) => `  ${name.padEnd(14)}${description}`);
-  console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", ...rows].join("\n"));
+  console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", suiteList(extendedSuites)].join("\n"));
   process.exit(2);
+}
+
+export function suiteList(listed: typeof suites): string {
+  return Object.entries(listed)
+    .map(([name, { description }]) => `  ${name.padEnd(14)}${description}`)
+    .join("\n");
 }
