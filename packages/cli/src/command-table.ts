@@ -14,7 +14,8 @@ export const commandGroups = [
   "Membership commands:",
   "Recovery commands:",
   "Demo commands:",
-  "Service and integration commands:",
+  "Integration commands:",
+  "Alias and service commands:",
 ] as const;
 
 export interface CommandEntry {
@@ -108,7 +109,7 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "new",
-    group: "Policy commands:",
+    group: "Guest commands:",
     summary: "generate policy for a new guest from a cloud image or an installer",
     load: () => import("./commands/new.ts"),
   },
@@ -259,7 +260,7 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "retry",
-    group: "Maintenance commands:",
+    group: "Guest commands:",
     summary: "start a crashing guest now, without the back-off delay",
     load: () => import("./commands/retry.ts"),
   },
@@ -289,7 +290,7 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "forget",
-    group: "Membership commands:",
+    group: "Alias and service commands:",
     summary: "remove a permanently lost host, as `fleet remove` does",
     load: () => import("./commands/forget.ts"),
   },
@@ -343,55 +344,55 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "agent",
-    group: "Service and integration commands:",
+    group: "Alias and service commands:",
     summary: "run this host's agent",
     load: () => import("./commands/agent.ts"),
   },
   {
     name: "dead-man",
-    group: "Service and integration commands:",
+    group: "Alias and service commands:",
     summary: "run the self-fencing daemon, which stops guests when the lease expires",
     load: () => import("./commands/dead-man.ts"),
   },
   {
     name: "notify",
-    group: "Service and integration commands:",
+    group: "Integration commands:",
     summary: "send a test notification",
     load: () => import("./commands/notify.ts"),
   },
   {
     name: "host-shutdown",
-    group: "Service and integration commands:",
+    group: "Alias and service commands:",
     summary: "move or stop this host's guests before it powers off, for the agent's unit",
     load: () => import("./commands/host-shutdown.ts"),
   },
   {
     name: "hook",
-    group: "Service and integration commands:",
+    group: "Alias and service commands:",
     summary: "run libvirt's hook, which allows or refuses a guest's start",
     load: () => import("./commands/hook.ts"),
   },
   {
     name: "mark-replica",
-    group: "Service and integration commands:",
+    group: "Alias and service commands:",
     summary: "record that only this host's replica is current, for DRBD's handler",
     load: () => import("./commands/mark-replica.ts"),
   },
   {
     name: "language-server",
-    group: "Service and integration commands:",
+    group: "Integration commands:",
     summary: "run the policy language server for editors",
     load: () => import("./commands/language-server.ts"),
   },
   {
     name: "man-page",
-    group: "Service and integration commands:",
+    group: "Integration commands:",
     summary: "print the man page",
     load: () => import("./commands/man-page.ts"),
   },
   {
     name: "completion",
-    group: "Service and integration commands:",
+    group: "Integration commands:",
     summary: "print the shell completion script",
     load: () => import("./commands/completion.ts"),
   },

@@ -13,7 +13,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     .description("High availability for libvirt guests: keeps guests and networks in the state that policy promises.")
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "show this help")
-    .commandsGroup("Service and integration commands:")
+    .commandsGroup("Integration commands:")
     .helpCommand("help [command]", "show the help of a command")
     .addOption(choiceOption("--color <when>", "when to color the output", colorModes).default("auto"))
     .configureHelp({ styleTitle: (title) => title, showGlobalOptions: true })
@@ -24,6 +24,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
       getOutHelpWidth: () => session.terminal.stdout.columns ?? 100,
     })
     .exitOverride()
+    .addHelpText("before", introduction)
     .addHelpText("after", overview);
   for (const entry of commandGroups.flatMap((heading) => commandTable.filter(({ group }) => group === heading))) {
     const command = program.command(entry.name).summary(entry.summary).description(sentence(entry.summary));
@@ -47,18 +48,37 @@ function sentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
 }
 
+const introduction = `Everyday use:
+  berth status                      is the fleet healthy?
+  berth get guests                  what runs where?
+  berth explain guest/web1          why does it run there, or not at all?
+  berth events --since 1h           what has happened?
+  berth new web2 --image FILE --ssh-key FILE --push
+                                    create a guest from a cloud image
+  berth set web1 --memory 4G        resize a guest
+  berth console web1                attach to its console
+  berth stop web1                   shut it down and keep it off
+  berth start web1                  start it again
+  berth move web1 --to h2           migrate it live
+  berth policy edit                 change the fleet's policy
+  berth maintain --reboot           move this host's guests away, and reboot it
+
+Create a fleet:
+  berth fleet init --tokens 2       on the first host; prints two join tokens
+  berth fleet join                  on each other host
+  berth witness                     on a third machine, if there are only two hosts
+  berth import --all --host any > site.cf
+                                    on the first host: write policy for its guests
+  berth policy push site.cf --wait  deploy that policy
+`;
+
 const overview = `
-Getting started:
+Without a fleet:
   berth demo                        see a demo fleet, without libvirt
   berth check site.cf               is this policy valid?
   berth plan site.cf                what would change on this host?
   berth converge -n -f site.cf      the same, with cf-agent's options
   berth converge site.cf            apply the policy
-
-With an agent on this host:
-  berth status                      is the fleet healthy?
-  berth get guests                  what runs where, in the whole fleet
-  berth explain guest/web1          why is it (not) here?
 
 Exit codes:
   0  success, or nothing to do          4  not found

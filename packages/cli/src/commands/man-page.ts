@@ -56,11 +56,11 @@ function item(term: string, meaning: string): readonly string[] {
   return [".TP", `\\fB${roff(term)}\\fR`, roff(meaning)];
 }
 
-/** What `--help` prints below the options. Prose is refilled; indented lines keep their layout. */
+/** What `--help` prints around the usage and options. Prose is refilled; indented lines keep their layout. */
 function notes(command: Command): readonly string[] {
   let text = "";
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
-  const paragraphs = text.slice(command.helpInformation().length).split(/\n{2,}/);
+  const paragraphs = text.replace(command.helpInformation(), "").split(/\n{2,}/);
   return paragraphs.flatMap((paragraph) => {
     const lines = paragraph.split("\n").filter((line) => line.trim() !== "");
     const set = (line: string) => (line.startsWith(" ") ? [".nf", roff(line), ".fi"] : [roff(line)]);
