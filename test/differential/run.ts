@@ -14,7 +14,7 @@ const guestsPerFleet = 30;
 const concurrentGuests = 3;
 /** One fleet uses the CPUs while the other waits for a lease to expire. */
 const concurrentFleets = 2;
-/** A change in the last moments before a power cut may be lost (docs/failures.md). */
+/** A change in the last moments before a power cut may be lost (docs/guarantees.md). */
 const recordWindowMs = 1_500;
 
 export async function runSequences(
@@ -49,7 +49,7 @@ export async function runSequences(
 }
 
 async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options: SiteOptions): Promise<Result[]> {
-  // On a busy host, an agent restarts too slowly for the lease of a shorter profile (docs/failures.md).
+  // On a busy host, an agent restarts too slowly for the lease of a shorter profile (docs/guarantees.md).
   await using site = await Site.start(options, fault === "agent-crash" ? "wan" : "lan");
   const pairs = sequences.map((sequence, index) => new Pair(site, sequence, index + 1));
   const namesWith = (policy: string) => pairs.flatMap(({ sequence, name }) => (sequence.policy === policy ? name : []));

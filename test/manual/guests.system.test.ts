@@ -18,3 +18,5 @@ replayPage("docs/guests.md", {
     "the installer is downloaded": () => machines.host("h1").must("truncate -s 1M /srv/guests/installer.iso"),
   },
 });
+
+replayPage("docs/backups.md", { run: (host, command) => machines.run(host, command) });

@@ -26,4 +26,4 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/placement.md", { run: (host, command) => machines.run(host, command), meanwhile });
+replayPage("docs/maintenance.md", { run: (host, command) => machines.run(host, command), meanwhile });

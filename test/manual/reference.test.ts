@@ -17,16 +17,23 @@ import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
 import { maxMessageBytes } from "../../packages/cli/src/editor/message-limit.ts";
 import { xmlDepthMax, xmlLengthMax } from "../../packages/domain-xml/src/xml-tree.ts";
+import { metaTags } from "../../packages/policy/src/guest-environments/meta-tags.ts";
 import { commandReference } from "./command-reference.ts";
+import { loggedCodes } from "./event-codes.ts";
+import { eventMeanings } from "./event-meanings.ts";
 
 const pathOf = (page: string) => fileURLToPath(new URL(`../../docs/${page}`, import.meta.url));
 const code = (text: unknown) => `\`${text}\``;
 
-function withTable(page: string, titles: readonly string[], rows: readonly (readonly string[])[]): string {
+function tableOf(titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const lineOf = (cells: readonly string[]) => `| ${cells.join(" | ")} |\n`;
+  return `${lineOf(titles)}|${"---|".repeat(titles.length)}\n${rows.map(lineOf).join("")}`;
+}
+
+function withTable(page: string, titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const table = new RegExp(`^\\| ${titles[0]} \\|.*\\n(?:\\|.*\\n)+`, "m");
   expect(page).toMatch(table);
-  return page.replace(table, () => `${lineOf(titles)}|${"---|".repeat(titles.length)}\n${rows.map(lineOf).join("")}`);
+  return page.replace(table, () => tableOf(titles, rows));
 }
 
 interface Shape {
@@ -46,6 +53,27 @@ function valuesOf({ type = "", enum: words, pattern, minimum, maximum }: Shape):
 
 it("docs/commands.md has every command with its options", async () => {
   await expect(await commandReference()).toMatchFileSnapshot(pathOf("commands.md"));
+});
+
+it("every event code that the sources log has a meaning, and no other code has", () => {
+  const explained = Object.values(eventMeanings).flatMap(Object.keys).sort();
+  expect(explained, "edit test/manual/event-meanings.ts, and run npm run reference").toEqual(loggedCodes());
+}, 30_000);
+
+it("docs/events.md has every event code", async () => {
+  const path = pathOf("events.md");
+  const [introduction] = readFileSync(path, "utf8").split("\n## ");
+  const sections = Object.entries(eventMeanings).map(([title, meanings]) => {
+    const rows = Object.entries(meanings).map(([name, meaning]) => [code(name), meaning]);
+    return `## ${title}\n\n${tableOf(["Code", "Meaning"], rows)}`;
+  });
+  await expect([introduction, ...sections].join("\n")).toMatchFileSnapshot(path);
+});
+
+it("docs/meta-tags.md has every tag", async () => {
+  const path = pathOf("meta-tags.md");
+  const rows = [...metaTags].map(([tag, [values, meaning]]) => [code(tag), values, meaning]);
+  await expect(withTable(readFileSync(path, "utf8"), ["Tag", "Value", "Meaning"], rows)).toMatchFileSnapshot(path);
 });
 
 interface Input {

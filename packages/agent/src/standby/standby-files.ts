@@ -1,4 +1,7 @@
-/** The files in the run directory through which agents instruct the standby. docs/architecture.md lists them. */
+/**
+ * The files in the run directory through which agents instruct the standby: `standby-KEY` for each key of
+ * `StandbyContents`. A file of another version counts as missing. A planned stop removes `standby-agent`.
+ */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, HostId, ProcessIdentity, StandbyCharter } from "@berth/claims";

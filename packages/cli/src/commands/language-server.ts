@@ -32,6 +32,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-An editor starts this; docs/writing-policy.md shows how to set it up. It speaks the Language Server Protocol:
+An editor starts this; docs/editors.md shows how to set it up. It speaks the Language Server Protocol:
 diagnostics while you type, completion, hover documentation, and go to definition for bundles and bodies.
 `;

@@ -6,7 +6,7 @@ import { beforeAll, expect, test } from "vitest";
 import { launcher } from "../../../../test/support/launcher.ts";
 import { suiteDirectory } from "../../../../test/support/test-directory.ts";
 
-const page = readFileSync(new URL("../../../../docs/writing-policy.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/editors.md", import.meta.url), "utf8");
 const setUp = /## Emacs[\s\S]*?```elisp\n([\s\S]*?)```/.exec(page)?.[1] ?? "";
 
 const policy = `bundle agent main

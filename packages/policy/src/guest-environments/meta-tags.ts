@@ -3,7 +3,7 @@ import type { PlacementTags } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 
-/** Allowed values and description of each tag. The agent itself reads the tags that are not about placement. */
+/** Allowed values and description of each tag. Editors show them, and docs/meta-tags.md is generated from them. */
 export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]> = new Map([
   [
     "priority",
@@ -44,8 +44,30 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     ],
   ],
   ["on_shutdown", ["restart or stop", "stop: after a shutdown from inside it stays off until `berth start`."]],
-  ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],
+  ["keep", ["longest_running or newest_epoch", "Which of two copies survives. Default: longest_running."]],
   ["data", ["persistent or disposable", "disposable: it may start from a fresh or per-host image on any host."]],
+  ["cloud_user", ["a user name", "The login that cloud-init creates at the first boot. Default: berth."]],
+  ["cloud_key", ["one SSH public key", "A key for that login. The tag may be repeated."]],
+  ["cloud_password", ["a hash, as `openssl passwd -6` prints it", "Allows a login at the console."]],
+  ["cloud_user_data", ["base64, on one line", "Your own user data for cloud-init."]],
+  [
+    "cloud_hotplug",
+    ["online", "With another `cloud_` tag, installs a udev rule that makes the guest use added CPUs and memory."],
+  ],
+  [
+    "libvirt_device",
+    [
+      "libvirt's XML of one device",
+      "Adds the device, as `berth attach` does, but creates no image. Removing the tag removes the device.",
+    ],
+  ],
+  [
+    "berth_created",
+    [
+      "set by `berth new` and `berth clone`",
+      "The first start need not wait for every host. The tag has no effect under another name or in another fleet.",
+    ],
+  ],
 ]);
 
 /** Reads the placement tags. An invalid tag causes a warning and is ignored. */

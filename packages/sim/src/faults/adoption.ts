@@ -6,7 +6,7 @@ import type { Fault } from "./faults.ts";
 export function withTroubledAdoption(spec: FleetSpec, window: { readonly fromMs: number }): FleetSpec {
   const random = Prng.stream(spec.seed, "adoption");
   const host = random.below(spec.hosts);
-  // A clone's report of its domains takes the place of its silent original's (docs/failures.md).
+  // A clone's report of its domains takes the place of its silent original's (docs/guarantees.md).
   if (spec.faults.some((fault) => fault.kind === "clone" && fault.of === host)) return spec;
   const guest: GuestSpec = {
     name: `adopted${spec.guests.length + 1}`,

@@ -1,4 +1,4 @@
-/** The causes that justify a pause or termination. docs/failures.md lists the exceptions under the same names. */
+/** The causes that justify a pause or termination. docs/guarantees.md lists the exceptions under the same names. */
 import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";

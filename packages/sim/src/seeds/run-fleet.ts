@@ -38,14 +38,14 @@ function runUntil(world: World, untilMs: number): void {
   }
 }
 
-/** A copy that the storage has locked out is retried for two minutes before the guest restarts (docs/failures.md). */
+/** A copy that the storage has locked out is retried for two minutes before the guest restarts (docs/failover.md). */
 function awaitLockedOutCopies(world: World): void {
   const processes = world.machines.flatMap(({ hypervisor }) => [...hypervisor.processes.values()]);
   if (processes.some(({ refusedSinceMs }) => refusedSinceMs !== undefined))
     runUntil(world, world.queue.nowMs + lockedOutMs);
 }
 
-/** A host that died while no host had a quorum fails over only after the voters' grace (docs/protocol.md). */
+/** A host that died while no host had a quorum fails over only after the voters' grace (docs/failover.md). */
 function awaitOutageGrace(world: World): void {
   const alive = world.members().filter(({ powered }) => powered);
   if (alive.length === 0 || alive.length === world.members().length) return;

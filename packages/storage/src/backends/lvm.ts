@@ -10,7 +10,7 @@ import { san } from "./san.ts";
 export const lvm: StorageBackend = {
   name: "lvm",
   title: "LVM on a SAN, or on an unknown device",
-  notes: "Berth [activates the volume](#lvm) for its guest.",
+  notes: "Berth [activates the volume](lvm.md) for its guest.",
   shared: true,
   locksReachPeers: false,
   writesOutliveQemu: true,

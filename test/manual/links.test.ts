@@ -1,0 +1,67 @@
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { checkLinks } from "../repo/tidy/links.ts";
+
+const root = join(import.meta.dirname, "../..");
+const read = (path: string) => readFileSync(join(root, path), "utf8");
+const paths = globSync("docs/*.md", { cwd: root });
+const pages = paths.map((path) => ({ path, text: read(path) }));
+
+/** The findings of releases up to 0.3.0. Status and the alerts link to a section for each. */
+const releasedFindings = `
+  affinity_broken clock_skew cordoned dead_man draining failover_unchecked fleet_key_alone fleet_shutdown
+  guest_crashing guest_io_error guest_misplaced guest_nowhere guest_state_unknown guest_stopped guest_storage_lost
+  guest_twice guest_unseen guest_uplink_down held held_host_away hold_ends_unheard host_silent host_trouble
+  hypervisor_silent lease_channel_blocked link_cut link_flapping maintenance maintenance_failed
+  memory_promised_twice mtu_black_hole network_lost no_failover no_lease no_policy no_spare_room no_spare_voter
+  notify_failing one_replica policies_differ policy_drifted policy_findings port_blocked promise_not_kept
+  promise_weakened quorum_powered_off recent_alarms replica_suspended replica_unmanaged store_unreachable uuid_twice`;
+
+/** These pages only forward the readers of earlier releases. */
+const forwardingPages = ["deploy.md", "operations.md", "outages.md"];
+
+/** What the messages, units, alerts and configuration files of releases up to 0.3.0 name. Never remove an entry. */
+const releasedLinks = [
+  ...forwardingPages,
+  "api.md",
+  "configuration.md",
+  "deploy.md#a-watchdog-device",
+  "drbd.md",
+  "editors.md",
+  "failures.md#backup-and-recovery",
+  "failures.md#quorum-is-lost",
+  "installation.md#watchdog-device",
+  "maintenance.md",
+  "writing-policy.md#editors",
+  ...releasedFindings
+    .trim()
+    .split(/\s+/)
+    .map((finding) => `troubleshooting.md#${finding}`),
+];
+
+function broken(links: readonly string[]): readonly string[] {
+  const probe = { path: "probe.md", text: links.map((link) => `[link](docs/${link})`).join("\n") };
+  return checkLinks([probe, ...pages], paths).flatMap(({ at, problem }) => (at.startsWith(probe.path) ? problem : []));
+}
+
+it("notices a missing page and a missing heading", () => {
+  expect(broken(["missing.md", "api.md#missing", "api.md#limits"])).toHaveLength(2);
+});
+
+it("keeps every page and heading that a released message or alert names", () => {
+  expect(broken(releasedLinks)).toEqual([]);
+});
+
+it("has every page and heading that today's messages and alerts name", () => {
+  const files = globSync(["packages/*/src/**/*.ts", "deploy/**/*.{yaml,service}"], { cwd: root });
+  const links = files.flatMap((file) => read(file).match(/(?<=\bdocs\/)[\w-]+\.md(?:#[\w-]+)?/g) ?? []);
+  expect(links).toContain("troubleshooting.md#guest_twice");
+  expect(broken(links)).toEqual([]);
+});
+
+it("lists every page in the README", () => {
+  const [, contents = ""] = read("README.md").split("## Documentation");
+  const unlisted = paths.filter((path) => !contents.includes(`(${path})`));
+  expect(unlisted.sort()).toEqual(forwardingPages.map((page) => `docs/${page}`));
+});
