@@ -53,7 +53,8 @@ describe("the repository", () => {
 
   it("documents the files that set each phase of a guest", () => {
     const rows =
-      readFileSync(`${root}/docs/architecture.md`, "utf8").split("## A guest's phases")[1]?.split("\n## ")[0] ?? "";
+      readFileSync(`${root}/packages/claims/README.md`, "utf8").split("## A guest's phases")[1]?.split("\n## ")[0] ??
+      "";
     const documented = [...rows.matchAll(/^\| `(\w+)` .*\| (.*) \|$/gm)].flatMap(([, phase, names = ""]) =>
       names.split(", ").map((name) => `${phase} ${name}`),
     );
