@@ -57,7 +57,7 @@ export type GuestComparison =
 /** Compares a guest with its promise, and caches the result in the caller's `cache`. */
 export function compareGuest(
   promise: GuestPromise,
-  domain: ObservedDomain,
+  domain: Pick<ObservedDomain, "uuid">,
   definitions: GuestDefinitions,
   volume: string | undefined,
   cache: ComparisonCache = new ComparisonCache(),

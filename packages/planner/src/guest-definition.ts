@@ -200,7 +200,7 @@ export function missingVolume(
     const message = `${path} is missing, and ${name} may have used it before, so no empty disk is created. Mount the shared storage, or give the guest a new disk with \`berth accept-data ${guestWord(name)}\` or meta data=disposable.`;
     return { code: "DISK_MISSING", message };
   }
-  const format = baseline === undefined ? undefined : imageFormats[baseline.slice(baseline.lastIndexOf("."))];
+  const format = baseline === undefined ? undefined : baselineFormat(baseline);
   return [
     {
       kind: "create-volume",
@@ -212,6 +212,10 @@ export function missingVolume(
       reason: "its disk does not exist",
     },
   ];
+}
+
+export function baselineFormat(baseline: string): string | undefined {
+  return imageFormats[baseline.slice(baseline.lastIndexOf("."))];
 }
 
 /** Image formats by file extension. `.img` is omitted because it may be any format. */

@@ -2,7 +2,8 @@
 export * from "./applied-definition.ts";
 export * from "./definition-record.ts";
 export * from "./explain.ts";
-export { specRoot, statedText, withSync } from "./guest-comparison.ts";
+export { compareGuest, specRoot, statedText, withSync } from "./guest-comparison.ts";
+export { baselineFormat } from "./guest-definition.ts";
 export { canBeBuilt, volumePath } from "./guest-intent.ts";
 export * from "./instance-request.ts";
 export * from "./plan.ts";

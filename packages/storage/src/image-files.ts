@@ -1,4 +1,5 @@
 /** Changes image files in child processes, so that storage which hangs cannot block the agent's own threads. */
+import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { runTool, type ToolOptions } from "./run-tool.ts";
 
@@ -71,6 +72,11 @@ export async function applySnapshot(path: string, name: string): Promise<void> {
 
 /** qemu-img refuses to shrink an image. */
 export async function grow({ path, format }: ImageFile, bytes: number): Promise<void> {
+  if (format === "luks") {
+    // qemu-img would need the key. The data fills the file after the header, so the file can grow as a raw image.
+    const raw = { path, format: "raw" };
+    return grow(raw, bytes + (await sizes(raw)).bytes - (await sizes({ path, format })).bytes);
+  }
   await qemuImg(["resize", "-f", format, path, String(bytes)]);
 }
 
@@ -89,11 +95,34 @@ export async function copy(
   await runTool(command, { timeoutMs: copyTimeoutMs, onOutput, signal }).finally(() => signal.throwIfAborted());
 }
 
-/** Gives a complete file its final name, durably. Fails if that name is taken. */
-export async function publish(draft: string, path: string): Promise<void> {
-  const script =
-    'sync "$1" && mv -nT "$1" "$2" && if [ -e "$1" ]; then echo "$2 exists" >&2; exit 1; fi && sync "$(dirname "$2")"';
-  await runTool(["sh", "-c", script, "sh", draft, path], slow);
+/** Creates a qcow2 image and its directory with the modes that a storage pool of libvirt would give them. */
+export async function createVolume(path: string, bytes: number, backing?: ImageFile): Promise<void> {
+  const script = 'umask 066 && mkdir -p "$1" && : > "$2"';
+  await runTool(["sh", "-c", script, "sh", dirname(path), path], slow);
+  const base = backing === undefined ? [] : ["-b", backing.path, "-F", backing.format];
+  await qemuImg(["create", "-f", "qcow2", ...base, path, String(bytes)]);
+}
+
+/** Whether the directory exists, and this process may not change it. */
+export async function isReadOnly(directory: string): Promise<boolean> {
+  const script = 'if [ -e "$1" ] && [ ! -w "$1" ]; then echo yes; fi';
+  return (await runTool(["sh", "-c", script, "sh", directory], { timeoutMs: 60_000 })) !== "";
+}
+
+export async function syncWithNames(paths: readonly string[]): Promise<void> {
+  // Without arguments, sync would wait for every file system.
+  if (paths.length > 0) await runTool(["sync", "--", ...paths, ...new Set(paths.map(dirname))], slow);
+}
+
+/** Fails if the new name is taken. */
+export async function rename(from: string, to: string): Promise<void> {
+  const script = 'mv -nT "$1" "$2" && if [ -e "$1" ]; then echo "$2 exists" >&2; exit 1; fi';
+  await runTool(["sh", "-c", script, "sh", from, to], slow);
+}
+
+export async function removeDurably(paths: readonly string[]): Promise<void> {
+  const script = 'for file; do rm -f -- "$file"; parent=$(dirname "$file"); [ ! -r "$parent" ] || sync "$parent"; done';
+  await runTool(["sh", "-ec", script, "sh", ...paths], slow);
 }
 
 export async function remove(paths: readonly string[]): Promise<void> {

@@ -61,4 +61,5 @@ export {
   probeConnectionDestroy,
   tcpConnections,
 } from "./tcp-connections.ts";
+export { endToolsOn, toolsWith } from "./tool-processes.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

@@ -8,8 +8,9 @@ import { join } from "node:path";
 import type { GuestId, GuestView, HostView } from "@berth/claims";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, hypervisorOf, isManagedType, type Ownership } from "@berth/model";
-import type { PromisePlan, Step } from "@berth/planner";
+import { defaultPlannerSettings, type PromisePlan, type Step, volumePath } from "@berth/planner";
 import { dependenciesOf } from "@berth/policy";
+import { hasNeverRun } from "@berth/records/start/first-start";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../core/host-context.ts";
@@ -108,8 +109,16 @@ export class FleetPass {
 
   #holds(guest: GuestId, epoch: number, validUntilMs: number): Ownership {
     const { startCheck } = this.#deps;
-    const hasRun = (epoch > 1 && !startCheck.isDeleted(guest)) || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
+    const hasRun = (epoch > 1 && !this.#isNew(guest)) || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
     return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
+  }
+
+  #isNew(guest: GuestId): boolean {
+    const { startCheck, policy, ownership } = this.#deps;
+    return (
+      startCheck.isDeleted(guest) ||
+      hasNeverRun(policy.guests.get(guest), ownership.guest(guest), startCheck.recordOf(guest))
+    );
   }
 
   /** A run waits only for dependencies that it can fulfill on this host; the ownership protocol orders guest starts. */
@@ -150,8 +159,21 @@ export class FleetPass {
     const { guests, reports } = this.#waiting;
     guests.add(guest);
     const report = (await reports).get(guest);
-    if (report === undefined || (report.outcome !== "failed" && report.outcome !== "denied")) return;
-    throw new AgentError("OPERATION_FAILED", report.reason);
+    if (report?.outcome === "failed" || report?.outcome === "denied")
+      throw new AgentError("OPERATION_FAILED", report.reason);
+    // The guest can run without a pool.
+    if (report?.outcome === "repaired" && this.#isNew(guest)) await this.#addToPool(guest).catch(() => {});
+  }
+
+  /** Puts a disk that `berth new` has created into a storage pool, through which a larger `env_disk` grows it. */
+  async #addToPool(domain: GuestId): Promise<void> {
+    const { config, policy, hypervisors } = this.#deps;
+    const promise = policy.promises.get(domain);
+    const path = promise && volumePath(promise, { ...defaultPlannerSettings, volumeDirectory: config.volumeDir });
+    if (promise?.type !== "kvm" || path === undefined) return;
+    const hypervisor = await hypervisors.connections.get(hypervisors.connections.uriOf(promise.type));
+    if ((await hypervisor.existingVolumes([path])).has(path))
+      await hypervisor.perform({ kind: "create-volume", domain, path, tag: "live", reason: "it is in no pool" });
   }
 
   #nextBatch(): PreparedBatch {

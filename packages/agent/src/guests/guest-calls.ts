@@ -7,6 +7,8 @@ const amount = z.number().nonnegative();
 const path = text.startsWith("/");
 /** Becomes part of a file name. */
 const newName = text.regex(/^\w[\w.-]{0,62}$/);
+/** The epoch of the guest's last run when a deletion was planned. A later run cancels the deletion. */
+const epoch = z.int().nonnegative().optional();
 
 const hardware = z.object({
   vcpus: amount,
@@ -33,6 +35,8 @@ const details = z.object({
   name: guest,
   host: text,
   active: z.boolean(),
+  /** False if the guest is down and has never run, and the host has its disks but no domain. */
+  defined: z.boolean().optional(),
   /** Since the guest started on this host, or migrated to it. */
   uptime_seconds: amount.optional(),
   /** 100 means that all virtual CPUs are busy. */
@@ -59,6 +63,8 @@ const snapshot = z.object({
 const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("grow-disk"), target: text, bytes: z.int().positive() }),
   z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive() }),
+  /** Creates the disk that `env_disk` and `env_baseline` will describe, for a guest that is not promised yet. */
+  z.object({ kind: z.literal("new-disk"), bytes: z.int().positive(), image: path.optional() }),
   /** Only checks that an existing image is free. */
   z.object({ kind: z.literal("use-disk"), target: newName, path }),
   z.object({ kind: z.literal("clone"), name: newName, uuid: z.guid() }),
@@ -66,13 +72,14 @@ const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("revert-snapshot"), name: text }),
   z.object({ kind: z.literal("delete-snapshot"), name: text }),
   /** Deletes only those of the guest's images that `paths` names, which the operator has confirmed. */
-  z.object({ kind: z.literal("delete-disks"), paths: z.array(path).optional() }),
+  z.object({ kind: z.literal("delete-disks"), paths: z.array(path).optional(), epoch }),
 ]);
 
 const taskPlan = z.object({
   sentences: z.array(text),
   /** The files that the task creates or deletes. */
   paths: z.array(path).optional(),
+  epoch,
   /** The definition of a clone. */
   xml: text.optional(),
   /** The guest runs, and must be stopped for the task. */
@@ -102,7 +109,7 @@ export const guestCalls = {
       hostClass: text,
     }),
   ],
-  /** `fresh` bypasses the caches. Guests that the host does not define are left out. */
+  /** `fresh` bypasses the caches. Guests that the host does not have are left out. */
   guestDetails: [
     z.object({ guests: z.array(guest).max(100), fresh: z.boolean().optional() }),
     z.object({ items: z.array(details) }),

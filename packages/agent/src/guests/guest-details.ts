@@ -4,17 +4,19 @@ import { basename } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { GuestId } from "@berth/claims";
-import { guestHardware, parseXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import { disksByTarget, guestHardware, isEncrypted, parseXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { guestProcess } from "@berth/drivers/libvirt/guest-process";
 import { isActive } from "@berth/model";
+import { isFound } from "@berth/records/disks";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
 import { diskHost, imageFiles, inspectDisks } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
+import { type DefinitionDependencies, firstDefinition } from "./definitions/next-definition.ts";
 import type { GuestDetails, Hardware } from "./guest-calls.ts";
 import type { HostHypervisors } from "./host-hypervisors.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "domains" | "policy"> {
+interface Dependencies extends Pick<HostContext, "home" | "domains">, DefinitionDependencies {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
 }
 
@@ -48,7 +50,8 @@ export class LocalDetails {
   async #read(guest: GuestId, isFresh: boolean): Promise<GuestDetails | undefined> {
     const { domains, hypervisors, home, policy } = this.#deps;
     const domain = domains.byName.get(guest);
-    if (domain === undefined || policy.isManaged(guest)) return undefined;
+    if (policy.isManaged(guest)) return undefined;
+    if (domain === undefined) return this.#readPromised(guest);
     const hypervisor = await hypervisors.of(guest);
     const definition = async (view: "active" | "inactive") => {
       const { texts } = await hypervisor.domainXml([guest], view, { fresh: new Set(isFresh ? [guest] : []) });
@@ -75,31 +78,40 @@ export class LocalDetails {
     };
   }
 
-  async #withSizes(disks: Hardware["disks"], root: XmlElement): Promise<Hardware["disks"]> {
+  async #readPromised(guest: GuestId): Promise<GuestDetails | undefined> {
+    const root = firstDefinition(this.#deps, guest);
+    if (root === undefined || !(await this.#inspect(root)).every(isFound)) return undefined;
+    const hardware = guestHardware(root);
+    const disks = await this.#withSizes(hardware.disks, root);
+    return { name: guest, host: this.#deps.home.self, active: false, defined: false, ...hardware, disks };
+  }
+
+  #inspect(root: XmlElement) {
     const { policy, home } = this.#deps;
-    const written = writtenDisks(root);
-    const found = await inspectDisks(
-      written.map(({ source }) => source),
-      diskHost(policy.resolveVolume),
-      home.self,
-    );
+    const sources = writtenDisks(root).map(({ source }) => source);
+    return inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
+  }
+
+  async #withSizes(disks: Hardware["disks"], root: XmlElement): Promise<Hardware["disks"]> {
+    const [written, elements, found] = [writtenDisks(root), disksByTarget(root), await this.#inspect(root)];
     return Promise.all(
       disks.map(async (disk) => {
         const { path, status, stamp } = found[written.findIndex(({ target }) => target === disk.target)] ?? {};
         if (path === undefined || status?.is !== "present") return disk;
         // An open device could not be released for a failover, so its size comes from the kernel's files.
         if (stamp === undefined) return { ...disk, size_bytes: disk.format === "raw" ? deviceBytes(path) : undefined };
+        const format = disk.format === "raw" && isEncrypted(elements.get(disk.target) ?? root) ? "luks" : disk.format;
         return {
           ...disk,
-          size_bytes: disk.format === "qcow2" ? await this.#sizeOf(path) : status.bytes,
+          size_bytes: format === "qcow2" || format === "luks" ? await this.#sizeOf(path, format) : status.bytes,
           used_bytes: status.usedBytes,
         };
       }),
     );
   }
 
-  #sizeOf(path: string): Promise<number | undefined> {
-    const read = async () => (await imageFiles.sizes({ path, format: "qcow2" }).catch(() => undefined))?.bytes;
+  #sizeOf(path: string, format: string): Promise<number | undefined> {
+    const read = async () => (await imageFiles.sizes({ path, format }).catch(() => undefined))?.bytes;
     const size = this.#sizes.get(path) ?? this.#processes.run(read);
     this.#sizes.set(path, size);
     return size;

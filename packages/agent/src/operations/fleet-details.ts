@@ -7,12 +7,13 @@ import { guestItemsByName } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import type { TaskDependencies } from "./tasks/task-context.ts";
 
-/** `host` runs the guest, or ran it last. `unknown` says why there are no details. */
+/** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */
 export type DetailsItem =
   | GuestDetails
   | { readonly name: GuestId; readonly host: HostId | null; readonly unknown: string };
 
 interface Entry {
+  readonly host: HostId | null;
   readonly askedMs: number;
   readonly answered: Promise<void>;
   item: DetailsItem;
@@ -25,16 +26,21 @@ export interface Patience {
   readonly waitMs: number;
 }
 
+const hasNotRun = "it has not run on any host";
 const guestsPerCall = 100;
 /** An earlier answer stands in for a late one for this long. */
 const keptMs = 15_000;
 
+function isDown(guest: GuestId, snapshot: AgentSnapshot): boolean {
+  return guestItemsByName(snapshot).get(guest)?.[0]?.promised === "down";
+}
+
 /** Fetches the details of guests from their hosts on demand, so that gossip does not have to carry them. */
 export class FleetDetails {
-  readonly #deps: Pick<TaskDependencies, "moves" | "records">;
+  readonly #deps: Pick<TaskDependencies, "moves" | "records" | "startCheck">;
   readonly #entries = new Map<GuestId, Entry>();
 
-  constructor(deps: Pick<TaskDependencies, "moves" | "records">) {
+  constructor(deps: Pick<TaskDependencies, "moves" | "records" | "startCheck">) {
     this.#deps = deps;
   }
 
@@ -48,36 +54,48 @@ export class FleetDetails {
     for (const [guest, { askedMs }] of this.#entries) if (nowMs - askedMs > keptMs) this.#entries.delete(guest);
     const unasked: DetailsItem[] = [];
     const asked: Entry[] = [];
-    for (const [host, names] of Map.groupBy(guests, (guest) => this.#hostOf(guest, snapshot))) {
-      if (host === null || reachabilityByHost(snapshot).get(host)?.isReachable !== true) {
-        const unknown = host === null ? "it has not run on any host" : `${host} is unreachable`;
-        unasked.push(...names.map((name) => ({ name, host, unknown })));
-        continue;
-      }
+    const isReachable = (host: HostId) => reachabilityByHost(snapshot).get(host)?.isReachable === true;
+    const hypervisors = snapshot.members.members.flatMap(({ hostId, hypervisor, role }) =>
+      hypervisor && role !== "observer" ? hostId : [],
+    );
+    for (const [host, all] of Map.groupBy(guests, (guest) => this.#hostOf(guest, snapshot))) {
+      const { names = [], others = [] } = Object.groupBy(all, (name) =>
+        (host === null ? isDown(name, snapshot) : isReachable(host)) ? "names" : "others",
+      );
+      const unknown = host === null ? hasNotRun : `${host} is unreachable`;
+      unasked.push(...others.map((name) => ({ name, host, unknown })));
       const due = names.filter((name) => {
         const entry = this.#entries.get(name);
-        return entry?.item.host !== host || (!entry.isPending && nowMs - entry.askedMs >= maxAgeMs);
+        return entry?.host !== host || (!entry.isPending && nowMs - entry.askedMs >= maxAgeMs);
       });
-      while (due.length > 0) this.#ask(host, due.splice(0, guestsPerCall));
+      const candidates = host === null ? hypervisors.filter(isReachable).sort() : [host];
+      while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall));
       asked.push(...names.flatMap((name) => this.#entries.get(name) ?? []));
     }
     await settledWithin(waitMs, Promise.all(asked.map(({ answered }) => answered)));
     return [...asked.map(({ item }) => item), ...unasked];
   }
 
-  #ask(host: HostId, guests: GuestId[]): void {
-    const response = this.#deps.moves.rpc.call(host, "guestDetails", { guests }).then(
-      ({ items }) => ({ items, unknown: `${host} has no definition of it` }),
-      (error: unknown) => ({ items: [], unknown: reasonOf(error) }),
-    );
+  /** Prefers the first candidate that defines a guest to those that only have its disks. */
+  #ask(host: HostId | null, candidates: readonly HostId[], guests: GuestId[]): void {
+    let unknown = host === null ? hasNotRun : `${host} has no definition of it`;
+    const ask = (candidate: HostId) =>
+      this.#deps.moves.rpc.call(candidate, "guestDetails", { guests }).catch((error: unknown) => {
+        unknown = reasonOf(error);
+        return { items: [] };
+      });
+    const response = Promise.all(candidates.map(ask)).then((answers) => answers.flatMap(({ items }) => items));
     for (const name of guests) {
-      const earlier = this.#entries.get(name)?.item;
+      const earlier = this.#entries.get(name);
       const entry: Entry = {
+        host,
         askedMs: performance.now(),
         isPending: true,
-        item: earlier?.host === host ? earlier : { name, host, unknown: `${host} has not answered yet` },
-        answered: response.then(({ items, unknown }) => {
-          entry.item = items.find((item) => item.name === name) ?? { name, host, unknown };
+        item:
+          earlier?.host === host ? earlier.item : { name, host, unknown: `${host ?? "a host"} has not answered yet` },
+        answered: response.then((items) => {
+          const found = items.filter((item) => item.name === name);
+          entry.item = found.find(({ defined }) => defined !== false) ?? found[0] ?? { name, host, unknown };
           entry.isPending = false;
         }),
       };
@@ -88,7 +106,9 @@ export class FleetDetails {
   #hostOf(guest: GuestId, snapshot: AgentSnapshot): HostId | null {
     const copies = guestItemsByName(snapshot).get(guest) ?? [];
     const active = copies.find(({ state }) => state === "running" || state === "paused");
-    const recorded = this.#deps.records.get(guest)?.host;
+    const { records, startCheck } = this.#deps;
+    // A guest that has never run may have the name of an earlier one, whose home says nothing about it.
+    const recorded = (isDown(guest, snapshot) ? startCheck.recordOf(guest) : records.get(guest))?.host;
     const home = snapshot.members.members.find(({ hostId }) => versionHost(hostId) === recorded)?.hostId;
     return copies[0]?.owner ?? active?.host ?? home ?? copies[0]?.host ?? null;
   }

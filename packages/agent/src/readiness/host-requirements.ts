@@ -6,6 +6,7 @@ import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import type { CheckGroup, RequirementPorts } from "@berth/records/readiness/readiness-check";
 import type { Shortfall } from "@berth/records/readiness/verdict";
+import { hasNeverRun } from "@berth/records/start/first-start";
 import type { StartCheck } from "@berth/records/start/start-check";
 import type { Task } from "@berth/records/task";
 import { uriOf } from "@berth/runtime/config/berth-config";
@@ -85,7 +86,10 @@ export class HostRequirements implements RequirementPorts {
         ownXml: own?.texts.get(promise.name),
         hasRunHere: startCheck.recordOf(promise.name)?.host === versionHost(this.#deps.home.self),
         isWaived: startCheck.waiver(promise.name) !== undefined,
-        mayHaveRun: (view?.claim?.epoch ?? 0) > (view?.owned === true ? 1 : 0) && !startCheck.isDeleted(promise.name),
+        mayHaveRun:
+          (view?.claim?.epoch ?? 0) > (view?.owned === true ? 1 : 0) &&
+          !startCheck.isDeleted(promise.name) &&
+          !hasNeverRun(this.#deps.policy.guests.get(promise.name), view, startCheck.recordOf(promise.name)),
         volumePath: volumePath(promise, settings),
       });
     });

@@ -65,8 +65,12 @@ class Found implements DefinitionRecords {
   readonly readings = new Map<string, NormalizedDefinition>();
 }
 
-async function readingOf(
-  { hypervisor, identitySeed, scsiReservations }: KnowledgeRequest,
+export async function readingOf(
+  {
+    hypervisor,
+    identitySeed,
+    scsiReservations,
+  }: Pick<KnowledgeRequest, "hypervisor" | "identitySeed" | "scsiReservations">,
   promise: EnvironmentPromise,
   inactive: string,
   applied: AppliedDefinition | undefined,

@@ -5,7 +5,6 @@ import {
   cloudSeedOf,
   firmwareLocations,
   hasEncryptedImage,
-  parseXml,
   writeXml,
   writtenDisks,
   writtenShares,
@@ -14,13 +13,16 @@ import { formatBytes } from "@berth/model";
 import { imageFiles, runTool } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace, withinReserve } from "./free-space.ts";
+import { withFrozenFileSystems } from "./freeze.ts";
+import { planCreation } from "./job-files.ts";
 import {
+  type DiskGuest,
   freePath,
   inspect,
   type PlannedTask,
   refusal,
+  type TaskControl,
   type TaskDisk,
-  type TaskGuest,
   type TaskOf,
 } from "./task-context.ts";
 
@@ -29,16 +31,8 @@ interface Copy extends TaskDisk {
   readonly bytes: number;
 }
 
-const draftOf = (path: string) => `${path}.berth-copy`;
-
-export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clone">): Promise<PlannedTask> {
-  const { deps, guest, isActive } = subject;
-  const { texts } = await (await deps.hypervisors.of(guest)).domainXml([guest], "inactive", {
-    fresh: new Set([guest]),
-  });
-  const parse = parseXml(texts.get(guest) ?? "");
-  if (!parse.ok) throw refusal(`the definition of ${guest} cannot be read`);
-  const original = parse.root;
+export async function cloneGuest(subject: DiskGuest, { name, uuid }: TaskOf<"clone">): Promise<PlannedTask> {
+  const { deps, guest, running, next: original } = subject;
   const copies = await planCopies(
     subject,
     writtenDisks(original).map(({ target }) => target),
@@ -64,7 +58,7 @@ export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clo
   return {
     sentences: [
       ...copies.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
-      ...(isActive ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
+      ...(running ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
       ...writtenShares(original).map(({ source }) => `${source.place} is not copied, so both guests write to it.`),
       ...(firmware.some(({ kind }) => kind === "tpm")
         ? [`${name} gets a new TPM, so a disk that the old one unlocks will ask for its key.`]
@@ -73,26 +67,25 @@ export async function cloneGuest(subject: TaskGuest, { name, uuid }: TaskOf<"clo
         ? `${name} gets its own UUID and MAC addresses, but keeps the host name, SSH host keys and any static address of ${guest}.`
         : `${name} gets its own UUID and MAC addresses, and cloud-init sets it up as a new instance.`,
     ],
-    paths,
     xml: writeXml(clone),
-    async run({ onProgress, signal }) {
-      await imageFiles.remove(paths.map(draftOf));
-      try {
+    ...(await planCreation(subject, {
+      paths,
+      isBackup: running !== undefined,
+      async write(draftOf, control) {
         if (variables !== undefined) await runTool(["cp", variables, draftOf(nvram)]);
         const directories = new Set(copies.map(({ to }) => dirname(to)));
+        const drafts = copies.map((copy) => ({ ...copy, to: draftOf(copy.to) }));
         if (copies.length > 0)
-          await withinReserve(directories, signal, (abort) => copyDisks(subject, copies, onProgress, abort));
-        signal.throwIfAborted();
-        for (const path of paths) await imageFiles.publish(draftOf(path), path);
-      } finally {
-        await imageFiles.remove(paths.map(draftOf));
-      }
-    },
+          await withinReserve(directories, control.signal, (signal) =>
+            copyDisks(subject, drafts, { ...control, signal }),
+          );
+      },
+    })),
   };
 }
 
 async function planCopies(
-  { deps, guest, disks, images, isActive }: TaskGuest,
+  { deps, guest, disks, running }: DiskGuest,
   targets: readonly string[],
   name: string,
 ): Promise<readonly Copy[]> {
@@ -104,13 +97,15 @@ async function planCopies(
     const { file, format } = disk;
     if (hasEncryptedImage(disk.element))
       throw refusal(`${guest} cannot be cloned: its disk ${target} is encrypted, and the copy would not be`);
-    if (file === undefined && !isActive)
+    if (file === undefined && running === undefined)
       throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
     const directory = file === undefined ? deps.config.volumeDir : dirname(file);
     const to = await freePath(deps, `${directory}/${name}${copies.length === 0 ? "" : `-${target}`}`);
     const bytes =
-      file === undefined ? await images.capacityBytes(target) : await estimate({ path: file, format }, isActive);
-    copies.push({ ...disk, to, bytes });
+      file === undefined
+        ? await running?.capacityBytes(target)
+        : await estimate({ path: file, format }, running !== undefined);
+    copies.push({ ...disk, to, bytes: bytes ?? 0 });
   }
   for (const [directory, there] of Map.groupBy(copies, ({ to }) => dirname(to)))
     await requireSpace(
@@ -127,17 +122,18 @@ async function estimate(image: imageFiles.ImageFile, isActive: boolean): Promise
 }
 
 async function copyDisks(
-  { images, isActive }: TaskGuest,
+  { running }: DiskGuest,
   copies: readonly Copy[],
-  onProgress: (fraction: number) => void,
-  signal: AbortSignal,
+  { onProgress, signal, warn }: TaskControl,
 ): Promise<void> {
-  if (isActive)
-    return images.backUp(new Map(copies.map(({ target, to }) => [target, draftOf(to)])), onProgress, signal);
+  if (running !== undefined)
+    return running.backUp(new Map(copies.map(({ target, to }) => [target, to])), onProgress, signal, (capture) =>
+      withFrozenFileSystems(running, warn, capture),
+    );
   for (const [index, { file = "", format, to }] of copies.entries())
     await imageFiles.copy(
       { path: file, format },
-      draftOf(to),
+      to,
       (fraction) => onProgress((index + fraction) / copies.length),
       signal,
     );

@@ -1,64 +1,89 @@
-import type { GuestId } from "@berth/claims";
-import { isSameDisk, sourceAt } from "@berth/records/disks";
-import { imageFiles } from "@berth/storage";
+import type { GuestId, HostId } from "@berth/claims";
+import { guestWord } from "@berth/model";
+import { type Deletion, deleteFiles, hasRunAgain } from "@berth/records/jobs/storage/file-deletion";
+import { z } from "zod";
+import { promiseOf, taskOf } from "../../core/tasks.ts";
+import { deletableFiles } from "./deletable-files.ts";
 import { fleetImageUsers } from "./image-users.ts";
-import { guestHosts, inspect, type PlannedTask, refusal, type TaskDependencies, type TaskOf } from "./task-context.ts";
+import { describeFiles, filePorts, filesIntent, hasLocalFile, readIntent, requireWritable } from "./job-files.ts";
+import {
+  guestHosts,
+  type InterruptedTask,
+  type PlannedTask,
+  reachableHosts,
+  recordAtHome,
+  refusal,
+  type TaskDependencies,
+  type TaskOf,
+} from "./task-context.ts";
 
-/**
- * Deletes the files that the guest's record shows it to have written. Templates and installers are never among them.
- */
+/** `isGone`: every host has answered that it lacks the guest, so a recovery need not wait for one that has died since. */
+const deletionIntent = filesIntent.extend({ epoch: z.int(), isGone: z.boolean() });
+
 export async function deleteDisks(
   deps: TaskDependencies,
   guest: GuestId,
-  { paths: confirmed }: TaskOf<"delete-disks">,
+  { paths: confirmed, epoch = lastEpoch(deps, guest) }: TaskOf<"delete-disks">,
 ): Promise<PlannedTask> {
-  const record = deps.records.get(guest);
-  if (record === undefined)
-    throw refusal(`${guest} has never run in this fleet, so its disks are not known; delete it without --disks`);
-  const bases = record.extension?.bases ?? [];
-  const files = [
-    ...bases.filter(({ isWritten }) => isWritten),
-    ...record.firmware.filter(({ isDirectory }) => !isDirectory),
-  ];
-  const own = [...record.disks, ...files.map((file) => ({ ...file, source: sourceAt(file.path) }))];
-  const found = await inspect(
-    deps,
-    own.map(({ source }) => source),
-  );
-  const kept = new Map(
-    bases.flatMap(({ path, isWritten }) => (isWritten ? [] : [[path, `${guest} has only read it`]])),
-  );
-  const candidates: string[] = [];
-  for (const [index, recorded] of own.entries()) {
-    const here = found[index];
-    if (here === undefined || here.status.is === "missing") continue;
-    if (here.path === undefined || here.stamp === undefined)
-      kept.set(recorded.source.place, "it is not a file; remove it with the tools of its storage");
-    else if (isSameDisk(recorded, here)) candidates.push(here.path);
-    else kept.set(here.path, `it is not the file that ${guest} wrote`);
-  }
+  const { paths: candidates, kept } = await deletableFiles(deps, guest, confirmed);
   for (const [path, user] of await fleetImageUsers(deps, guest, candidates)) kept.set(path, `${user} uses it`);
   const paths = candidates.filter((path) => !kept.has(path) && (confirmed?.includes(path) ?? true));
+  await requireWritable(paths);
+  const presence = await presenceOf(deps, guest, paths.length > 0 ? guestHosts(deps) : []);
+  const files = await describeFiles(deps, paths);
+  const keptText = (path: string) => `${path} is kept, because ${kept.get(path)}`;
   return {
     sentences: [
       ...paths.map((path) => `${path} is deleted for good.`),
-      ...[...kept].map(([path, why]) => `${path} is kept, because ${why}.`),
+      ...[...kept.keys()].map((path) => `${keptText(path)}.`),
     ],
     paths,
-    async run() {
-      await requireDeleted(deps, guest);
-      await imageFiles.remove(paths);
+    epoch,
+    intent: { version: 1, files, epoch, isGone: presence === undefined },
+    isLocal: hasLocalFile(files),
+    async run(control) {
+      const obstacle = presence ?? (await remove(deps, guest, { files, epoch }));
+      if (obstacle !== undefined) throw refusal(obstacle);
+      for (const path of confirmed ?? []) if (kept.has(path)) control.warn(keptText(path));
     },
   };
 }
 
-async function requireDeleted(deps: TaskDependencies, guest: GuestId): Promise<void> {
+export async function recoverDeletion(subject: InterruptedTask): Promise<"done" | "undone" | { kept: string }> {
+  const { deps, guest } = subject;
+  const intent = readIntent(deletionIntent, subject);
+  if (!intent.isGone && lastEpoch(deps, guest) <= intent.epoch) return "undone";
+  const why = intent.isGone ? await remove(deps, guest, intent) : hasRunAgain;
+  if (why !== undefined)
+    return {
+      kept: `disks of ${guest} are kept, because ${why}; \`berth delete ${guestWord(guest)} --disks\` deletes them`,
+    };
+  await recordAtHome(deps, guest);
+  return "done";
+}
+
+function remove(deps: TaskDependencies, guest: GuestId, deletion: Deletion): Promise<string | undefined> {
+  const ports = {
+    ...filePorts(deps, guest),
+    epoch: () => lastEpoch(deps, guest),
+    presence: () => taskOf(() => presenceOf(deps, guest, reachableHosts(deps))),
+  };
+  return promiseOf(deleteFiles(ports, deletion));
+}
+
+/** The register may name a record that has not reached this host. */
+function lastEpoch({ records, ownership }: TaskDependencies, guest: GuestId): number {
+  return Math.max(records.get(guest)?.epoch ?? 0, ownership.guest(guest)?.requiredRecord?.epoch ?? 0);
+}
+
+async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: readonly HostId[]) {
   const { promises, guarded } = deps.policy.inForce;
   if (
     [...promises, ...guarded].some(({ kind, name, state }) => kind === "guest" && name === guest && state !== "delete")
   )
-    throw refusal(`the policy still promises ${guest}`);
-  for (const host of guestHosts(deps))
+    return `the policy still promises ${guest}`;
+  for (const host of hosts)
     if ((await deps.moves.rpc.call(host, "guestDetails", { guests: [guest], fresh: true })).items.length > 0)
-      throw refusal(`${host} still has a guest named ${guest}`);
+      return `${host} still has a guest named ${guest}`;
+  return undefined;
 }

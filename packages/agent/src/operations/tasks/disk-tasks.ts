@@ -1,48 +1,50 @@
 import { dirname } from "node:path";
 import { formatBytes } from "@berth/model";
+import { baselineFormat } from "@berth/planner";
 import { imageFiles } from "@berth/storage";
 import { isSharedPath } from "../../policy/shared-path.ts";
 import { fleetImageUsers } from "./image-users.ts";
-import { freePath, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
+import { planCreation } from "./job-files.ts";
+import { type DiskGuest, freePath, type PlannedTask, recordAtHome, refusal, type TaskOf } from "./task-context.ts";
 
-export async function growDisk(
-  { guest, images, disks, isActive }: TaskGuest,
-  { target, bytes }: TaskOf<"grow-disk">,
+export async function newDisk(
+  subject: Pick<DiskGuest, "deps" | "guest" | "jobId">,
+  { bytes, image }: TaskOf<"new-disk">,
 ): Promise<PlannedTask> {
-  const disk = disks.find((each) => each.target === target);
-  if (disk === undefined) throw refusal(`${guest} has no writable disk ${target}`);
-  const { file, format } = disk;
-  if (file === undefined && !isActive)
-    throw refusal(`${target} is not a file, so it can grow only while ${guest} runs`);
-  const now = await images.capacityBytes(target);
-  if (bytes < now)
-    throw refusal(
-      `${target} has ${formatBytes(now)}, and no disk shrinks, because the data beyond the new size would be lost`,
-    );
-  if (bytes === now) return { sentences: [], run: async () => {} };
+  const { deps, guest } = subject;
+  if (guest.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
+  if (deps.policy.guests.has(guest)) throw refusal(`${guest} is already promised; choose another name`);
+  const path = `${deps.config.volumeDir}/${guest}.qcow2`;
+  await recordAtHome(deps, guest);
+  // A start would take an empty image at a recorded path for the data of the earlier guest of this name.
+  const isRecorded = deps.records.get(guest)?.disks.some(({ source }) => source.place === path);
+  if (!deps.hypervisors.hasMemory() || !isSharedPath(path) || isRecorded)
+    return { sentences: [], intent: { version: 1, files: [], isBackup: false }, run: async () => {} };
+  const backing = image === undefined ? undefined : { path: image, format: baselineFormat(image) ?? "qcow2" };
   return {
-    sentences: [
-      `The disk ${target} grows from ${formatBytes(now)} to ${formatBytes(bytes)}. This applies now; grow its partition and file system in the guest.`,
-      ...(disk.path?.startsWith("/dev/") ? [`${disk.path} must already have that size, as after \`lvextend\`.`] : []),
-    ],
-    run: () =>
-      isActive || file === undefined ? images.resize(target, bytes) : imageFiles.grow({ path: file, format }, bytes),
+    sentences: [`The image ${path} is created, with ${formatBytes(bytes)}.`],
+    ...(await planCreation(subject, {
+      paths: [path],
+      write: (draftOf) => imageFiles.createVolume(draftOf(path), bytes, backing),
+    })),
   };
 }
 
-export async function createDisk(subject: TaskGuest, { target, bytes }: TaskOf<"create-disk">): Promise<PlannedTask> {
+export async function createDisk(subject: DiskGuest, { target, bytes }: TaskOf<"create-disk">): Promise<PlannedTask> {
   const { deps, guest, disks } = subject;
   const path = await freePath(deps, `${imageDirectory(subject)}/${guest}-${target}`);
   if (disks.length > 0 && disks.every(({ shared }) => shared) && !isSharedPath(path))
     throw refusal(`${path} would be local, so ${guest} could no longer fail over; put volume_dir on shared storage`);
   return {
     sentences: [`The empty image ${path} is created, with ${formatBytes(bytes)}.`],
-    paths: [path],
-    run: () => imageFiles.create(path, bytes),
+    ...(await planCreation(subject, {
+      paths: [path],
+      write: (draftOf) => imageFiles.createVolume(draftOf(path), bytes),
+    })),
   };
 }
 
-export async function useDisk({ deps, guest }: TaskGuest, { path }: TaskOf<"use-disk">): Promise<PlannedTask> {
+export async function useDisk({ deps, guest }: DiskGuest, { path }: TaskOf<"use-disk">): Promise<PlannedTask> {
   const isBase = deps.records.get(guest)?.disks.some(({ backing }) => backing.includes(path));
   const user = isBase ? guest : (await fleetImageUsers(deps, guest, [path])).get(path);
   if (user !== undefined) throw refusal(`${user} uses ${path}, and writes to it would corrupt its data`);
@@ -51,7 +53,7 @@ export async function useDisk({ deps, guest }: TaskGuest, { path }: TaskOf<"use-
 }
 
 /** A new image goes beside the guest's first one, so that the same hosts can reach it. */
-export function imageDirectory({ deps, disks }: TaskGuest): string {
+export function imageDirectory({ deps, disks }: Pick<DiskGuest, "deps" | "disks">): string {
   const first = disks.find(({ file }) => file !== undefined)?.file;
   return first === undefined ? deps.config.volumeDir : dirname(first);
 }

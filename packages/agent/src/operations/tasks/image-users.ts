@@ -24,23 +24,25 @@ interface Use {
  */
 export async function fleetImageUsers(
   deps: TaskDependencies,
-  except: GuestId,
+  except: GuestId | undefined,
   paths: readonly string[],
+  hosts = guestHosts(deps),
 ): Promise<ReadonlyMap<string, string>> {
   if (paths.length === 0) return new Map();
   const images = (await inspect(deps, paths)).map((found, index) => ({
     ...fingerprintOf(found),
     path: paths[index] as string,
   }));
+  const subject = except === undefined ? paths.join(", ") : `the images of ${except}`;
   const ask = (host: string) =>
     deps.moves.rpc.call(host, "imageUsers", { except, images }).catch((error: unknown) => {
       throw new AgentError(
         "OPERATION_INVALID",
-        `a guest on ${host} might use the images of ${except}, and ${reasonOf(error)}; try again when every host answers`,
+        `a guest on ${host} might use ${subject}, and ${reasonOf(error)}; try again when every host answers`,
         { condition: conditionOf(error) },
       );
     });
-  const answers = await Promise.all(guestHosts(deps).map(ask));
+  const answers = await Promise.all(hosts.map(ask));
   return new Map(answers.flatMap(({ items }) => items.map(({ path, guest }) => [path, guest] as const)));
 }
 
@@ -110,6 +112,7 @@ function recordedUses({ records }: TaskDependencies, except: GuestId | undefined
 }
 
 function promisedUses({ policy: { inForce }, config }: TaskDependencies): readonly Use[] {
+  if (inForce.generation === 0 && inForce.bad) throw refusal("its policy cannot be loaded");
   return [...inForce.promises, ...inForce.guarded].flatMap((promise) => {
     if (promise.kind !== "guest") return [];
     const { name: guest, resources, devices = [] } = promise;

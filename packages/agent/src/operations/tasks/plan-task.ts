@@ -1,25 +1,34 @@
 import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
+import { defineFirst, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { cloneGuest } from "./clone-task.ts";
 import { deleteDisks } from "./delete-disks.ts";
-import { createDisk, growDisk, useDisk } from "./disk-tasks.ts";
+import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
+import { growDisk } from "./grow-disk.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot-tasks.ts";
 import {
+  openIfActive,
   openImages,
   type PlannedTask,
+  readTaskDisks,
   readTaskGuest,
+  recordAtHome,
   refusal,
+  requireImages,
   type TaskControl,
   type TaskDependencies,
 } from "./task-context.ts";
 
-const planners = {
+const diskPlanners = {
   "grow-disk": growDisk,
   "create-disk": createDisk,
   "use-disk": useDisk,
   clone: cloneGuest,
+};
+
+const snapshotPlanners = {
   "create-snapshot": createSnapshot,
   "revert-snapshot": revertSnapshot,
   "delete-snapshot": deleteSnapshot,
@@ -36,26 +45,46 @@ export async function withPlannedTask<Result>(
 ): Promise<Result> {
   const watched = (planned: PlannedTask) => use({ ...planned, run: (control) => run(deps, guest, planned, control) });
   if (task.kind === "delete-disks") return watched(await deleteDisks(deps, guest, task));
-  await using images = await openImages(deps, guest);
-  const subject = await readTaskGuest(deps, guest, images, jobId);
+  if (task.kind === "new-disk") return use(await newDisk({ deps, guest, jobId }, task));
+  requireImages(deps, guest);
+  await using running = await openIfActive(deps, guest);
+  await requireSettled(deps, guest, running !== undefined);
+  if (task.kind === "create-snapshot" || task.kind === "revert-snapshot" || task.kind === "delete-snapshot") {
+    await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
+    await using images = await openImages(deps, guest);
+    const subject = await readTaskGuest(deps, guest, images, jobId);
+    return await watched(await snapshotPlanners[task.kind](subject, task as never));
+  }
+  const next = await nextDefinition(deps, guest);
+  if (next === undefined) throw refusal(`it has no definition of ${guest}; see \`berth explain ${guestWord(guest)}\``);
+  const disks = await readTaskDisks(deps, (await running?.definition()) ?? next);
+  return await watched(await diskPlanners[task.kind]({ deps, guest, jobId, running, next, disks }, task as never));
+}
+
+async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: boolean): Promise<void> {
   const job = (await deps.hypervisors.of(guest)).histories?.jobs(guest)?.name;
   if (job !== undefined) throw refusal(`${job} of ${guest} is running; try again when it has ended`);
   const view = deps.ownership.guest(guest);
-  const isSettled = subject.isActive
+  const isSettled = isActive
     ? view?.owned === true && ["running", "suspended"].includes(view.phase)
     : isAtHome(deps, guest);
   if (!isSettled)
     throw refusal(`${guest} is neither running nor stopped here; see \`berth explain ${guestWord(guest)}\``);
-  return await watched(await planners[task.kind](subject, task as never));
+  if (isActive || deps.startCheck.recordOf(guest) !== undefined) return;
+  const elsewhere = (await promiseOf(deps.startCheck.dataObstacles([guest]))).get(guest);
+  if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
 }
 
 /** Whether the guest is kept off, and no other host has a newer state of it. */
-function isAtHome({ recorder, records, ownership, home }: TaskDependencies, guest: GuestId): boolean {
-  const [record, view] = [records.get(guest), ownership.guest(guest)];
+function isAtHome({ recorder, records, startCheck, ownership, home }: TaskDependencies, guest: GuestId): boolean {
+  const [record, view] = [startCheck.recordOf(guest), ownership.guest(guest)];
   const isOwn = record === undefined || (record.host === versionHost(home.self) && record.applied);
   const isUnclaimed = (view?.claim?.owner ?? home.self) === home.self;
   return (
-    isOwn && isUnclaimed && isRecordCurrent(record, view?.requiredRecord) && recorder.machine.home.isKeptOff(guest)
+    isOwn &&
+    isUnclaimed &&
+    isRecordCurrent(records.get(guest), view?.requiredRecord) &&
+    recorder.machine.home.isKeptOff(guest)
   );
 }
 
@@ -65,12 +94,12 @@ async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask,
   using _timer = isAtHome(deps, guest) ? setInterval(watch, watchMs) : undefined;
   await planned.run({ ...control, signal: AbortSignal.any([control.signal, started.signal]) });
   deps.recorder.machine.request(guest);
-  // The recorder reports its own failures, and tries again.
-  await promiseOf(deps.recorder.machine.home.record(guest)).catch(() => {});
+  await recordAtHome(deps, guest);
 }
 
 export function taskText(guest: GuestId, task: GuestTask): string {
   if (task.kind === "clone") return `clone ${guest} to ${task.name}`;
+  if (task.kind === "new-disk") return `create the disk of ${guest}`;
   const what = task.kind === "delete-disks" ? (task.paths ?? []).join(" ") : "name" in task ? task.name : task.target;
   return `${task.kind.replace("-", " ")} ${what} of ${guest}`;
 }

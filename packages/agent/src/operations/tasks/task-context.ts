@@ -2,9 +2,12 @@ import type { GuestId, HostId } from "@berth/claims";
 import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import { promiseOf } from "../../core/tasks.ts";
+import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { MigrationRpc } from "../../migration/migration-rpc.ts";
@@ -12,10 +15,11 @@ import type { StateRecordStore } from "../../storage/records/state-record-store.
 import type { StateRecorder } from "../../storage/records/state-recorder.ts";
 
 export interface TaskDependencies
-  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog"> {
+  extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "network"> {
   readonly membership: Membership;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles">;
   readonly recorder: Pick<StateRecorder, "machine">;
   readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
 }
@@ -79,6 +83,14 @@ export interface TaskGuest {
   readonly disks: readonly TaskDisk[];
 }
 
+/** The subject of a task that needs no domain. A guest that is off has the disks of its next start. */
+export interface DiskGuest extends Pick<TaskGuest, "deps" | "guest" | "jobId" | "disks"> {
+  /** Undefined if the guest is off. */
+  readonly running: GuestImages | undefined;
+  /** The definition of its next start. */
+  readonly next: XmlElement;
+}
+
 /** The message reaches the operator through a call, which carries no separate remedy. */
 export function refusal(message: string): AgentError {
   return new AgentError("OPERATION_INVALID", message);
@@ -88,6 +100,16 @@ export function guestHosts({ membership }: TaskDependencies): readonly HostId[] 
   return membership.members.members.flatMap(({ hostId, hypervisor, role }) =>
     hypervisor && role !== "observer" ? hostId : [],
   );
+}
+
+export function reachableHosts(deps: TaskDependencies): readonly HostId[] {
+  const up = deps.network.liveness().flatMap(({ member, state }) => (state === "up" ? member.hostId : []));
+  return guestHosts(deps).filter((host) => host === deps.home.self || up.includes(host));
+}
+
+export async function recordAtHome({ recorder }: TaskDependencies, guest: GuestId): Promise<void> {
+  // The recorder reports its own failures, and tries again.
+  await promiseOf(recorder.machine.home.record(guest)).catch(() => {});
 }
 
 /** @throws AgentError if some storage does not respond */
@@ -102,11 +124,27 @@ export async function inspect(
   return found;
 }
 
-export function openImages({ hypervisors }: TaskDependencies, guest: GuestId): Promise<GuestImages> {
-  const uri = hypervisors.uriOf(guest);
-  if (!hypervisors.hasMemory(guest) || !uri.startsWith("qemu"))
+export function requireImages({ hypervisors }: TaskDependencies, guest: GuestId): void {
+  if (!hypervisors.hasMemory(guest) || !hypervisors.uriOf(guest).startsWith("qemu"))
     throw refusal(`this needs the images of a KVM guest, and ${guest} has none`);
-  return GuestImages.open(uri, guest);
+}
+
+export function openImages(deps: TaskDependencies, guest: GuestId): Promise<GuestImages> {
+  requireImages(deps, guest);
+  return GuestImages.open(deps.hypervisors.uriOf(guest), guest);
+}
+
+/** Undefined if the guest has no process on this host. */
+export async function openIfActive(deps: TaskDependencies, guest: GuestId): Promise<GuestImages | undefined> {
+  if ((await definedXml(deps, guest)) === undefined) return undefined;
+  const images = await openImages(deps, guest);
+  let isActive = false;
+  try {
+    isActive = await images.isActive();
+    return isActive ? images : undefined;
+  } finally {
+    if (!isActive) await images[Symbol.asyncDispose]();
+  }
 }
 
 export async function readTaskGuest(
@@ -116,12 +154,16 @@ export async function readTaskGuest(
   jobId: string,
 ): Promise<TaskGuest> {
   const [isActive, definition] = [await images.isActive(), await images.definition()];
+  return { deps, guest, jobId, images, isActive, definition, disks: await readTaskDisks(deps, definition) };
+}
+
+export async function readTaskDisks(deps: TaskDependencies, definition: XmlElement): Promise<readonly TaskDisk[]> {
   const [written, elements] = [writtenDisks(definition), disksByTarget(definition)];
   const found = await inspect(
     deps,
     written.map(({ source }) => source),
   );
-  const disks = written.map(({ target }, index) => {
+  return written.map(({ target }, index) => {
     const here = found[index] as InspectedDisk;
     const element = elements.get(target) ?? definition;
     return {
@@ -132,7 +174,6 @@ export async function readTaskGuest(
       file: here.stamp && here.path,
     };
   });
-  return { deps, guest, jobId, images, isActive, definition, disks };
 }
 
 /** Returns `stem` with the extension, numbered if necessary so that no file has the name. */

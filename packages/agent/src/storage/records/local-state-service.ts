@@ -36,13 +36,19 @@ export class LocalStateService implements Service {
       version: 1,
       guests: this.#guests,
     }));
+    const policyPorts = hostPolicyPorts(dependencies);
+    /** Whether the record and the claims of this name are those of an earlier guest. */
+    const isNameReused = (guest: string) => {
+      const recorded = records.get(guest)?.uuid;
+      return recorded !== undefined && recorded !== (policyPorts.promisedUuid(guest) ?? recorded);
+    };
     this.machine = new LocalStates({
       ...realTimers,
       ...hostDiskPorts(dependencies),
-      ...hostPolicyPorts(dependencies),
+      ...policyPorts,
       ...metadata.ports,
-      guest: (guest) => ownership.guest(guest),
-      hasRecord: (guest) => records.get(guest) !== undefined,
+      guest: (guest) => (isNameReused(guest) ? undefined : ownership.guest(guest)),
+      hasRecord: (guest) => records.get(guest) !== undefined && !isNameReused(guest),
       runsElsewhere: (guest) =>
         [...ownership.advertsOf(guest)].some(
           ([host, { state, owner }]) => state === "running" && owner === host && host !== home.self,

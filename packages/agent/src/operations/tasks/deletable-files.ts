@@ -1,0 +1,115 @@
+/** Finds the files that belong to a guest. Templates and installers are never among them. */
+import { type GuestId, versionHost } from "@berth/claims";
+import { firmwareLocations, parseXml, writtenDisks } from "@berth/domain-xml";
+import { defaultPlannerSettings, volumePath } from "@berth/planner";
+import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
+import type { StateRecord } from "@berth/records/state-record";
+import { disksOf } from "@berth/records/written-disks";
+import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
+import { definedXml } from "../../guests/definitions/next-definition.ts";
+import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
+
+interface OwnFile {
+  readonly source: DiskSource;
+  /** Undefined if the guest has not run with the file. */
+  readonly recorded?: DiskFingerprint;
+}
+
+/** `kept` has the reason for each disk or image of the guest that is not among `paths`. */
+export async function deletableFiles(deps: TaskDependencies, guest: GuestId, confirmed: readonly string[] | undefined) {
+  const record = deps.startCheck.recordOf(guest);
+  const stated = statedSources(deps, guest, record);
+  if (stated === undefined && deps.records.get(guest) === undefined)
+    throw refusal(`${guest} has never run in this fleet, so its disks are not known; delete it without --disks`);
+  const overlays = record === undefined ? await overlaysOf(deps, guest, stated ?? [], confirmed) : [];
+  const own: readonly OwnFile[] = [
+    ...(record === undefined ? [] : recordedFiles(record)),
+    ...[...(stated ?? []), ...overlays].map((source) => ({ source })),
+  ];
+  const kept = new Map<string, string>();
+  for (const { path, isWritten } of record?.extension?.bases ?? [])
+    if (!isWritten) kept.set(path, `${guest} has only read it`);
+  const found = await inspect(
+    deps,
+    own.map(({ source }) => source),
+  );
+  const paths = new Set<string>();
+  for (const [index, file] of own.entries()) {
+    const here = found[index] as InspectedDisk;
+    const why = await reasonToKeep(deps, guest, file, here);
+    if (why !== undefined) kept.set(here.path ?? file.source.place, why);
+    else if (here.status.is === "present" && here.path !== undefined) paths.add(here.path);
+  }
+  return { paths: [...paths].filter((path) => !kept.has(path)), kept };
+}
+
+async function reasonToKeep(
+  deps: TaskDependencies,
+  guest: GuestId,
+  { source, recorded }: OwnFile,
+  here: InspectedDisk,
+) {
+  const { self } = deps.home;
+  const isMissing = here.status.is === "missing";
+  if (!isMissing && here.stamp === undefined) return "it is not a file; remove it with the tools of its storage";
+  if (recorded === undefined) {
+    // Only a record could tell which host's local file is the guest's.
+    const name = here.path ?? source.place;
+    for (const host of here.shared ? [] : guestHosts(deps).filter((each) => each !== self))
+      if ((await deps.moves.rpc.call(host, "hostHas", { kind: "file", name })).has)
+        return `${guest} has not run with it, and ${host} has its own file of that name`;
+    return undefined;
+  }
+  if (!isMissing) return isSameDisk(recorded, here) ? undefined : `it is not the file that ${guest} wrote`;
+  const home = deps.records.get(guest)?.host;
+  if (recorded.shared) return here.shared ? undefined : `its storage is not available on ${self}`;
+  return home === versionHost(self) ? undefined : `it is on ${home}`;
+}
+
+function recordedFiles({ disks, firmware, extension }: StateRecord): readonly OwnFile[] {
+  const files = [
+    ...(extension?.bases ?? []).filter(({ isWritten }) => isWritten),
+    ...firmware.filter(({ isDirectory }) => !isDirectory),
+  ];
+  return [
+    ...disks.map((recorded) => ({ source: recorded.source, recorded })),
+    ...files.map((recorded) => ({ source: sourceAt(recorded.path), recorded })),
+  ];
+}
+
+/** Returns the files that policy has given the guest since its last run. Undefined if it does not describe the guest. */
+function statedSources({ policy, config }: TaskDependencies, guest: GuestId, record: StateRecord | undefined) {
+  const promise = policy.promises.get(guest);
+  if (promise === undefined || policy.needsDefinition(guest)) return undefined;
+  const { resources, devices = [] } = promise;
+  const parse = parseXml(resources.spec?.xml ?? `<domain><devices>${devices.join("")}</devices></domain>`);
+  if (!parse.ok) return undefined;
+  const disks = writtenDisks(parse.root).flatMap(({ target, source }) =>
+    record?.disks.some((each) => each.target === target) ? [] : source,
+  );
+  if (record !== undefined) return disks;
+  const built = volumePath(promise, { ...defaultPlannerSettings, volumeDirectory: config.volumeDir });
+  const firmware = firmwareLocations(parse.root).flatMap(({ path, isDirectory }) => (isDirectory ? [] : path));
+  return [...disks, ...[built ?? [], firmware].flat().map(sourceAt)];
+}
+
+/**
+ * Returns the external snapshots of a guest that has never run. Only its domain names them, so once that is undefined,
+ * they are those confirmed files whose headers lead to a stated disk.
+ */
+async function overlaysOf(
+  deps: TaskDependencies,
+  guest: GuestId,
+  stated: readonly DiskSource[],
+  confirmed: readonly string[] | undefined,
+): Promise<readonly DiskSource[]> {
+  const tops = confirmed ?? disksOf((await definedXml(deps, guest)) ?? "").map(({ source }) => source.place);
+  const bases = (await inspect(deps, stated)).map(({ path }) => path);
+  const overlays: string[] = [];
+  for (const top of tops.filter((path) => path.startsWith("/"))) {
+    const chain = [top, ...((await backingChain(top, diskHost(deps.policy.resolveVolume))) ?? [])];
+    const depth = chain.findIndex((path) => bases.includes(path));
+    if (depth > 0) overlays.push(...chain.slice(0, depth));
+  }
+  return overlays.map(sourceAt);
+}

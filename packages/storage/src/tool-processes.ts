@@ -1,0 +1,30 @@
+import { readdirSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { AgentError } from "@berth/runtime/agent-error";
+import { attempt, readAttribute } from "./kernel-files.ts";
+
+/** The programs of `image-files.ts` that write. They outlive a killed agent unless systemd ends them. */
+const writers = ["qemu-img", "nice", "sh", "cp"];
+const exitTimeoutMs = 30_000;
+
+/** Returns the processes of image tools that have all of these arguments. */
+export function toolsWith(...args: readonly string[]): readonly number[] {
+  return readdirSync("/proc")
+    .map(Number)
+    .filter((pid) => {
+      if (!(pid > 0 && writers.includes(readAttribute(`/proc/${pid}/comm`) ?? ""))) return false;
+      const given = readAttribute(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
+      return args.every((each) => given.includes(each));
+    });
+}
+
+/** Kills the image tools that work on a temporary file, and waits for their exit. Its name must be unique. */
+export async function endToolsOn(draft: string): Promise<void> {
+  const endMs = performance.now() + exitTimeoutMs;
+  for (let pids = toolsWith(draft); pids.length > 0; pids = toolsWith(draft)) {
+    if (performance.now() > endMs)
+      throw new AgentError("OPERATION_FAILED", `process ${pids[0]} still writes to ${draft}; check that storage`);
+    for (const pid of pids) attempt(() => process.kill(pid, "SIGKILL"));
+    await delay(50);
+  }
+}
