@@ -11,11 +11,20 @@ import type { ControllerContext } from "../context.ts";
 import { noteVerification, verifyIntervalMs } from "../state/known-claim.ts";
 import type { GuestState } from "../state.ts";
 
+/**
+ * Whether the owner advertises the known claim or a later one. An earlier one does not count: the known claim may be
+ * that of a clone in gossip mode, with an incarnation that the voters would never report as late.
+ */
+export function isAdvertisedByOwner({ gossip }: ControllerContext, { guest, known }: GuestState): boolean {
+  if (known === undefined || known.owner === null) return false;
+  const advert = gossip.store.guest(guest).get(known.owner);
+  return advert?.owner === known.owner && advert.inc >= known.inc && advert.epoch >= known.epoch;
+}
+
 /** Boot time; undefined if there is no other owner, or the owner advertises the claim. */
 export function verifyDueMs(context: ControllerContext, g: GuestState): number | undefined {
   const owner = g.known?.owner ?? null;
-  if (owner === null || owner === context.self) return undefined;
-  if (context.gossip.store.guest(g.guest).get(owner)?.owner === owner) return undefined;
+  if (owner === null || owner === context.self || isAdvertisedByOwner(context, g)) return undefined;
   return Math.max(g.knownSinceMs, g.lastVerifiedMs) + verifyIntervalMs;
 }
 

@@ -23,7 +23,7 @@ import { learnFromRegister, learnPin, retrySilenceCheck, retryVerificationAt } f
 import { inheritCrashes, inheritRun } from "../state/runs.ts";
 import { noteTakeover } from "../state/start.ts";
 import { type GuestState, isActive } from "../state.ts";
-import { verifyClaim } from "./claim-verification.ts";
+import { isAdvertisedByOwner, verifyClaim } from "./claim-verification.ts";
 import { onRecordMissing } from "./readiness.ts";
 
 /** Records one outcome. The guest's next evaluation decides what to do about it. */
@@ -179,8 +179,8 @@ function learn(context: ControllerContext, g: GuestState, value: RegisterValue, 
  * Whether the known claim is a leftover from gossip mode that its owner no longer advertises. Other hosts remember such
  * a claim after a change to quorum mode, with an epoch that no register has.
  */
-function isGossipLeftover({ gossip, self }: ControllerContext, g: GuestState): boolean {
+function isGossipLeftover(context: ControllerContext, g: GuestState): boolean {
   const owner = g.known?.owner ?? null;
   if (owner === null || isActive(g) || g.claim.is !== "free") return false;
-  return owner === self || gossip.store.guest(g.guest).get(owner)?.owner !== owner;
+  return owner === context.self || !isAdvertisedByOwner(context, g);
 }
