@@ -145,6 +145,10 @@ export interface PromisedGuest {
   readonly guarded?: boolean;
   /** This fleet has created the guest, or it runs in a cloud. Its first start waits for no host's first report. */
   readonly hasNoEarlierCopy?: true;
+  /** The shared pools that the guest writes to and that no state record on this host names (`shared-pools.ts`). */
+  readonly pools?: readonly string[];
+  /** A dependency that is to use one of those pools first. */
+  readonly leavesPoolTo?: GuestId;
   readonly memoryKib: number;
   readonly wishes?: AffinityRules;
   /** The preferred placement keys of the affinity rules (`wishes.prefer`) that this host matches. */

@@ -1,6 +1,7 @@
 import type { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
 import type { Random } from "../base/random.ts";
+import type { StateVersion } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
@@ -26,6 +27,8 @@ export interface ClaimantDependencies {
   readonly onPinnedHolder: (guest: GuestId, value: RegisterValue, now: Now) => void;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
   readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
+  /** Whether this host may lack that version of the state record of a guest that has claimed a shared pool. */
+  readonly lacksPoolRecord: (guest: GuestId, version: StateVersion | undefined) => boolean;
   /** The incarnation in the host's advert; 0 without one. */
   readonly advertisedInc: (host: HostId) => number;
   /** Whether former owners must be cut off from the guest's disks before this host starts it. */

@@ -8,7 +8,7 @@ import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
-import { isUuid, resourceText } from "./resource-claims.ts";
+import { isPool, isUuid, resourceText } from "./resource-claims.ts";
 import { unfencedAfter } from "./unfenced.ts";
 
 /** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
@@ -75,6 +75,10 @@ function decideResource(
   // Another resource of the same claim may already have ended the proposal.
   if (attempt.proposals.get(waiting.guest) !== waiting) return;
   if (held === undefined || held.owner === null) return;
+  if (isPool(waiting.guest) && rules.awaitsPool(lacksRecord(claimant, held, found))) {
+    claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
+    return;
+  }
   const isFree = rules.isMarkFree(held.run.name, found);
   if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(found?.run.version);
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
@@ -93,6 +97,11 @@ function decideResource(
     return;
   }
   claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
+}
+
+/** A pool stays active on its host after its guest has stopped, and only that guest's record shows this. */
+function lacksRecord({ deps }: Claiming, { owner, heldBy }: RegisterValue, found: RegisterValue | undefined): boolean {
+  return owner !== deps.self && heldBy !== undefined && deps.lacksPoolRecord(heldBy, found?.run.version);
 }
 
 /** A pin of this machine counts too, because its guest may run here under the other name. */

@@ -23,6 +23,11 @@ export function isUuid(resource: ResourceId): boolean {
   return resource.startsWith("uuid/");
 }
 
+export function isPool(resource: ResourceId): boolean {
+  return resource.startsWith("disk/pool-");
+}
+
 export function resourceText(resource: ResourceId): string {
+  if (isPool(resource)) return "its storage pool";
   return isUuid(resource) ? `its UUID ${resource.slice("uuid/".length)}` : "one of its writable disks";
 }

@@ -20,6 +20,10 @@ interface Tagged {
   readonly awaitsSlot: boolean;
   /** The digest of the host's unclaimed domains. */
   readonly unclaimed: string | undefined;
+  /** The machine that uses the host's name, as a pin names it. */
+  readonly machine: string | undefined;
+  /** The agent run that its requests name. The advert's own number may be higher. */
+  readonly agentRun: number | undefined;
   /** The host's answers about duplicate guests (`guests/claiming/confirmations.ts`). */
   readonly answers: ReadonlySet<string> | undefined;
   /** The number of claims for which the host advertises a pin. */
@@ -70,6 +74,8 @@ const tags: { readonly [Field in keyof Tagged]: Tag<Tagged[Field]> } = {
   shutdown: single("~shutdown=", (stage) => (stage === "done" ? stage : "stopping")),
   awaitsSlot: flag("~awaits-maintenance"),
   unclaimed: single("~unclaimed-1=", String),
+  machine: single("~machine=", String),
+  agentRun: single("~run-1=", Number),
   answers: {
     decode: (advert) => (advert.matches.includes("~answers") ? answers.decode(advert) : undefined),
     encode: (values, report) => (values === undefined ? [] : ["~answers", ...answers.encode(values, report)]),

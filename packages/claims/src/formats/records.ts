@@ -101,10 +101,16 @@ export type DurableRecord =
       readonly kind: "last-runs";
       readonly value: { readonly version: 1; readonly guests: readonly (readonly [GuestId, number])[] };
     }
-  /** The unclaimed domains that each other host last reported. Releases up to 0.3.0 ignore this record. */
+  /**
+   * The unclaimed domains that each other host last reported, with one entry for each machine that has used its name,
+   * the latest last. Releases up to 0.3.0 ignore this record.
+   */
   | {
       readonly kind: "domain-reports";
-      readonly value: { readonly version: 1; readonly hosts: readonly (readonly [HostId, readonly GuestId[]])[] };
+      readonly value: {
+        readonly version: 1;
+        readonly hosts: readonly (readonly [host: HostId, names: readonly GuestId[], machine?: string])[];
+      };
     }
   /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }

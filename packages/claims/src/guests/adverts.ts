@@ -92,6 +92,8 @@ export function hostAdvert(context: ControllerContext, now: Now, answers: readon
     shutdown: here.shutdown?.stage,
     awaitsSlot: here.awaitsSlot,
     unclaimed: gossip.store.unclaimedOn(self).digest,
+    machine: context.pins.own,
+    agentRun: holder.identity.life,
     answers: new Set(answers),
     pins: here.pinned.size,
     wantsPins: here.wantsPins,

@@ -4,6 +4,7 @@ import type { GuestId, GuestObservation } from "../base/types.ts";
 import { onMoveDone } from "../move/departure.ts";
 import { alarmStuck, onActionDone } from "./actions.ts";
 import { setClaim } from "./claim-change.ts";
+import { noteRenamedStart } from "./claiming/renamed-copies.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 import { onDiskFenced } from "./running/disk-fence.ts";
 import { noteAwaits, noteRun } from "./running/runs.ts";
@@ -35,6 +36,7 @@ function applyObservation(
   now: Now,
 ): void {
   noteRun(context, g, observation, now);
+  noteRenamedStart(context, g, observation, now);
   const changed = observe(g, observation);
   if (
     !changed &&

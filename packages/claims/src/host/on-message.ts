@@ -4,7 +4,7 @@ import { claimLeaseMs } from "../base/profile.ts";
 import type { Now } from "../base/time.ts";
 import type { Configuration, HostId } from "../base/types.ts";
 import { decodeGuestAdvert } from "../formats/guest-adverts.ts";
-import type { GossipEntry, GossipMessage, Message, VoterReply, VoterRequest } from "../formats/messages.ts";
+import type { GossipEntry, GossipMessage, Message, Prepare, VoterReply, VoterRequest } from "../formats/messages.ts";
 import { withdrawConfirmation } from "../guests/running/disk-fence.ts";
 import type { Rules } from "../rules/rules.ts";
 import { extendLease } from "../voter/lease-view.ts";
@@ -60,13 +60,33 @@ export function onMessage(
     )
       agentRun.claimant.sawBallot(message.ballot);
     const before = agentRun.membership.config.number;
-    agentRun.voter?.handle(from, message.kind === "prepare" ? withoutPinned(agentRun, from, message) : message, now);
+    agentRun.voter?.handle(
+      from,
+      message.kind === "prepare"
+        ? withoutOriginalsGuests(agentRun, from, withoutPinned(agentRun, from, message))
+        : message,
+      now,
+    );
     if (agentRun.membership.config.number !== before) onActivated(deps.outbox, agentRun, now);
     return;
   }
   if (!deps.rules.acceptsReply(message.life, agentRun.holder.identity.life)) return;
   if (message.kind === "collect-reply") agentRun.collection.onReply(from, message, now);
   else onReply(agentRun, from, message, now);
+}
+
+/**
+ * Removes from a clone's PREPARE the guests that its original runs and has never claimed. The clone cannot wait for them
+ * as other hosts do, because it receives no report under its own name.
+ */
+function withoutOriginalsGuests({ voter, guests }: AgentRun, from: HostId, prepare: Prepare): Prepare {
+  const { reports, rules } = guests.context;
+  const served = prepare.guests.filter(
+    (guest) =>
+      (voter?.state.registers.get(guest)?.value?.epoch ?? 0) > 0 ||
+      !rules.deniesClone(reports.listsOnOtherMachine(from, prepare.life, guest)),
+  );
+  return { ...prepare, guests: served };
 }
 
 /** Applies the lease extender's extensions like this machine's own renewals and grants. */

@@ -18,6 +18,7 @@ import { StartupBarrier } from "../gossip/startup-barrier.ts";
 import { ClaimPace } from "../guests/claiming/claim-pace.ts";
 import { DomainReports } from "../guests/claiming/domain-reports.ts";
 import { notePinnedHolder } from "../guests/claiming/pinned-elsewhere.ts";
+import { lacksPoolRecord } from "../guests/claiming/shared-pools.ts";
 import type { LocalState } from "../guests/context.ts";
 import { GuestController } from "../guests/guest-controller.ts";
 import { storedDrain } from "../guests/leaving/drain-terms.ts";
@@ -84,6 +85,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     stops: holds.stops,
     self: host,
     resourcesOf,
+    lacksPoolRecord: (guest, version) => lacksPoolRecord(guests.context, guest, version),
     advertisedInc: (other): number => gossip.store.hosts.get(other)?.inc ?? 0,
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });
@@ -98,7 +100,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     claimant,
     gossip,
     pins,
-    reports: new DomainReports({ self: host, gossip, outbox }, durable),
+    reports: new DomainReports({ self: host, rules, gossip, outbox }, durable),
     startupBarrier,
     here,
     holds,

@@ -227,6 +227,12 @@ export const productionRules = Object.freeze({
   awaitsReport: (isMissing: boolean): boolean => isMissing,
   /** A guest that was never claimed waits for a host that last reported a copy of it, however long ago. */
   awaitsReportedCopy: (mayRun: boolean): boolean => mayRun,
+  /** A report from another machine with the same host name says nothing about the domains of the first. */
+  keepsReport: (isOtherMachine: boolean): boolean => isOtherMachine,
+  /** A voter denies a clone the first claim of a guest that its original has reported. */
+  deniesClone: (isReportedByOriginal: boolean): boolean => isReportedByOriginal,
+  /** A new guest of a shared pool waits while another host may use the pool, or has a record that this host lacks. */
+  awaitsPool: (mayBeUsedElsewhere: boolean): boolean => mayBeUsedElsewhere,
 
   replicas: replicaRules,
   pins: pinRules,
@@ -255,6 +261,8 @@ export const productionRules = Object.freeze({
   awaitsRenamedCopy: (mayRun: boolean): boolean => mayRun,
   /** A copy under a name that policy lacks is suspended while the guest's owner runs it too. */
   suspendsRenamedCopy: (ownerRunsIt: boolean): boolean => ownerRunsIt,
+  /** A renamed copy that was started past the hook stops with the lease, because its report may reach no other host. */
+  suspendsIsolatedCopy: (hasNoLease: boolean): boolean => hasNoLease,
   /** Saved memory is restored only under the claim that saved it, since a later owner may have written to the disks. */
   restoresSaved: (underThisClaim: boolean): boolean => underThisClaim,
   /**

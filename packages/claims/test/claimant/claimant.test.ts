@@ -33,6 +33,7 @@ function newClaimant() {
     startupBarrier,
     stops: new StopOrders({ outbox }, [], at(0)),
     self: "h1",
+    lacksPoolRecord: () => false,
     resourcesOf: () => [],
     advertisedInc: () => 0,
     fencesDisks: () => false,

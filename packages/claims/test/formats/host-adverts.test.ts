@@ -13,6 +13,8 @@ test("a host's advert survives encoding, and an unknown tag changes none of its 
     shutdown: optional(fc.constantFrom("stopping", "done")),
     awaitsSlot: fc.boolean(),
     unclaimed: optional(name),
+    machine: optional(name),
+    agentRun: optional(count),
     answers: optional(setOf(name)),
     capacityKib: optional(count),
     pins: optional(count),

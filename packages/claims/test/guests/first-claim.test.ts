@@ -94,6 +94,40 @@ test.each([
   expect(fleet.running("web")).toHaveLength(1);
 });
 
+function replaceMachine(fleet: SmallFleet, machine: string): void {
+  fleet.powerOff("h1");
+  fleet.hardware.set("h1", machine);
+  fleet.machine("h1").isPartitioned = false;
+  fleet.powerOn("h1");
+}
+
+test.each(["confirm-dead", "its own next report"])("a machine's report outlasts that of its clone until %s", (end) => {
+  const fleet = afterReport();
+  replaceMachine(fleet, "clone");
+  fleet.advance(10_000);
+  restartPeers(fleet);
+  fleet.setPolicy([promised("db"), promised("web")]);
+  fleet.advance(100_000);
+  expect([fleet.running("db").length, fleet.running("web").length]).toEqual([0, 1]);
+  expect(viewOn(fleet, "h2")?.reason).toContain("another machine that reported it as h1");
+  if (end === "confirm-dead") {
+    fleet.powerOff("h1");
+    fleet.advance(10_000);
+    fleet.deliver("h2", { kind: "operator", command: { kind: "confirm-dead", host: "h1", operator: "ops" } });
+  } else replaceMachine(fleet, "h1");
+  fleet.advanceUntil(() => fleet.running("db").length === 1, 30_000);
+});
+
+test("a host with new hardware adopts a guest that it runs again", () => {
+  const fleet = afterReport();
+  replaceMachine(fleet, "new");
+  fleet.place("h1", "db", "running");
+  fleet.advance(10_000);
+  fleet.setPolicy([promised("db")]);
+  fleet.advanceUntil(() => viewOn(fleet, "h1")?.owned === true, 20_000);
+  expect(actionsOf(fleet)).toEqual([]);
+});
+
 test("removing the host ends the wait", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("db")], off: ["h1"] });
   fleet.advance(30_000);

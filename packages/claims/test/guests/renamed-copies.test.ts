@@ -66,3 +66,17 @@ test("a renamed copy that started during a partition is suspended when the parti
   fleet.machine("h3").isPartitioned = false;
   fleet.advanceUntil(() => fleet.state("h3", "new") === "paused", 30_000);
 });
+
+test.each([
+  ["stops before the failover", {}, "paused"],
+  ["runs beside the guest without the rule", { suspendsIsolatedCopy: () => false }, "running"],
+])("a renamed copy that starts on a host that is cut off %s", (_title, rules, state) => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")], rules });
+  fleet.advance(10_000);
+  const [owner = ""] = fleet.running("g");
+  fleet.machine(owner).isPartitioned = true;
+  fleet.machine(owner).domains.delete("g");
+  runRenamed(fleet, owner);
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 60_000);
+  expect(fleet.state(owner, "new")).toBe(state);
+});

@@ -11,17 +11,19 @@ export interface PoolFacts {
   isActiveHere(guest: GuestId): boolean;
 }
 
-type Claimer = Pick<PromisedGuest, "guest" | "wanted" | "after" | "disks">;
+type Claimer = Pick<PromisedGuest, "guest" | "wanted" | "after" | "disks" | "pools" | "leavesPoolTo">;
 
 export function withPoolClaims<Guest extends Claimer>(guests: readonly Guest[], facts: PoolFacts): readonly Guest[] {
   return guests.map((each) => {
-    const unrecorded = facts.poolsOf(each.guest).filter((pool) => !facts.isRecorded(pool));
+    const pools = facts.poolsOf(each.guest).filter((pool) => !facts.isRecorded(pool));
+    if (pools.length === 0) return each;
     // A guest that is being adopted uses the pool already, and must not wait for its neighbors.
-    if (unrecorded.length === 0 || facts.isActiveHere(each.guest)) return each;
-    // A guest waits for its dependencies with its claim, so it leaves the pool to them.
-    const left = dependenciesOf(each, guests).flatMap(({ guest }) => facts.poolsOf(guest));
-    const pools = unrecorded.filter((pool) => !left.includes(pool));
-    return pools.length === 0 ? each : { ...each, disks: [...pools, ...(each.disks ?? [])] };
+    if (facts.isActiveHere(each.guest)) return { ...each, pools };
+    // A guest waits for its dependencies with its claim, which would keep them out of the pool.
+    const first = dependenciesOf(each, guests).find(({ guest }) =>
+      facts.poolsOf(guest).some((pool) => pools.includes(pool)),
+    );
+    return { ...each, pools, disks: [...pools, ...(each.disks ?? [])], ...(first && { leavesPoolTo: first.guest }) };
   });
 }
 

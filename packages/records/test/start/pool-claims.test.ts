@@ -15,7 +15,7 @@ function claims(facts: Partial<PoolFacts>, changes: Record<string, Partial<Promi
     isRecorded: () => false,
     isActiveHere: () => false,
     ...facts,
-  }).map(({ disks }) => disks.join());
+  }).map(({ disks, leavesPoolTo }) => disks.join() + (leavesPoolTo ? ` after ${leavesPoolTo}` : ""));
 }
 
 test("new guests claim their pool only until a record names it", () => {
@@ -29,6 +29,6 @@ test("a guest that already runs does not claim its pool", () => {
 
 test("a guest leaves the pool to an indirect dependency, unless policy keeps that one off", () => {
   const chain = { a: { after: ["c"] }, c: { after: ["b"] } };
-  expect(claims({}, chain)).toEqual(["a", "pool,b", "c"]);
+  expect(claims({}, chain)).toEqual(["pool,a after b", "pool,b", "c"]);
   expect(claims({}, { ...chain, b: { wanted: "down" } })[0]).toBe("pool,a");
 });

@@ -6,8 +6,6 @@ import type { Fault } from "./faults.ts";
 export function withTroubledAdoption(spec: FleetSpec, window: { readonly fromMs: number }): FleetSpec {
   const random = Prng.stream(spec.seed, "adoption");
   const host = random.below(spec.hosts);
-  // A clone's report of its domains takes the place of its silent original's (docs/guarantees.md).
-  if (spec.faults.some((fault) => fault.kind === "clone" && fault.of === host)) return spec;
   const guest: GuestSpec = {
     name: `adopted${spec.guests.length + 1}`,
     mode: "quorum",
@@ -18,7 +16,9 @@ export function withTroubledAdoption(spec: FleetSpec, window: { readonly fromMs:
     runsAlreadyOn: [host],
   };
   // Half of the hosts never report the guest. The others fall silent between their report and their claim.
-  const atMs = random.chance(0.5) ? 0 : Math.round(random.between(1_000, 3_000));
+  // A cloned host always reports it: nothing tells a clone from an original that no member has ever heard.
+  const isCloned = spec.faults.some((fault) => fault.kind === "clone" && fault.of === host);
+  const atMs = random.chance(0.5) && !isCloned ? 0 : Math.round(random.between(isCloned ? 2_000 : 1_000, 3_000));
   const forMs = Math.round(window.fromMs + random.between(0, 40_000));
   const fault = random.pick<Fault>([
     { kind: "agent-crash", host, atMs, forMs },

@@ -1,5 +1,16 @@
 import { type DeadManCore, productionBuilds } from "../host/builds.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
+import { directedFleet } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
+
+/** The agent of h1 stalls between its report of a running guest and its claim, and h1 is then cloned. */
+function clonedBeforeAdoption(eligible: readonly number[]): FleetSpec {
+  const fleet = directedFleet([
+    { atMs: 2_500, kind: "agent-stop", host: 0, forMs: 70_000 },
+    { atMs: 20_000, kind: "clone", host: 4, of: 0, forMs: 40_000 },
+  ]);
+  return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, eligible, runsAlreadyOn: [0] })) };
+}
 
 export const guestMutants: readonly Mutant[] = [
   mutant(
@@ -32,6 +43,24 @@ export const guestMutants: readonly Mutant[] = [
       generatorOptions: { adoption: true },
     },
     { awaitsReportedCopy: () => false },
+  ),
+  withRules(
+    {
+      name: "clone-reports-for-original",
+      weakens: "a clone's report of its domains replaces that of its silent original",
+      seeds: 0,
+      directed: [clonedBeforeAdoption([0, 1, 2])],
+    },
+    { keepsReport: () => false },
+  ),
+  withRules(
+    {
+      name: "clone-claims-first",
+      weakens: "a clone claims a guest that its silent original has not adopted yet",
+      seeds: 0,
+      directed: [clonedBeforeAdoption([0])],
+    },
+    { deniesClone: () => false },
   ),
   withRules(
     { name: "released-while-alive", weakens: "a release is proposed before the process is confirmed gone", seeds: 200 },

@@ -20,6 +20,7 @@ import { awaitsPinnedOwner } from "./pinned-elsewhere.ts";
 import { isOwnTurn, noteOccupied } from "./planning.ts";
 import { excludes, obstacleOn, ownObstacle } from "./readiness.ts";
 import { awaitsRenamedCopy } from "./renamed-copies.ts";
+import { poolWait } from "./shared-pools.ts";
 
 const pollMs = 1_000;
 /** A guest that another host is adopting is polled less often in a large fleet, by this much per guest. */
@@ -41,7 +42,8 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     awaitsPinnedOwner(context, g, dueMs, now) ||
     isOwnedElsewhere(context, g, promise, silentMs, now) ||
     awaitsReport(context, g, promise, now) ||
-    awaitsRenamedCopy(context, g, promise, now)
+    awaitsRenamedCopy(context, g, promise, now) ||
+    awaitsPool(context, g, promise, now)
   ) {
     noteOccupied(context, g, now);
     return;
@@ -88,6 +90,14 @@ function isOwnedElsewhere(
   setPhase(g, "idle", "runs on another host that has not claimed it yet");
   context.ignoreDeadMan(g);
   context.wakeGuest(g, now.bootMs + Math.max(pollMs, Math.min(freshMs(context), pollEachMs * context.all.size)));
+  return true;
+}
+
+function awaitsPool(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const why = poolWait(context, g, promise, now);
+  if (why === undefined) return false;
+  setPhase(g, "idle", why);
+  context.wakeGuest(g, now.bootMs + pollMs);
   return true;
 }
 

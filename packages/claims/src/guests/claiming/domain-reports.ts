@@ -1,6 +1,7 @@
 /**
  * Keeps each other host's last complete report of its unclaimed domains. The reports are persisted, because gossip
- * forgets a host that is down once all other agents have restarted.
+ * forgets a host that is down once all other agents have restarted. A clone or a restored copy uses its
+ * original's name, so a report replaces only that of the same machine.
  */
 
 import type { Outbox } from "../../base/outbox.ts";
@@ -8,6 +9,7 @@ import type { Now } from "../../base/time.ts";
 import type { FleetHost, GuestId, HostId } from "../../base/types.ts";
 import type { DurableRecord } from "../../formats/records.ts";
 import type { Gossip } from "../../gossip/gossip.ts";
+import type { Rules } from "../../rules/rules.ts";
 
 /**
  * A new name in a report is persisted at once. Other changes are collected for this long, because losing one only
@@ -17,35 +19,56 @@ const persistDelayMs = 5_000;
 
 interface Dependencies {
   readonly self: HostId;
+  readonly rules: Rules;
   readonly gossip: Gossip;
   readonly outbox: Outbox;
 }
 
 interface Report {
   readonly names: ReadonlySet<GuestId>;
+  /** Undefined for releases up to 0.3.0, whose reports count as those of the host's latest machine. */
+  readonly machine: string | undefined;
   /** Absent if the report does not come from the gossip of this agent run. */
   readonly digest?: string;
 }
 
 export class DomainReports {
   readonly #deps: Dependencies;
-  readonly #reports: Map<HostId, Report>;
+  /** Each host has one report for each machine, the latest last. */
+  readonly #reports = new Map<HostId, readonly Report[]>();
   #persistAtMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: Dependencies, durable: readonly DurableRecord[]) {
     const stored = durable.find((record) => record.kind === "domain-reports")?.value;
     const hosts = stored?.version === 1 ? stored.hosts : [];
     this.#deps = deps;
-    this.#reports = new Map(hosts.map(([host, names]) => [host, { names: new Set(names) }]));
+    for (const [host, names, machine] of hosts)
+      this.#reports.set(host, [...this.#of(host), { names: new Set(names), machine }]);
   }
 
   hasReported(host: HostId): boolean {
     return this.#reports.has(host);
   }
 
-  /** Whether the host's last complete report, or a later advert, shows a domain of this name without a claim. */
+  /** Whether a last complete report of the host, or a later advert, shows a domain of this name without a claim. */
   lists(host: HostId, guest: GuestId): boolean {
-    return this.#reports.get(host)?.names.has(guest) || this.#deps.gossip.store.unclaimedOn(host).names.has(guest);
+    return (
+      this.#of(host).some(({ names }) => names.has(guest)) || this.#deps.gossip.store.unclaimedOn(host).names.has(guest)
+    );
+  }
+
+  /** Whether the guest was reported by a machine whose host name another machine has used since. */
+  listsOnFormerMachine(host: HostId, guest: GuestId): boolean {
+    return this.#of(host)
+      .slice(0, -1)
+      .some(({ names }) => names.has(guest));
+  }
+
+  /** Whether the guest was reported under the host's name, but not by a machine known to have this agent run. */
+  listsOnOtherMachine(host: HostId, agentRun: number, guest: GuestId): boolean {
+    const machines = this.#of(host).flatMap(({ names, machine }) => (names.has(guest) ? (machine ?? []) : []));
+    const advert = this.#deps.gossip.store.reportOf(host);
+    return machines.length > 0 && !(advert?.agentRun === agentRun && machines.includes(advert.machine ?? ""));
   }
 
   /** Whether the host's advert announces other unclaimed domains than those whose adverts have arrived. */
@@ -57,18 +80,25 @@ export class DomainReports {
 
   /** A host sends its first advert only after it has listed its domains. Returns true for a host's first report. */
   onAdverts(host: HostId, now: Now): boolean {
-    const { self, gossip } = this.#deps;
-    const [before, { names, digest }] = [this.#reports.get(host), gossip.store.unclaimedOn(host)];
-    if (host === self || before?.digest === digest || !gossip.store.hosts.has(host) || this.isArriving(host))
-      return false;
-    this.#set(host, { names: new Set(names), digest }, now);
+    const { self, gossip, rules } = this.#deps;
+    const [before, { names, digest }] = [this.#of(host).at(-1), gossip.store.unclaimedOn(host)];
+    const advert = gossip.store.reportOf(host);
+    if (host === self || advert === undefined || this.isArriving(host)) return false;
+    const { machine } = advert;
+    if (before?.digest === digest && before.machine === machine) return false;
+    const others = this.#of(host).filter(
+      (each) =>
+        each.names.size > 0 &&
+        rules.keepsReport(each.machine !== undefined && each.machine !== (machine ?? before?.machine)),
+    );
+    this.#set(host, others, { names: new Set(names), machine, digest }, now);
     return before === undefined;
   }
 
   /** An operator has confirmed that the host is off, so it runs nothing. Gossip would not repeat that after a crash. */
   onConfirmedOff(host: HostId, now: Now): void {
-    if (this.#reports.get(host)?.names.size !== 0) this.#persistAtMs = 0;
-    this.#set(host, { names: new Set() }, now);
+    if (!this.hasReported(host) || this.#of(host).some(({ names }) => names.size > 0)) this.#persistAtMs = 0;
+    this.#set(host, [], { names: new Set(), machine: this.#of(host).at(-1)?.machine }, now);
   }
 
   /** A host that joins again may have started guests meanwhile, so the report of a removed host is dropped. */
@@ -80,14 +110,23 @@ export class DomainReports {
   tick(now: Now): void {
     if (now.bootMs < this.#persistAtMs) return;
     this.#persistAtMs = Number.POSITIVE_INFINITY;
-    const hosts = [...this.#reports].map(([host, { names }]) => [host, [...names]] as const);
+    const hosts = [...this.#reports].flatMap(([host, reports]) =>
+      reports.map(({ names, machine }) =>
+        machine === undefined ? ([host, [...names]] as const) : ([host, [...names], machine] as const),
+      ),
+    );
     this.#deps.outbox.persist({ kind: "domain-reports", value: { version: 1, hosts } });
   }
 
-  #set(host: HostId, report: Report, now: Now): void {
-    const before = this.#reports.get(host)?.names;
-    this.#reports.set(host, report);
-    if (before !== undefined && [...report.names].some((name) => !before.has(name))) this.#persistAtMs = 0;
+  #of(host: HostId): readonly Report[] {
+    return this.#reports.get(host) ?? [];
+  }
+
+  #set(host: HostId, others: readonly Report[], report: Report, now: Now): void {
+    const { names: before, machine } = this.#of(host).at(-1) ?? {};
+    this.#reports.set(host, [...others, report]);
+    if (before !== undefined && (machine !== report.machine || [...report.names].some((name) => !before.has(name))))
+      this.#persistAtMs = 0;
     else if (before?.size !== report.names.size)
       this.#persistAtMs = Math.min(this.#persistAtMs, now.bootMs + persistDelayMs);
   }

@@ -19,19 +19,35 @@ const pausedCopyMs = 30_000;
 
 /** Returns true, and sets the guest's phase, if the guest must not be claimed here yet. */
 export function awaitsReport(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const { here, startupBarrier, claimant, reports } = context;
-  if ((g.known?.epoch ?? 0) > 0 || promise.wanted === "down") return false;
-  const host = startupBarrier.others.find((other) => mayRun(context, other.host, g, promise, now))?.host;
+  const { here, startupBarrier, claimant } = context;
+  const host = promise.wanted === "down" ? undefined : possibleHost(context, g, promise, now);
   if (host === undefined) return false;
   here.awaitedHosts.set(g.guest, host);
-  const why = reports.lists(host, g.guest) ? "last reported a copy of it" : "has not reported its domains";
-  const remedy = `if ${host} is off, \`berth confirm-dead ${host}\` ends the wait`;
-  setPhase(g, isActive(g) ? "suspended" : "idle", `it may be running on ${host}, which ${why}; ${remedy}`);
+  setPhase(g, isActive(g) ? "suspended" : "idle", waitText(context, host, g));
   // The silent host may have claimed the guest without this host's knowledge. The guest then fails over as usual.
   const readMs = g.lastVerifiedMs === 0 ? startupBarrier.endsMs : g.lastVerifiedMs + verifyIntervalMs;
   if (readMs <= now.bootMs && !claimant.isProposing(g.guest)) verifyClaim(context, g, now);
   context.wakeGuest(g, now.bootMs + pollMs);
   return true;
+}
+
+/** Returns another host that may be running a guest that was never claimed. */
+export function possibleHost(
+  context: ControllerContext,
+  g: GuestState,
+  promise: PromisedGuest,
+  now: Now,
+): HostId | undefined {
+  if ((g.known?.epoch ?? 0) > 0) return undefined;
+  return context.startupBarrier.others.find(({ host }) => mayRun(context, host, g, promise, now))?.host;
+}
+
+function waitText({ reports }: ControllerContext, host: HostId, { guest }: GuestState): string {
+  const command = `\`berth confirm-dead ${host}\``;
+  if (reports.listsOnFormerMachine(host, guest))
+    return `it may be running on another machine that reported it as ${host}; if that machine is off, drain ${host}, stop its agent and run ${command}`;
+  const why = reports.lists(host, guest) ? "last reported a copy of it" : "has not reported its domains";
+  return `it may be running on ${host}, which ${why}; if ${host} is off, ${command} ends the wait`;
 }
 
 function mayRun(context: ControllerContext, host: HostId, g: GuestState, promise: PromisedGuest, now: Now): boolean {
@@ -44,7 +60,8 @@ function mayRun(context: ControllerContext, host: HostId, g: GuestState, promise
 
 /** Whether a live agent keeps its copy paused, and has had time to claim it or competes with a copy on this host. */
 function isLeftPaused(context: ControllerContext, host: HostId, g: GuestState, now: Now): boolean {
-  const { gossip } = context;
+  const { gossip, reports } = context;
+  if (reports.listsOnFormerMachine(host, g.guest)) return false;
   const advert = gossip.store.guest(g.guest).get(host);
   if (advert?.state !== "paused" || !advert.promised || !isFresh(context, host, now)) return false;
   return isActive(g) || now.bootMs >= (gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) + pausedCopyMs;

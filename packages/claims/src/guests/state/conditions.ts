@@ -8,6 +8,8 @@ interface Fields {
   outrankedSinceMs: number | undefined;
   /** Since when the guest has had no promise, claim, process or pending work. */
   quietSinceMs: number | undefined;
+  /** Since when a domain has been active that started although policy promised its UUID under another name. */
+  bypassedHookSinceMs: number | undefined;
 }
 
 export type ConditionsState = Readonly<Fields>;
@@ -16,6 +18,7 @@ export const initialConditions: ConditionsState = {
   isolatedSinceMs: undefined,
   outrankedSinceMs: undefined,
   quietSinceMs: undefined,
+  bypassedHookSinceMs: undefined,
 };
 
 /** Records that the condition holds, and returns since when it has. */
