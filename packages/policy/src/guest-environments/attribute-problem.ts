@@ -66,7 +66,8 @@ function integerProblems(attribute: GuestAttribute, text: string): readonly Attr
     const message = `${attribute.name} must be from ${min} to ${max}, not ${text}${meaning}`;
     return [error("GUEST_OUT_OF_RANGE", message)];
   }
-  if (attribute.name === "env_disk" && number.suffix !== "") {
+  // Nobody means a disk of a few KiB, so the suffix k is a deliberate factor.
+  if (attribute.name === "env_disk" && !/^k?$/i.test(number.suffix)) {
     const message = `env_disk is in MiB and the suffix multiplies it: ${text} is ${sizeText(number.value * 1024)}, and a disk never shrinks`;
     return [{ code: "GUEST_DISK_SUFFIX", severity: "warning", message }];
   }

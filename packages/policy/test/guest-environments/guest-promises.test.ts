@@ -184,6 +184,7 @@ describe("invalid guest promises", () => {
     ['env_memory => "512";', "warning GUEST_MEMORY_SMALL"],
     ['env_memory => "16383";', "warning GUEST_MEMORY_SMALL"],
     ['env_memory => "512M";', "warning GUEST_MEMORY_SUFFIX"],
+    ['env_disk => "512M";', "warning GUEST_DISK_SUFFIX"],
     ['env_disk => "0";', "error GUEST_OUT_OF_RANGE"],
     ['env_baseline => "base.img";', "error GUEST_PATH_NOT_ABSOLUTE"],
     ['env_spec => "relative.xml";', "error GUEST_SPEC_UNREADABLE"],
