@@ -76,7 +76,9 @@ export async function removeUnusedTrees(stateDir: string): Promise<void> {
 function namesIn(directory: string): readonly string[] {
   try {
     return readdirSync(directory);
-  } catch {
+  } catch (error) {
+    // A directory that this user may not read is not empty.
+    if ((error as NodeJS.ErrnoException).code === "EACCES") throw error;
     return [];
   }
 }
