@@ -18,6 +18,7 @@ import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.t
 import { isMovable } from "../migration/context.ts";
 import { changedGuests } from "../policy/changed-guests.ts";
 import { creationTag } from "../policy/creation-tag.ts";
+import { type DefinitionSources, effectiveDefinition } from "../policy/effective-definition.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
 import { poolFacts } from "../policy/pool-facts.ts";
@@ -63,7 +64,9 @@ export class PolicyService implements Service {
   #persistedNames: string | undefined;
   #problem = "";
   #loggedFindings: ReadonlySet<string> = new Set();
-  #conflicts: { readonly promises: PolicyInForce["promises"]; readonly findings: readonly Diagnostic[] } | undefined;
+  #conflicts:
+    | { readonly promises: PolicyInForce["promises"]; readonly disks: string; readonly findings: readonly Diagnostic[] }
+    | undefined;
   #needsRetry = false;
   #claimsPools = false;
   #batchMs = batchMs.min;
@@ -198,9 +201,15 @@ export class PolicyService implements Service {
   async #warmCaches({ promises, guarded }: PolicyInForce): Promise<void> {
     const context = this.#context();
     const steps = [...promises, ...guarded].map(
-      (promise) => () => promise.kind === "guest" && startResources(promise, context),
+      (promise) => () =>
+        promise.kind === "guest" && [startResources(promise, context), effectiveDefinition(promise, this.#sources())],
     );
     await mapInSlices([...steps, () => this.#conflictsOf(promises, context.disks)], (step) => step());
+  }
+
+  #sources(): DefinitionSources {
+    const { config, records } = this.#deps;
+    return { volumeDir: config.volumeDir, recordedXml: (guest) => records.get(guest)?.xml };
   }
 
   #context(): StartResourcesContext {
@@ -226,15 +235,23 @@ export class PolicyService implements Service {
   }
 
   /** Conflicts are only warnings in the policy in force, because the claims keep the second guest from starting. */
-  #conflictsOf(promises: PolicyInForce["promises"], host: DiskHost): readonly Diagnostic[] {
-    if (this.#conflicts?.promises !== promises) {
+  #conflictsOf(promises: PolicyInForce["promises"], storage: DiskHost): readonly Diagnostic[] {
+    const sources = this.#sources();
+    // The disks of a guest without env_spec can change under the same policy.
+    const disks = promises
+      .flatMap((each) =>
+        each.kind === "guest" && each.resources.spec === undefined ? effectiveDefinition(each, sources).disks : [],
+      )
+      .map(({ place, cache, exclusive }) => `${place} ${cache} ${exclusive}`)
+      .join("\n");
+    if (this.#conflicts?.promises !== promises || this.#conflicts.disks !== disks) {
       const { agent, home } = this.#deps;
-
+      const host = { ...storage, ...sources };
       const findings = [
         ...identityFindings(promises, host),
         ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
       ];
-      this.#conflicts = { promises, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
+      this.#conflicts = { promises, disks, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
     }
     return this.#conflicts.findings;
   }

@@ -38,7 +38,8 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
     );
   const load = await loadPolicy({ files: [policyPath], config, classes: [] });
   const { promises, sources } = load;
-  const disks = await diskHostFor(promises, config);
+  const recordedXml = recordedDefinitions(config.stateDir);
+  const disks = await diskHostFor(promises, config, recordedXml);
   const findings = [
     ...load.diagnostics,
     ...identityFindings(promises, disks, sources),
@@ -51,7 +52,7 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   const kept = guests.filter(({ state }) => state !== "delete");
   const advice = await storageAdvice(kept, disks, storageHostOf(config, host.memberName ?? host.hostname), {
     scsiReservations: agent.scsiReservations,
-    recordedXml: recordedDefinitions(config.stateDir),
+    recordedXml,
   });
   return [
     ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),

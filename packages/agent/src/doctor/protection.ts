@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
-import { fencedDisks } from "../policy/fenced-disks.ts";
-import { promisedDefinition } from "../policy/promised-definition.ts";
+import { classifyDisk, FenceCoverage } from "@berth/storage";
+import { type CheckContext, effectiveDefinition } from "../policy/effective-definition.ts";
+import { fencedDisk } from "../policy/fenced-disks.ts";
 import { guestRule } from "../policy/promised-guests.ts";
 import { lateWriteStoppers } from "../policy/write-protection.ts";
 import { listed } from "../status/findings/finding.ts";
@@ -11,11 +11,13 @@ import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts
 export function protectionOf(
   guests: readonly GuestPromise[],
   { agent, isMember, memberName }: CheckedHost,
-  host: DiskHost,
+  host: CheckContext,
 ): readonly CheckResult[] {
   const coverage = new FenceCoverage(agent.fencing, memberName, host);
   const meansOf = (guest: GuestPromise) => {
-    const disks = fencedDisks(guest, undefined, host);
+    const disks = effectiveDefinition(guest, host).disks.flatMap((disk) =>
+      disk.exclusive ? fencedDisk(disk, host) : [],
+    );
     const stoppers = (disks.length > 0 ? disks : [undefined]).map((disk) => lateWriteStoppers(disk, agent, coverage));
     const forAll = stoppers.reduce((all, some) => all.filter((each) => some.includes(each)));
     return ["a quorum lease", "the dead-man", ...forAll];
@@ -32,10 +34,10 @@ export function protectionOf(
 }
 
 /** Remote storage is not accessed, because it may hang. */
-export function storageOf(guests: readonly GuestPromise[], host: DiskHost): readonly CheckResult[] {
+export function storageOf(guests: readonly GuestPromise[], host: CheckContext): readonly CheckResult[] {
   const disks = guests
     .filter(({ hostHolds }) => hostHolds)
-    .flatMap((guest) => promisedDefinition(guest).disks.map((disk) => ({ disk, guest, name: guest.name })))
+    .flatMap((guest) => effectiveDefinition(guest, host).disks.map((disk) => ({ disk, guest, name: guest.name })))
     .filter(({ disk }) => disk.exclusive)
     .map((use) => ({ ...use, ...classifyDisk(use.disk, host) }));
   return [...Map.groupBy(disks, ({ location, backend }) => location.file?.mount ?? backend).values()].flatMap(
@@ -59,7 +61,11 @@ export function storageOf(guests: readonly GuestPromise[], host: DiskHost): read
         return ok(
           `${what} is shared, and its locks ${backend.locksReachPeers ? "keep" : "may not keep"} a second writer out`,
         );
-      const missing = group.find(({ location: { file } }) => file !== undefined && !existsSync(file.local));
+      // A guest without env_spec gets its disk at its first start, and only on the host where that happens.
+      const missing = group.find(
+        ({ guest, location: { file } }) =>
+          guest.resources.spec !== undefined && file !== undefined && !existsSync(file.local),
+      );
       if (missing !== undefined)
         return warning(`${missing.name}: ${missing.disk.place} does not exist`, "mount its storage");
       const roaming = group.filter(({ guest }) => guest.hostClass === "any" || guest.hostClass.includes("|"));

@@ -1,15 +1,8 @@
 import { existsSync } from "node:fs";
 import { guestDisks, parseXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
-import {
-  adviseOn,
-  type ClassifiedDisk,
-  classifyDisk,
-  type DiskHost,
-  isOnScsiUnits,
-  type StorageHost,
-} from "@berth/storage";
-import { promisedDefinition } from "../policy/promised-definition.ts";
+import { adviseOn, type ClassifiedDisk, classifyDisk, isOnScsiUnits, type StorageHost } from "@berth/storage";
+import { type CheckContext, effectiveDefinition } from "../policy/effective-definition.ts";
 import { listed } from "../status/findings/finding.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
 import { definitionsPath } from "../store/definitions-path.ts";
@@ -29,17 +22,17 @@ const failsOnNewPath =
 /** Guests with the same advice share one result. */
 export async function storageAdvice(
   guests: readonly GuestPromise[],
-  disks: DiskHost,
+  disks: CheckContext,
   host: StorageHost,
   { scsiReservations = false, recordedXml }: AdviceOptions = {},
 ): Promise<readonly CheckResult[]> {
   const uses = guests
     .filter(({ hostHolds }) => hostHolds)
     .flatMap((guest) => {
-      // The record has the disks of a guest whose promise states only its placement.
+      // The record also has manually attached disks, and the error policy in effect.
       const parse = parseXml(recordedXml?.(guest.name) ?? "");
       const recorded = parse.ok ? guestDisks(parse.root) : [];
-      const all = new Map([...promisedDefinition(guest).disks, ...recorded].map((disk) => [disk.place, disk]));
+      const all = new Map([...effectiveDefinition(guest, disks).disks, ...recorded].map((disk) => [disk.place, disk]));
       return [...all.values()]
         .filter(({ exclusive }) => exclusive)
         .map((disk) => ({

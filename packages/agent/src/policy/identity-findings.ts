@@ -19,6 +19,7 @@ import {
   type SourcePosition,
 } from "@berth/model";
 import { classifyDisk, type DiskHost } from "@berth/storage";
+import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 
 export const identityFindingCodes: ReadonlySet<string> = new Set([
@@ -40,7 +41,7 @@ interface Use {
 /** Ignores guests promised `delete` and the disks of guests promised `down`. @param sources policy text by file */
 export function identityFindings(
   promises: readonly EnvironmentPromise[],
-  host: DiskHost,
+  host: CheckContext,
   sources: ReadonlyMap<string, string> = new Map(),
 ): readonly Diagnostic[] {
   const guests = promises.filter((one): one is GuestPromise => one.kind === "guest" && one.state !== "delete");
@@ -65,7 +66,9 @@ function duplicates(uses: readonly Use[], code: string, sources: ReadonlyMap<str
     const [here, there] = positionsOf(use, earlier, sources);
     const related = [{ position: there, message: `${earlier.promise.name} uses it here` }];
     const message = `${use.promise.name} and ${earlier.promise.name} are promised with the same ${use.what}; change one of them`;
-    return [{ severity: "error", code, message, position: here, related }];
+    // An error would refuse a policy that release 0.3.0 accepts, since that checks only env_spec.
+    const areStated = [use, earlier].every(({ promise }) => promise.resources.spec !== undefined);
+    return [{ severity: areStated ? "error" : "warning", code, message, position: here, related }];
   });
 }
 
@@ -101,13 +104,14 @@ function uuidUse(promise: GuestPromise): Use | undefined {
 }
 
 function resourceUses(promise: GuestPromise): readonly Use[] {
-  return (promisedDefinition(promise).exclusive ?? []).map(({ what, isLocal }, index) => {
+  return (effectiveDefinition(promise, {}).exclusive ?? []).map(({ what, isLocal }, index) => {
     return { promise, what, key: what, isLocal, isByClass: true, find: (domain) => exclusiveResources(domain)[index] };
   });
 }
 
-function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {
-  return promisedDefinition(promise).disks.flatMap((disk, index) => {
+/** Records are left out, because that of a stopped guest still has a disk that policy has given to another. */
+function diskUses(promise: GuestPromise, host: CheckContext): readonly Use[] {
+  return effectiveDefinition(promise, { volumeDir: host.volumeDir }).disks.flatMap((disk, index) => {
     const find = (domain: XmlElement) => guestDisks(domain)[index];
     return disk.exclusive ? [{ promise, ...diskUse(disk, host), find }] : [];
   });

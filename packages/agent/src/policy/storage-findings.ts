@@ -4,12 +4,12 @@
  * prevents that.
  */
 import { type GuestDisk, guestDisks, parseXmlWithOffsets, positionInSpec } from "@berth/domain-xml";
-import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";
+import { type Diagnostic, type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { diskFenceFault, diskFenceOf, programFault } from "@berth/runtime/config/disk-fence";
-import { type DiskHost, FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
+import { FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
+import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { fencedDisk } from "./fenced-disks.ts";
-import { promisedDefinition } from "./promised-definition.ts";
 import { guestRule } from "./promised-guests.ts";
 import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "./write-protection.ts";
 
@@ -33,7 +33,7 @@ export function storageFindings(
   promises: readonly EnvironmentPromise[],
   agent: Settings,
   isMember: boolean,
-  host: DiskHost,
+  host: CheckContext,
   sources: ReadonlyMap<string, string> = new Map(),
 ): readonly Diagnostic[] {
   const coverage = new FenceCoverage(agent.fencing, agent.self, host);
@@ -41,16 +41,20 @@ export function storageFindings(
   const agentFaults = new Map(agent.fencing?.devices.map((device) => [device.name, programFault(device.agent)]));
   return promises.flatMap((promise) => {
     const { spec } = promise.resources;
-    if (promise.kind !== "guest" || spec === undefined || spec.xml === "" || promise.state === "delete") return [];
+    if (promise.kind !== "guest" || spec?.xml === "" || promise.state === "delete") return [];
+    if (spec === undefined && isManagedType(promise.type)) return [];
     if (guestRule(promise, agent).rule.mode !== "quorum") return [];
-    const disks = promisedDefinition(promise).disks.map((disk) => ({ disk, ...fencedDisk(disk, host) }));
+    const disks = effectiveDefinition(promise, host).disks.map((disk) => ({ disk, ...fencedDisk(disk, host) }));
     const faults = [
       unsafeCache(promise, disks),
       isMember ? noFence(promise, disks, agent, coverage) : undefined,
       isMember ? unusableFence(promise, disks, agent, { coverage, commandFault, agentFaults }) : undefined,
     ];
-    return faults.flatMap((fault) => {
+    return faults.flatMap((fault): Diagnostic[] => {
       if (fault === undefined) return [];
+      // An error would refuse a policy that release 0.3.0 accepts, since that checks only env_spec.
+      if (spec === undefined)
+        return [{ ...fault.finding, severity: "warning", guest: promise.name, position: promise.position }];
       const placed = parseXmlWithOffsets(spec.xml);
       const offset = (placed.ok ? guestDisks(placed.root)[fault.index]?.offset : undefined) ?? 0;
       const position = positionInSpec(spec, offset, (file) => sources.get(file));

@@ -4,7 +4,9 @@ import { FenceCoverage } from "@berth/storage";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { storageOf } from "../../src/doctor/protection.ts";
 import { fencedDisks } from "../../src/policy/fenced-disks.ts";
+import { identityFindings } from "../../src/policy/identity-findings.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
 import { describeProtection } from "../../src/policy/write-protection.ts";
 
@@ -120,6 +122,44 @@ describe("fence devices", () => {
     ]);
     expect(check(file("/nfs3/d"), "bmc: { agent: fence_absent, hosts: { h1: {} } }").findings).toEqual([
       expect.stringMatching(/^DISK_FENCE_UNUSABLE .*fence_absent does not exist/),
+    ]);
+  });
+});
+
+describe("a guest without env_spec", () => {
+  const disk = (path: string, cache = "none") => `<disk ${file(path)}<driver cache='${cache}'/></disk>`;
+  const recorded = (path: string) => () => `<domain><devices>${disk(path)}</devices></domain>`;
+  const built = guestPromise("db1", { resources: { diskMb: 16 } });
+  const agent = { ...defaultAgentConfig(), watchdog: "", diskFence: "none" };
+
+  test.each([
+    ["its built disk", built, { volumeDir: "/nfs4" }],
+    ["an attached disk", { ...built, devices: [disk("/nfs4/more")] }, {}],
+    ["its recorded disk", guestPromise("db1", { resources: {} }), { recordedXml: recorded("/nfs4/d") }],
+  ])("is checked with %s", (_what, promise, sources) => {
+    const context = { ...host, ...sources };
+    expect(storageFindings([promise], agent, true, context)).toMatchObject([{ code: "DISK_NO_FENCE", guest: "db1" }]);
+    expect(
+      storageOf([promise], context)
+        .map(({ text }) => text)
+        .join(),
+    ).toContain("db1: /nfs4 (nfs4) is shared");
+  });
+
+  test("is checked where its disk is, after volume_dir has changed", () => {
+    const context = { ...host, volumeDir: "/nfs4", recordedXml: recorded("/var/db1.qcow2") };
+    expect(storageFindings([built], agent, true, context)).toEqual([]);
+  });
+
+  test("gets warnings and no errors, so its policy stays valid", () => {
+    const other = { ...built, name: "db2", devices: [disk("/nfs4/db1.qcow2", "unsafe")] };
+    const context = { ...host, volumeDir: "/nfs4" };
+    expect([
+      ...identityFindings([built, other], context),
+      ...storageFindings([other], agent, false, context),
+    ]).toMatchObject([
+      { code: "GUEST_DISK_TWICE", severity: "warning" },
+      { code: "DISK_UNSAFE_CACHE", severity: "warning" },
     ]);
   });
 });
