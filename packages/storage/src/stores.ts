@@ -94,3 +94,20 @@ function probeServer(host: string, port: number): Promise<StoreState> {
   socket.on("error", ({ code = "EIO" }: NodeJS.ErrnoException) => end(code));
   return promise;
 }
+
+/** Returns the host names and addresses in a store's name, which is all that peers report of it. A device has none. */
+export function serversOfStore(store: string): readonly string[] {
+  const patterns = [
+    /^share \/\/([^/]+)/,
+    /^share (?:[^/\s]*@)?([^/\s]+):\//,
+    /^share ([\w.-]+):/,
+    /^Ceph pool .* at (\S+)$/,
+    /^\w+ server (\S+)$/,
+  ];
+  const servers =
+    patterns
+      .map((pattern) => pattern.exec(store)?.[1])
+      .find(Boolean)
+      ?.split(",") ?? [];
+  return [...new Set(servers.map((server) => server.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")))];
+}

@@ -9,7 +9,7 @@ const status = (host: string) => JSON.parse(berth(host, "status", "-o", "json"))
 test("a shutdown stops every guest and refuses a drain, and its end starts the guests on the same hosts", async () => {
   await found(thisCheckout, "lan");
   const before = guestHosts("h1");
-  berth("h2", "fleet", "shutdown");
+  expect(berth("h2", "fleet", "shutdown", "-o", "json")).toMatch(/"forced": ?\[\]/);
   expect(guestHosts("h2").size).toBe(0);
   expect(() => berth("h1", "drain")).toThrow(/ended with 6[\s\S]*the fleet is shut down/);
   berth("h3", "fleet", "shutdown", "--cancel");
@@ -30,7 +30,7 @@ test("maintenance is refused beforehand if a guest would have to stop", () => {
 test("maintenance moves the guests, runs its command without a shell, and leaves the host undrained", async () => {
   const host = guestHosts("h1").get("db1") ?? "";
   expect(() => berth(host, "maintain", "no-such-program")).toThrow(/ended with 4/);
-  expect(berth(host, "maintain", "echo", "$HOME")).toBe("$HOME\n");
+  expect(berth(host, "maintain", "echo", "-y", "$HOME")).toBe("-y $HOME\n");
   expect(status(host)).toMatchObject({ draining: false, maintenance: { step: "free" } });
   await expect.poll(() => guestHosts(host).get("db1") ?? host, waitOptions).not.toBe(host);
 });

@@ -9,7 +9,9 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { type Allowances, planMaintenance } from "../maintenance/plan-maintenance.ts";
+import { programWords } from "../maintenance/program-words.ts";
 import { runMaintenance } from "../maintenance/run-maintenance.ts";
+import { servedStoreWarnings } from "../maintenance/served-stores.ts";
 import { currentSlot, Slot } from "../maintenance/slot.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import {
@@ -53,7 +55,13 @@ export function define(command: Command, session: Session): void {
     );
   addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(command))))
     .addHelpText("after", help)
-    .action((words: readonly string[], options: Options) => {
+    .action((_operands: readonly string[], options: Options) => {
+      const { words, withheld } = programWords(command.parent?.args.slice(1) ?? [], command);
+      if (withheld.length > 0)
+        session.note(
+          `warning: ${withheld.join(", ")} went to Berth, not to ${words[0]}. Write Berth's options first, then --, then the program.`,
+          "yellow",
+        );
       if (options.release && words.length > 0) throw new CliError("USAGE", "--release takes no command or host");
       return options.release ? release(options, session) : maintain(words, options, session);
     });
@@ -84,9 +92,16 @@ async function maintain(words: readonly string[], options: Options, session: Ses
     session.note(`${host} needs no reboot: ${rebootRequired} does not exist.`);
     return report("unchanged");
   }
+  const used = (await client.list("hosts")).items.flatMap(({ stores = [] }) => stores.map(({ name }) => name));
+  const served = await servedStoreWarnings(host, used);
+  for (const text of served) session.note(`warning: ${text}.`, "yellow");
   if (dryRun) {
     await showPlans((await planMaintenance(client, operator, options)).moves, options, session);
-    return session.note(`The fleet can do without ${host}.`);
+    return session.note(
+      served.length === 0
+        ? `The fleet can do without ${host}.`
+        : `The guests may need the storage of ${host}. The other checks pass.`,
+    );
   }
   if (reboot) await requireRealHost(options, session);
   await confirmAction(
