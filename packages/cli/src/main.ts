@@ -3,6 +3,7 @@ import { type Command, CommanderError } from "commander";
 import { CliError, type UnknownWord } from "./core/cli-error.ts";
 import { type ExitCode, exitCodes } from "./core/exit-code.ts";
 import { subCommand } from "./core/options.ts";
+import { warnOfRepeatedOptions } from "./core/repeated-options.ts";
 import { Session } from "./core/session.ts";
 import { outputTerminal, processTerminal, type Terminal } from "./core/terminal.ts";
 import { buildProgram } from "./program.ts";
@@ -27,6 +28,7 @@ export async function main(
       session.note(program.helpInformation());
       return exitCodes.usage;
     }
+    warnOfRepeatedOptions(program, session);
     await program.parseAsync([...argv], { from: "user" });
     return session.exitCode;
   } catch (error) {
