@@ -14,11 +14,12 @@ type ImageFormat = "qcow2" | "raw";
 
 /** Returns the virtual size of a new guest's image. @throws CliError USAGE */
 export async function imageBytes(path: string): Promise<number> {
-  const { format, bytes } = await checkImage("--image", path);
+  const { format, bytes } = readImage("--image", path);
   // The agent infers the format from the file extension, and defaults to qcow2.
   if (format === "qcow2" && /\.(?:raw|vmdk|vdi)$/.test(path))
     throw usage(`--image ${path} is a qcow2 image with the name of another format`, "Rename it to end in .qcow2.");
   if (format === "raw" && !path.endsWith(".raw")) throw notQcow2(`--image ${path}`);
+  if (format === "qcow2") await requireIntact(`--image ${path}`, path);
   return bytes;
 }
 
@@ -30,7 +31,7 @@ export async function checkAttachedImage(path: string): Promise<{ readonly forma
     return undefined;
   }
   const subject = `--disk ${path}`;
-  const { format, namesOtherFiles } = await checkImage("--disk", path);
+  const { format, namesOtherFiles } = readImage("--disk", path);
   if (format === "raw" && path.endsWith(".qcow2")) throw notQcow2(subject);
   // A guest can write a qcow2 header onto its raw disk, and name any file of the host as the backing image.
   if (format === "qcow2" && (path.endsWith(".raw") || (namesOtherFiles && !path.endsWith(".qcow2"))))
@@ -38,6 +39,7 @@ export async function checkAttachedImage(path: string): Promise<{ readonly forma
       `${subject} has a qcow2 header${namesOtherFiles ? " that refers to another file" : ""}, but may be a raw disk`,
       "If it is a qcow2 image, rename it to end in .qcow2.",
     );
+  if (format === "qcow2") await requireIntact(subject, path);
   return { format };
 }
 
@@ -51,10 +53,7 @@ function notQcow2(subject: string): CliError {
 /** The signatures of VMDK and its descriptor, VHD, VHDX, QED and VDI. */
 const otherFormats = /^(?:KDMV|# Disk DescriptorFile|conectix|vhdxfile|QED\0|.{64}\x7f.\xda\xbe)/s;
 
-async function checkImage(
-  option: string,
-  path: string,
-): Promise<{ format: ImageFormat; bytes: number; namesOtherFiles?: boolean }> {
+function readImage(option: string, path: string): { format: ImageFormat; bytes: number; namesOtherFiles?: boolean } {
   const subject = `${option} ${path}`;
   const { header, size } = readStart(option, path);
   const start = header.toString("latin1", 0, sectorBytes);
@@ -64,7 +63,6 @@ async function checkImage(
     requireRawImage(subject, header, size, partitionedBytes(header));
     return { format: "raw", bytes: size };
   }
-  await requireIntact(subject, path);
   // The offsets are those of QEMU's qcow2 specification.
   const hasBacking = header.readBigUInt64BE(8) !== 0n;
   const hasDataFile = header.readUInt32BE(4) >= 3 && (header.readUInt8(79) & 4) !== 0;

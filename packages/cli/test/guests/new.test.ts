@@ -1,10 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
+import { clonedDefinition, cloudSeedOf, parseXml } from "@berth/domain-xml";
 import { redact } from "@berth/model";
 import { beforeEach, describe, expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { checkAttachedImage } from "../../src/guests/image-checks.ts";
 import { run } from "../support/terminal-double.ts";
 
 const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"C".repeat(43)} "ada" $(at) home`;
@@ -118,6 +121,16 @@ describe("berth new", () => {
     [["--user-data", "DIR/config.yaml"], "none of cloud-init's formats"],
     [["--user-data", "DIR/broken"], "line 3 is not valid YAML"],
     [["--user-data", "DIR/users"], "would replace the login"],
+    [["--address", "192.0.2.5"], "with a prefix length"],
+    [["--address", "192.0.2.05/24"], "with a prefix length"],
+    [["--address", "192.0.2.0/24"], "network or broadcast address"],
+    [["--address", "192.0.2.5/24", "--gateway", "192.0.3.1"], "is outside 192.0.2.5/24"],
+    [["--address", "192.0.2.5/24", "--gateway", "192.0.2.5"], "own address"],
+    [["--address", "192.0.2.5/24", "--gateway", "192.0.2.1,192.0.2.2"], "only one gateway"],
+    [["--address", "192.0.2.5/24", "--dns", "ns1"], "not an IP address"],
+    [["--dns", "192.0.2.1"], "needs a static address"],
+    [["--vlan", "4095"], "from 1 to 4094"],
+    [["--vlan", "7", "--bridge", "br0"], "Open vSwitch or SR-IOV"],
     [["--disk", "2G"], "at least 3072M"],
     [["--memory", "2048"], "M, G or T"],
     [["--cpus", "0"], "from 1 to"],
@@ -173,6 +186,111 @@ describe("berth new", () => {
   it("generates policy in which a corrupted SSH key is an error", async () => {
     const path = file("web1.cf", (await create("web1")).stdout.replace("AAAA", ""));
     expect(await run(["check", path])).toMatchObject({ exitCode: 1 });
+  });
+});
+
+describe("the options of berth new", () => {
+  /** Converges the new guest on the embedded hypervisor. */
+  async function built(...options: string[]) {
+    const { stdout: policy } = await create("web1", "--network", "lan", ...options);
+    await run(["converge", file("site.cf", imported("db1") + policy), ...here]);
+    const { xml } = JSON.parse((await run(["import", "web1", "-o", "json", ...here])).stdout).items.at(-1);
+    const parse = parseXml(xml);
+    if (!parse.ok) throw new Error(parse.problem.message);
+    return { policy, xml, domain: parse.root, seed: cloudSeedOf(parse.root)?.files ?? {} };
+  }
+
+  it("need no newer host and add nothing to the guest unless they are given", async () => {
+    const { policy, xml, seed } = await built();
+    expect(policy).toContain("berth_cloud_init::");
+    expect(xml).not.toMatch(/firmware|<tpm/);
+    expect(Object.keys(seed)).toEqual(["meta-data", "user-data", "vendor-data"]);
+  });
+
+  it("give UEFI and a TPM, on hosts that know the tags", async () => {
+    const { policy, xml } = await built("--uefi");
+    expect(policy).toContain("berth_guest_tags_2::");
+    expect(xml).toMatch(/firmware=.efi.*<tpm/s);
+  });
+
+  it("give static addresses, which a clone does not inherit", async () => {
+    const options = "--address 192.0.2.5/24 --address 2001:db8::5/64 --gateway fe80::1,192.0.2.1 --dns 192.0.2.53";
+    const { policy, xml, domain, seed } = await built(...options.split(" "));
+    expect(policy).toContain("berth_guest_tags_2::");
+    const [nic] = JSON.parse(seed["network-config"] ?? "").config;
+    expect(xml).toContain(nic.mac_address);
+    expect(nic.subnets).toEqual([
+      { type: "static", address: "192.0.2.5/24", gateway: "192.0.2.1", dns_nameservers: ["192.0.2.53"] },
+      { type: "static6", address: "2001:db8::5/64", gateway: "fe80::1" },
+    ]);
+    const clone = clonedDefinition(domain, { name: "web2", uuid: "u", disks: new Map(), nvram: "" });
+    expect(cloudSeedOf(clone)?.files).not.toHaveProperty("network-config");
+  });
+
+  it.each([
+    ["<virtualport type='openvswitch'/>", { exitCode: 0, stdout: expect.stringMatching(/<vlan><tag id=\W+7/) }],
+    ["", { exitCode: 64, stdout: "" }],
+  ])("give a VLAN only if the network can tag it: %s", async (port, result) => {
+    file("config.yaml", `embedded: true\npolicy: ${directory}/none.cf\nstate_dir: ${directory}/state\n`);
+    const policy = imported("db1").replace(
+      "</network>",
+      `<forward mode='bridge'/><bridge name='br0'/>${port}</network>`,
+    );
+    await run(["converge", file("site.cf", policy), ...here]);
+    expect(await create("web1", "--network", "lan", "--vlan", "7")).toMatchObject(result);
+  });
+
+  it("keep every --ssh-key, and warn of any other value that is dropped", async () => {
+    const second = file("second.pub", key.replace("CCCC", "CDDD"));
+    const { stdout, stderr } = await create("web1", "--ssh-key", second, "--cpus", "3", "--cpus=5");
+    expect(stdout).toMatch(/AICCCC.*AICDDD.*env_cpus +=> "5"/s);
+    expect(stderr.match(/--\S+(?= takes one value)/g)).toEqual(["--cpus"]);
+  });
+
+  const settings = "#cloud-config\npassword: grüß\n";
+
+  it.each([
+    ["a byte order mark", Buffer.from(`\ufeff${settings.replaceAll("\n", "\r\n")}`)],
+    ["UTF-16", Buffer.from(`\ufeff${settings}`, "utf16le")],
+    ["Windows-1252", Buffer.from(settings, "latin1")],
+    ["a byte order mark inside gzip", gzipSync(`\ufeff${settings}`)],
+  ])("convert user data with %s", async (what, bytes) => {
+    const { stdout } = await create("web1", "--user-data", file("data", bytes));
+    const sent = Buffer.from(/cloud_user_data=([^"]+)/.exec(stdout)?.[1] ?? "", "base64");
+    expect(String(what.endsWith("gzip") ? gunzipSync(sent) : sent)).toBe(settings);
+  });
+
+  it("keep the image's default user if the user data sets its password", async () => {
+    const { seed } = await built("--user-data", file("data", settings));
+    expect(seed["vendor-data"]).toMatch(/users\W+default\W+name\W+berth/);
+  });
+
+  it.each([
+    ["ssh-ed25519", "ssh-rsa", "not a complete ssh-rsa key"],
+    ["5/24", "5/33", "is not built"],
+  ])("lead to a warning of berth check if %s is edited to %s", async (before, after, message) => {
+    const { stdout } = await create("web1", "--address", "192.0.2.5/24");
+    const result = await run(["check", file("web1.cf", stdout.replace(before, after))]);
+    expect(result).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(message) });
+  });
+});
+
+describe("an image to attach", () => {
+  it("has the format of its content, or none if it is not on this host", async () => {
+    expect(await checkAttachedImage(join(directory, "base.img"))).toEqual({ format: "qcow2" });
+    expect(await checkAttachedImage(file("data.img", Buffer.alloc(512)))).toEqual({ format: "raw" });
+    expect(await checkAttachedImage(join(directory, "none.img"))).toBeUndefined();
+  });
+
+  it.each([
+    ["data.raw", "may be a raw disk", emptyImage()],
+    ["data.img", "refers to another file", emptyImage().fill(1, 14, 15)],
+    ["data.qcow2", "is not a qcow2 image", Buffer.alloc(512)],
+    ["data.img", "qemu-img convert", "vhdxfile".padEnd(512)],
+    ["data.img", "is a web page", "<html>".padEnd(512)],
+  ])("named %s is refused with: %s", async (name, text, content) => {
+    const error = await checkAttachedImage(file(name, content)).catch((refusal) => refusal);
+    expect(`${error.message} ${error.remedy}`).toContain(text);
   });
 });
 
