@@ -2,7 +2,7 @@ import type { ExtenderReport } from "../base/extender-types.ts";
 import type { Outbox } from "../base/outbox.ts";
 import { claimLeaseMs } from "../base/profile.ts";
 import type { Now } from "../base/time.ts";
-import type { Configuration, HostId } from "../base/types.ts";
+import type { Configuration, GuestId, HostId } from "../base/types.ts";
 import { decodeGuestAdvert } from "../formats/guest-adverts.ts";
 import type { GossipEntry, GossipMessage, Message, Prepare, VoterReply, VoterRequest } from "../formats/messages.ts";
 import { withdrawConfirmation } from "../guests/running/disk-fence.ts";
@@ -80,11 +80,14 @@ export function onMessage(
  * as other hosts do, because it receives no report under its own name.
  */
 function withoutOriginalsGuests({ voter, guests }: AgentRun, from: HostId, prepare: Prepare): Prepare {
-  const { reports, rules } = guests.context;
+  const { reports, rules, self, holder, here } = guests.context;
+  const mayRunOnOriginal = (guest: GuestId) =>
+    from === self
+      ? prepare.life !== holder.identity.life && (!here.observedOnce || reports.lists(self, guest))
+      : reports.listsOnOtherMachine(from, prepare.life, guest);
   const served = prepare.guests.filter(
     (guest) =>
-      (voter?.state.registers.get(guest)?.value?.epoch ?? 0) > 0 ||
-      !rules.deniesClone(reports.listsOnOtherMachine(from, prepare.life, guest)),
+      (voter?.state.registers.get(guest)?.value?.epoch ?? 0) > 0 || !rules.deniesClone(mayRunOnOriginal(guest)),
   );
   return { ...prepare, guests: served };
 }
