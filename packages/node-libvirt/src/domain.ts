@@ -134,6 +134,14 @@ const job = struct({
   params: typedParameters,
 });
 
+const blockJob = struct({
+  found: intBoolean,
+  type: enumeration(["unknown", "pull", "copy", "commit", "active-commit", "backup"], "unknown"),
+  bandwidth: uint64,
+  position: uint64,
+  end: uint64,
+});
+
 const diskErrors = struct({
   errors: array(struct({ disk: text, error: enumeration(["none", "unspecified", "no-space"], "unspecified") }), 256),
   count: int32,
@@ -278,6 +286,17 @@ export const domainProcedures = {
     [domain, withoutFlags(text)],
     struct({ allocationBytes: uint64, capacityBytes: uint64, physicalBytes: uint64 }),
   ),
+  /** Takes the disk, the base and top images (null for the defaults), and a limit in MiB/s (0 for none). */
+  blockCommit: procedure(
+    "DOMAIN_BLOCK_COMMIT",
+    290,
+    [domain, text, nullable(text), nullable(text), uint64, flags({ shallow: bit(0), delete: bit(1), active: bit(2) })],
+    nothing,
+  ),
+  /** The block job of a disk. The other fields are valid only if `found` is set. */
+  blockJob: procedure("DOMAIN_GET_BLOCK_JOB_INFO", 238, [domain, withoutFlags(text)], blockJob),
+  /** Ends a disk's block job, and waits for that. `pivot` switches the disk to the job's destination. */
+  abortBlockJob: procedure("DOMAIN_BLOCK_JOB_ABORT", 237, [domain, text, flags({ pivot: bit(1) })], nothing),
   /** Progress of a migration, save or dump, under libvirt's names. `completed` selects the last finished job. */
   jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
   /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` if no job is running */

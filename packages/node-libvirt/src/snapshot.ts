@@ -13,13 +13,24 @@ export const snapshotProcedures = {
   create: procedure(
     "DOMAIN_SNAPSHOT_CREATE_XML",
     185,
-    [domain, text, flags({ redefine: bit(0), current: bit(1), diskOnly: bit(4), atomic: bit(7) })],
+    [
+      domain,
+      text,
+      flags({
+        redefine: bit(0),
+        current: bit(1),
+        noMetadata: bit(2),
+        diskOnly: bit(4),
+        reuseExternal: bit(5),
+        atomic: bit(7),
+      }),
+    ],
     snapshot,
   ),
   xml: procedure("DOMAIN_SNAPSHOT_GET_XML_DESC", 186, [snapshot, flags({ secure: bit(0) })], text),
   /** Returns 1 for the current snapshot, and 0 for any other. */
   isCurrent: procedure("DOMAIN_SNAPSHOT_IS_CURRENT", 271, [snapshot, flags({})], int32),
-  revert: procedure("DOMAIN_REVERT_TO_SNAPSHOT", 192, [snapshot, flags({ running: bit(0) })], nothing),
+  revert: procedure("DOMAIN_REVERT_TO_SNAPSHOT", 192, [snapshot, flags({ running: bit(0), paused: bit(1) })], nothing),
   /** Deletes a snapshot. `metadataOnly` leaves its data in the images. */
   delete: procedure("DOMAIN_SNAPSHOT_DELETE", 193, [snapshot, flags({ metadataOnly: bit(1) })], nothing),
 } as const;

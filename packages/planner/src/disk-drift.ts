@@ -111,6 +111,7 @@ function keptImage(
 
 /** Describes how the current image differs from policy. Properties that policy does not state are ignored. */
 function imageDifference(stated: XmlElement, current: XmlElement): string | undefined {
+  if (belowSnapshots(current).some((image) => sameSource(stated, image))) return undefined;
   if (!sameSource(stated, current)) return `is on ${describeSource(current)}, not on ${describeSource(stated)}`;
   const format = imageFormat(stated);
   if (format !== undefined && format !== (imageFormat(current) ?? format))
@@ -120,11 +121,22 @@ function imageDifference(stated: XmlElement, current: XmlElement): string | unde
   return gone && `is no longer backed by ${describeSource(gone)}`;
 }
 
+/**
+ * Returns the images that have only overlays of `berth snapshot create` above them, which are named
+ * `GUEST-TARGET.SNAPSHOT.qcow2`. Policy should go on naming such an image: deleting the snapshots returns to it.
+ */
+function belowSnapshots(disk: XmlElement): readonly XmlElement[] {
+  const chain = [disk, ...backingChain(disk)];
+  const other = chain.findIndex((image) => !/-(?:[hsv]|xv)d[a-z]+\.[^/]+\.qcow2$/.test(describeSource(image)));
+  return chain.slice(1, other < 0 ? undefined : other + 1);
+}
+
 /** Returns the disk drift of a guest built from `env_disk` or `env_baseline`, whose disks are never redefined. */
 export function volumeDrift(inactive: XmlElement, volume: string): readonly PolicyDrift[] {
   const [first] = writableDisks(inactive);
   if (first === undefined || usesDisk(inactive, volume)) return [];
   const [target, disk] = first;
+  if (belowSnapshots(disk).map(describeSource).includes(volume)) return [];
   const remedy = "describe the guest with env_spec (`berth import NAME` writes it), or move the disk back";
   return [{ what: `${target} is on ${describeSource(disk)}, not on ${volume}`, remedy }];
 }

@@ -196,6 +196,15 @@ describe("a guest built from resources", () => {
     expectNextStartOn(model, moved, "vda");
   });
 
+  test("stays on the overlay of Berth's own snapshot, without drift", () => {
+    const model = new LibvirtModel();
+    converge(model, built());
+    const own = file("/ssd/g-vda.before.qcow2", "qcow2", backedBy(inDefault)).replace("vdb", "vda");
+    pivot(model, own, "vda");
+    expect(converge(model, built(262144))[1].drift).toBeUndefined();
+    expectNextStartOn(model, own, "vda");
+  });
+
   test("gets its disk in the volume directory, and keeps it when that setting changes", () => {
     const model = new LibvirtModel();
     convergeIn("/srv/a", model);
@@ -219,6 +228,17 @@ describe("a guest built from resources", () => {
     expect([...model.volumes]).toEqual([inDefault]);
     expect(definitionOf(model)).toContain(inDefault);
   });
+});
+
+test("the overlay of Berth's own snapshot is no drift while it rests on the stated image, and outlasts a change", () => {
+  const own = file("/hdd/g-vdb.before.qcow2", "qcow2", backedBy("/hdd/data.img"));
+  const model = movedTo(own);
+  const [first, second] = converge(model, policy(original + file("/hdd/more.img").replace("vdb", "vdc")));
+  expect(kinds(first)).toContain("define-domain");
+  expect([first.drift, second.drift]).toEqual([undefined, undefined]);
+  expectNextStartOn(model, own);
+  pivot(model, file("/hdd/g-vdb.before.qcow2", "qcow2"));
+  expect(converge(model, policy(original))[1].drift).toHaveLength(1);
 });
 
 test("a definition record is marked as in sync only while no disk has drifted", () => {

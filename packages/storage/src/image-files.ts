@@ -1,6 +1,5 @@
 /** Changes image files in child processes, so that storage which hangs cannot block the agent's own threads. */
 import { dirname } from "node:path";
-import { AgentError } from "@berth/runtime/agent-error";
 import { runTool, type ToolOptions } from "./run-tool.ts";
 
 export interface ImageFile {
@@ -61,13 +60,6 @@ export async function removeBitmaps(path: string): Promise<void> {
   const info = JSON.parse(await qemuImg(["info", "--output=json", "-f", "qcow2", path]));
   for (const { name } of info["format-specific"].data.bitmaps ?? [])
     await qemuImg(["bitmap", "--remove", "-f", "qcow2", "--", path, name]);
-}
-
-/** Uses the snapshot's ID, because qemu-img would take a name such as `2` for the ID of another one. */
-export async function applySnapshot(path: string, name: string): Promise<void> {
-  const id = (await snapshotsIn(path)).find((each) => each.name === name)?.id;
-  if (id === undefined) throw new AgentError("OPERATION_FAILED", `${path} has no snapshot ${name}`);
-  await qemuImg(["snapshot", "-a", id, path]);
 }
 
 /** qemu-img refuses to shrink an image. */

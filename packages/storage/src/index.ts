@@ -54,6 +54,7 @@ export { isOnReplica, openFiles, type WritableFile, writableFiles } from "./open
 export { runTool, ToolError } from "./run-tool.ts";
 export { ScsiReservations } from "./scsi/reservations.ts";
 export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";
+export * as snapshotFiles from "./snapshot-files.ts";
 export { serversOfStore } from "./stores.ts";
 export {
   connectionsOf,

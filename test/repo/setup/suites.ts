@@ -110,7 +110,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   disks: {
     description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
     files: ["test/fleet/disks/*.test.ts"],
-    needs: ["libvirt", "fuse", "virtnbdbackup"],
+    needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest"],
   },
   editor: {
     description: "the language server in Emacs",

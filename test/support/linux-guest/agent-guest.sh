@@ -20,7 +20,7 @@ ldd root/bin/qemu-ga | awk '{ for (i = 1; i <= NF; i++) if ($i ~ /^\//) print $i
 depmod -b tree "$version"
 {
   printf '%s\n' '#!/bin/busybox sh' '/bin/busybox --install -s /bin' 'mount -t devtmpfs devtmpfs /dev'
-  modprobe -d tree -S "$version" --show-depends -a virtio_pci virtio_console | awk '$1 == "insmod" && !listed[$2]++ { print $2 }' |
+  modprobe -d tree -S "$version" --show-depends -a virtio_pci virtio_console virtio_blk | awk '$1 == "insmod" && !listed[$2]++ { print $2 }' |
     while read -r module; do cp "$module" root/; echo "insmod /${module##*/}"; done
   echo 'while :; do qemu-ga --statedir /run --pidfile /run/agent.pid --path /dev/vport*; sleep 1; done'
 } > root/init

@@ -1,6 +1,6 @@
 /** Entry point of the standby, which the dead-man starts with its own settings. Exit status 0 means "not needed". */
 import { execFile } from "node:child_process";
-import { renameSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Extension, HostId, LogEvent } from "@berth/claims";
 import { Standby, standbyObservationMs } from "@berth/claims/standby";
@@ -36,6 +36,7 @@ let driver: Promise<FenceDriver> | undefined;
 let knownPeers: readonly StandbyPeer[] | undefined;
 let actedMs = performance.now();
 let stoppedReadings = 0;
+let needsThaw = true;
 
 const standby = new Standby({
   now: () => ({ bootMs: kernelReadings.bootMs(), monoMs: kernelReadings.monoMs() }),
@@ -76,6 +77,7 @@ for (;;) {
   await delay(standbyObservationMs);
   if (isAgentOnDuty()) continue;
   checkUnit();
+  if (needsThaw) void thawGuests();
   standby.onObserved(await guestsDown(files, openDriver));
 }
 
@@ -89,6 +91,7 @@ function poll(): void {
   if (isAgentOnDuty()) {
     channel.close();
     stoppedReadings = 0;
+    needsThaw = true;
     if (performance.now() - actedMs > lingerMs) exit("the agent is back");
     return;
   }
@@ -120,6 +123,14 @@ function openDriver(): Promise<FenceDriver> {
     openFenceDriver({ uri, stateDir, places: { pidDirectory, cgroupRoot } }),
   );
   return driver;
+}
+
+/** The agent may have died while a snapshot or a clone had frozen a guest's file systems. */
+async function thawGuests(): Promise<void> {
+  needsThaw = false;
+  if (!settings.uri.startsWith("qemu") || !existsSync(settings.pidDirectory)) return;
+  const thawing = import("@berth/drivers/libvirt/guest-file-systems").then(({ thawAll }) => thawAll(settings.uri));
+  if (!(await thawing.catch(() => false))) needsThaw = true;
 }
 
 /** A `systemctl stop` between two crashes reaches no agent. One reading could fall into a `systemctl restart`. */

@@ -7,9 +7,11 @@
  * slot here but not its worker.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { parseXml } from "@berth/domain-xml";
+import { parseXml, type XmlElement } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
 import { type Connection, type Domain, LibvirtError } from "node-libvirt";
-import { childAttribute, devicesOf } from "./migration/running-disks.ts";
+import { agentChannel, agentCommand } from "./guest-agent.ts";
+import { childAttribute, rootOf } from "./migration/running-disks.ts";
 
 const concurrency = 4;
 /** A smaller lag is left to the guest's time service, which is more precise than a clock step. */
@@ -17,6 +19,9 @@ const toleranceMs = 1_000;
 const attempts = 4;
 /** Delay between attempts. A guest that was just resumed may be too busy to respond. */
 const retryMs = 2_000;
+/** How long after a revert libvirt may take to notice the guest agent. */
+const reconnectMs = 10_000;
+const reconnectPollMs = 200;
 const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 
 interface Dependencies {
@@ -95,13 +100,25 @@ function isAgentUnresponsive({ code }: LibvirtError): boolean {
 /** Requires a connected guest agent, and a definition that gives the guest no independent clock. */
 function followsHostClock(xml: string): boolean {
   const parse = parseXml(xml);
-  if (!parse.ok) return false;
-  const { root } = parse;
-  const offset = childAttribute(root, "clock", "offset");
-  if (offset === "absolute" || offset === "variable") return false;
-  return devicesOf(root, "channel").some(
-    (channel) =>
-      childAttribute(channel, "target", "name") === "org.qemu.guest_agent.0" &&
-      childAttribute(channel, "target", "state") === "connected",
-  );
+  return parse.ok && !hasOwnClock(parse.root) && agentChannel(parse.root) === "connected";
+}
+
+function hasOwnClock(definition: XmlElement): boolean {
+  return ["absolute", "variable"].includes(childAttribute(definition, "clock", "offset") ?? "");
+}
+
+/** Sets the clock of a guest whose memory was restored, unless its definition gives it an independent one. */
+export async function setClock(libvirt: Connection, domain: Domain): Promise<void> {
+  const definition = rootOf(await libvirt.domains.xml(domain));
+  if (hasOwnClock(definition)) return;
+  if (agentChannel(definition) === "none") throw new AgentError("OPERATION_FAILED", "it has no guest agent");
+  for (const endMs = performance.now() + reconnectMs; ; await delay(reconnectPollMs)) {
+    try {
+      await agentCommand(libvirt, domain, { execute: "guest-ping" });
+      await agentCommand(libvirt, domain, { execute: "guest-set-time", arguments: { time: Date.now() * 1e6 } });
+      return;
+    } catch (error) {
+      if (!(error instanceof LibvirtError && isAgentUnresponsive(error)) || performance.now() > endMs) throw error;
+    }
+  }
 }

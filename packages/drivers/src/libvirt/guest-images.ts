@@ -16,7 +16,10 @@ import {
 import { AgentError } from "@berth/runtime/agent-error";
 import type { imageFiles } from "@berth/storage";
 import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
+import { setClock } from "./guest-clocks.ts";
 import { GuestFileSystems } from "./guest-file-systems.ts";
+import { GuestOverlays } from "./guest-overlays.ts";
+import { LiveMark } from "./live-mark.ts";
 import { rootOf } from "./migration/running-disks.ts";
 import { notesIn, type SnapshotNotes, withNotes } from "./snapshot-notes.ts";
 
@@ -58,12 +61,14 @@ const abortTimeoutMs = 30_000;
 /** One-time operations on the images of a QEMU guest. They can take hours, so they have their own connection. */
 export class GuestImages {
   readonly fileSystems: GuestFileSystems;
+  readonly overlays: GuestOverlays;
   readonly #libvirt: Connection;
   readonly #domain: Domain;
 
   private constructor(libvirt: Connection, domain: Domain) {
     this.#libvirt = libvirt;
     this.#domain = domain;
+    this.overlays = new GuestOverlays(libvirt, domain);
     this.fileSystems = new GuestFileSystems(libvirt, domain);
   }
 
@@ -83,6 +88,37 @@ export class GuestImages {
 
   isActive(): Promise<boolean> {
     return this.#libvirt.domains.isActive(this.#domain);
+  }
+
+  mark(name: string): LiveMark {
+    return new LiveMark(this.#libvirt, this.#domain, name);
+  }
+
+  /** Waits for calls that libvirt is still executing for a client that has died, by queuing an empty change. */
+  awaitEarlierCalls(): Promise<void> {
+    return this.#libvirt.domains.setMetadata(this.#domain, "element", null, null, "urn:berth:none", {}, noDeadline);
+  }
+
+  /** Undefined unless the guest is paused. */
+  async pauseReason(): Promise<string | undefined> {
+    const { state, reason } = await this.#libvirt.domains.state(this.#domain);
+    return state === "paused" ? reason : undefined;
+  }
+
+  suspend(): Promise<void> {
+    return this.#libvirt.domains.suspend(this.#domain, noDeadline);
+  }
+
+  resume(): Promise<void> {
+    return this.#libvirt.domains.resume(this.#domain);
+  }
+
+  setClock(): Promise<void> {
+    return setClock(this.#libvirt, this.#domain);
+  }
+
+  hasSavedMemory(): Promise<boolean> {
+    return this.#libvirt.domains.hasManagedSave(this.#domain);
   }
 
   /** The live definition, or the persistent one if the guest is off or `inactive` is set. */
@@ -176,20 +212,9 @@ export class GuestImages {
     return found.sort((a, b) => a.createdMs - b.createdMs);
   }
 
-  /** @param overlays the new file of each disk, for an external snapshot */
-  async createSnapshot(name: string, overlays?: ReadonlyMap<string, string>): Promise<void> {
-    const disks = [...(overlays ?? [])].map(([target, file]) =>
-      newElement("disk", { name: target, snapshot: "external" }, [newElement("source", { file })]),
-    );
-    const xml = writeXml(
-      newElement("domainsnapshot", {}, [newElement("name", {}, [name]), overlays && newElement("disks", {}, disks)]),
-    );
-    await this.#libvirt.snapshots.create(
-      this.#domain,
-      xml,
-      overlays ? { diskOnly: true, atomic: true } : {},
-      noDeadline,
-    );
+  async createInternalSnapshot(name: string): Promise<void> {
+    const xml = writeXml(newElement("domainsnapshot", {}, [newElement("name", {}, [name])]));
+    await this.#libvirt.snapshots.create(this.#domain, xml, {}, noDeadline);
   }
 
   async hasCheckpoints(): Promise<boolean> {
@@ -207,11 +232,19 @@ export class GuestImages {
         await monitor.execute(this.#domain, "block-dirty-bitmap-remove", { node: inserted["node-name"], name });
   }
 
-  revertSnapshot({ name, hasMemory }: GuestSnapshot): Promise<void> {
-    return this.#libvirt.snapshots.revert({ name, domain: this.#domain }, { running: hasMemory }, noDeadline);
+  /** Replaces the guest's process with a paused one that has the snapshot's disks and memory. */
+  loadSnapshot(name: string): Promise<void> {
+    return this.#libvirt.snapshots.revert({ name, domain: this.#domain }, { paused: true }, noDeadline);
   }
 
-  async markCurrent({ name }: GuestSnapshot): Promise<void> {
+  /** Defines the guest as it was when a snapshot without memory was taken. */
+  async restoreDefinition(name: string): Promise<void> {
+    const root = rootOf(await this.#libvirt.snapshots.xml({ name, domain: this.#domain }, { secure: true }));
+    const definition = descend(root, "domain");
+    if (definition !== undefined) await this.#libvirt.domains.define(writeXml(definition));
+  }
+
+  async markCurrent(name: string): Promise<void> {
     const { snapshots } = this.#libvirt;
     const xml = await snapshots.xml({ name, domain: this.#domain }, { secure: true });
     await snapshots.create(this.#domain, xml, { redefine: true, current: true });
@@ -229,15 +262,27 @@ export class GuestImages {
 
   /** Asks the running guest's QEMU for an image's internal snapshots. Undefined if that is not one of its disks. */
   async snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[] | undefined> {
-    const drives = (await this.#libvirt.monitor.execute(this.#domain, "query-block")) as readonly QemuDrive[];
-    // QEMU describes an image by JSON options if a file name cannot express them.
-    const isNamed = (name = "") => name === path || name.endsWith(`"filename": ${JSON.stringify(path)}}}`);
-    const image = drives.find(({ inserted }) => isNamed(inserted?.image.filename))?.inserted?.image;
+    const image = (await this.#driveOn(path))?.image;
     return image && (image.snapshots ?? []);
   }
 
-  deleteSnapshot({ name }: GuestSnapshot): Promise<void> {
-    return this.#libvirt.snapshots.delete({ name, domain: this.#domain }, {}, noDeadline);
+  /** Has the running guest's QEMU delete an internal snapshot from one of its disks, if it is there. */
+  async eraseSnapshot(path: string, name: string): Promise<void> {
+    const drive = await this.#driveOn(path);
+    if (drive?.image.snapshots?.some((each) => each.name === name) !== true) return;
+    const args = { device: drive["node-name"], name };
+    await this.#libvirt.monitor.execute(this.#domain, "blockdev-snapshot-delete-internal-sync", args, noDeadline);
+  }
+
+  async #driveOn(path: string): Promise<QemuDrive["inserted"]> {
+    const drives = (await this.#libvirt.monitor.execute(this.#domain, "query-block")) as readonly QemuDrive[];
+    // QEMU describes an image by JSON options if a file name cannot express them.
+    const fileOf = (name = "") => (name.startsWith("json:") ? JSON.parse(name.slice(5)).file?.filename : name);
+    return drives.find(({ inserted }) => fileOf(inserted?.image.filename) === path)?.inserted;
+  }
+
+  deleteSnapshot(name: string, flags: { readonly metadataOnly?: boolean } = {}): Promise<void> {
+    return this.#libvirt.snapshots.delete({ name, domain: this.#domain }, flags, noDeadline);
   }
 }
 

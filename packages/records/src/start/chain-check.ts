@@ -24,6 +24,9 @@ export interface Overlay {
   readonly path: string;
 }
 
+/** Ends the name of an overlay that only keeps the guest from starting while a revert changes its disks. */
+export const barrierSuffix = ".berth-revert";
+
 /** Tolerance for a retired overlay's modification time: QEMU may update the header while it closes the file. */
 const closingMs = 2_000;
 
@@ -31,12 +34,15 @@ const closingMs = 2_000;
  * Checks whether the final definition would write to an image below a snapshot. The check works without a record,
  * because an overlay may be known only to the old owner's libvirt: after a power cut between a snapshot and its
  * record, with an owner on an earlier release, or in a restored fleet.
+ *
+ * @param passed the barrier of the revert that this start belongs to
  */
 export function* checkChain(
   ports: ChainPorts,
   guest: GuestId,
   record: StoredRecord | undefined,
   xml: string,
+  passed?: string,
 ): Task<{ readonly obstacle: string | undefined; readonly overlays?: readonly Overlay[] }> {
   const starting = disksOf(xml);
   const reverted = record === undefined ? [] : revertedDisks(ports, record, starting);
@@ -44,6 +50,7 @@ export function* checkChain(
     record && belowOverlay({ ...record, disks: record.disks.filter((disk) => !reverted.includes(disk)) }, starting);
   if (below !== undefined || starting.length === 0) return { obstacle: below };
   const own = new Set([
+    passed,
     ...starting.map(({ source }) => source.place),
     ...reverted.flatMap(({ source, backing }) => [source.place, ...backing]),
   ]);
@@ -56,8 +63,15 @@ export function* checkChain(
     if (found === undefined) return { obstacle: silentStorage(path) };
     overlays.push(...found.map((overlay) => ({ target, path: overlay })));
   }
+  const barrier = overlays.find(isBarrier);
+  if (barrier !== undefined)
+    return { obstacle: `a revert to a snapshot is unfinished, as ${barrier.path} shows`, overlays };
   const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
   return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
+}
+
+export function isBarrier({ path }: Overlay): boolean {
+  return path.endsWith(barrierSuffix);
 }
 
 /**

@@ -12,7 +12,7 @@ import { storageOf } from "../state-record.ts";
 import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
-import { type ChainPorts, checkChain, isAboveRecord, type Overlay } from "./chain-check.ts";
+import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
 import { dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
@@ -74,6 +74,8 @@ const acceptanceMs = 10 * 60_000;
 const overlayWatchMs = 10 * 60_000;
 
 export class StartCheck {
+  /** The barrier of each revert that libvirt is executing. Its start, which counts as a manual one, passes it. */
+  readonly reverting = new Map<GuestId, string>();
   readonly #ports: StartCheckPorts;
   readonly #accepted = new Map<GuestId, Acceptance>();
   /** Until when the readiness check looks for overlays of a guest, because a start here has found one. */
@@ -161,8 +163,9 @@ export class StartCheck {
     if (obstacle === undefined) return;
     const { self } = this.#ports;
     const waiver = this.waiver(guest);
-    if (waiver === undefined) {
+    if (waiver === undefined || overlays.some(isBarrier)) {
       if (overlays.length > 0) this.#overlaidUntilMs.set(guest, this.#ports.nowMs() + overlayWatchMs);
+      if (overlays.some(isBarrier)) throw new Refusal(`${obstacle}; see \`berth get jobs\``);
       // A peer may have a newer record, which the previous owner sent but never got into the register.
       this.#ports.recordExchange.request([guest]);
       const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
@@ -320,7 +323,7 @@ export class StartCheck {
         : "its definition names backing images below a disk that was copied here as one image";
     this.enforce(guest, { obstacle: obstacle ?? unrestored ?? stacked });
     yield* acquire(xml);
-    this.enforce(guest, yield* this.checkChain(guest, xml));
+    this.enforce(guest, yield* checkChain(this.#ports, guest, this.recordOf(guest), xml, this.reverting.get(guest)));
     this.onStarted(guest);
   }
 

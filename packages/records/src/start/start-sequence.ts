@@ -8,6 +8,7 @@ import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import type { StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
+import { isBarrier } from "./chain-check.ts";
 import { canInstall, hasOriginal } from "./firmware.ts";
 import type { DefinedDomain } from "./leftovers.ts";
 import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
@@ -148,7 +149,7 @@ export class StartSequence {
     const { overlays = [] } = verdict;
     const parse =
       overlays.length > 0 && startCheck.acceptanceOf(guest)?.usesOverlay === true ? parseXml(xml) : undefined;
-    if (parse?.ok !== true) return startCheck.enforce(guest, verdict);
+    if (parse?.ok !== true || overlays.some(isBarrier)) return startCheck.enforce(guest, verdict);
     if (new Set(overlays.map(({ target }) => target)).size < overlays.length)
       throw new Refusal(`${verdict.obstacle}; set the correct one with \`virsh edit ${operands(guest)}\``);
     const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);

@@ -231,3 +231,16 @@ test.each([
   world.chains.set("/other/top", chain);
   expect(finish(check.isAboveRecord(onDisk(), definition("/other/top")))).toBe(isNewer);
 });
+
+test("the barrier of a revert stops every start but that of the revert, even with a waiver", () => {
+  const { world, start, check, finish, acquire } = startingHost(onDisk({ host: "h2", applied: true }));
+  const manual = () => finish(check.admitManual("db1", undefined, definition("/vm/db"), acquire));
+  world.overlays.set("/vm/db", ["/vm/db.1.berth-revert"]);
+  check.accept("db1", "root", true);
+  expect(manual).toThrow("a revert to a snapshot is unfinished");
+  check.reverting.set("db1", "/vm/db.1.berth-revert");
+  expect(start).toThrow("see `berth get jobs`");
+  manual();
+  world.overlays.clear();
+  start();
+});

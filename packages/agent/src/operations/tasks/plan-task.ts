@@ -1,4 +1,4 @@
-import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
+import type { GuestId } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, nextDefinition } from "../../guests/definitions/next-definition.ts";
@@ -9,6 +9,7 @@ import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
 import { growDisk } from "./grow-disk.ts";
 import { createSnapshot, deleteSnapshot, revertSnapshot } from "./snapshot-tasks.ts";
 import {
+  isAtHome,
   openIfActive,
   openImages,
   type PlannedTask,
@@ -73,19 +74,6 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   if (isActive || deps.startCheck.recordOf(guest) !== undefined) return;
   const elsewhere = (await promiseOf(deps.startCheck.dataObstacles([guest]))).get(guest);
   if (elsewhere !== undefined) throw refusal(`the state of ${guest} is not here: ${elsewhere.why}`);
-}
-
-/** Whether the guest is kept off, and no other host has a newer state of it. */
-function isAtHome({ recorder, records, startCheck, ownership, home }: TaskDependencies, guest: GuestId): boolean {
-  const [record, view] = [startCheck.recordOf(guest), ownership.guest(guest)];
-  const isOwn = record === undefined || (record.host === versionHost(home.self) && record.applied);
-  const isUnclaimed = (view?.claim?.owner ?? home.self) === home.self;
-  return (
-    isOwn &&
-    isUnclaimed &&
-    isRecordCurrent(records.get(guest), view?.requiredRecord) &&
-    recorder.machine.home.isKeptOff(guest)
-  );
 }
 
 async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask, control: TaskControl): Promise<void> {

@@ -2,9 +2,7 @@
  * Checks snapshots against their images. libvirt lists a snapshot before its data is written, during its deletion, and
  * after its image was replaced. It ends a running guest before it notices any of that.
  */
-import { setTimeout as delay } from "node:timers/promises";
-import { isRecordCurrent } from "@berth/claims";
-import { type GuestSnapshot, snapshotIn } from "@berth/drivers/libvirt/guest-images";
+import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { shellWord } from "@berth/model";
 import { backingChain, diskHost, imageFiles } from "@berth/storage";
 import { inspect, refusal, type TaskGuest } from "./task-context.ts";
@@ -18,16 +16,25 @@ export interface SnapshotDefect {
 
 /** For a snapshot without notes: how long after its creation time the last writes may have reached its image. */
 const flushMs = 10_000;
-const recordTimeoutMs = 30_000;
-const recordPollMs = 50;
+
+/** Resolves an image that libvirt names as a pool's volume. */
+export function pathOf({ policy }: Subject["deps"], image: string): string {
+  return image.startsWith("/") ? image : (policy.resolveVolume?.(image)?.place ?? image);
+}
 
 /** Lists the guest's snapshots, with the path of each image that libvirt names as a pool's volume. */
 export async function listSnapshots({ deps, images }: Pick<Subject, "deps" | "images">): Promise<GuestSnapshot[]> {
-  const pathOf = (base: string) => (base.startsWith("/") ? base : (deps.policy.resolveVolume?.(base)?.place ?? base));
   return (await images.snapshots()).map((snapshot) => ({
     ...snapshot,
-    overlays: snapshot.overlays.map((overlay) => ({ ...overlay, base: pathOf(overlay.base) })),
+    overlays: snapshot.overlays.map((overlay) => ({ ...overlay, base: pathOf(deps, overlay.base) })),
   }));
+}
+
+export async function findSnapshot(
+  subject: Pick<Subject, "deps" | "images">,
+  name: string,
+): Promise<GuestSnapshot | undefined> {
+  return (await listSnapshots(subject)).find((each) => each.name === name);
 }
 
 /** Reads each image once, however many snapshots it has. */
@@ -71,7 +78,7 @@ export class SnapshotCheck {
     for (const [index, found] of (await inspect(this.#subject.deps, disks)).entries()) {
       const path = found.path ?? disks[index]?.place ?? "";
       if (found.status.is === "missing") return { state: "incomplete", why: `${path} is missing; restore it first` };
-      const entry = (await this.#snapshotsIn(path)).find((each) => each.name === name);
+      const entry = (await this.snapshotsIn(path)).find((each) => each.name === name);
       if (entry === undefined)
         return { state: "incomplete", why: `${path} lacks it, as after an interrupted command or a restore` };
       memoryBytes += entry["vm-state-size"];
@@ -79,7 +86,7 @@ export class SnapshotCheck {
     return hasMemory && memoryBytes === 0 ? { state: "incomplete", why: "no image has its memory" } : undefined;
   }
 
-  #snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[]> {
+  snapshotsIn(path: string): Promise<readonly imageFiles.ImageSnapshot[]> {
     const { images, isActive } = this.#subject;
     const contents =
       this.#contents.get(path) ??
@@ -94,8 +101,8 @@ export class SnapshotCheck {
   }
 }
 
-export async function modificationTimes(
-  { deps }: Subject,
+async function modificationTimes(
+  { deps }: Pick<Subject, "deps">,
   { overlays }: Pick<GuestSnapshot, "overlays">,
 ): Promise<Record<string, number>> {
   const bases = overlays.map(({ base }) => base);
@@ -104,30 +111,9 @@ export async function modificationTimes(
 }
 
 /** Notes when the images of an intact external snapshot were last written, so that a later write is noticed. */
-export async function seal(subject: Subject, { name, overlays }: GuestSnapshot): Promise<void> {
+export async function sealOf(subject: Pick<Subject, "deps" | "images">, overlays: GuestSnapshot["overlays"]) {
   // Deleting a backup's checkpoint removes a bitmap from a qcow2 image, which changes the file but not its data.
   const hasBitmaps = await subject.images.hasCheckpoints();
   const constant = overlays.filter(({ baseFormat }) => !hasBitmaps || baseFormat !== "qcow2");
-  await subject.images.annotate(name, { modifiedMs: await modificationTimes(subject, { overlays: constant }) });
-}
-
-/** Marks the snapshot as unusable, and waits until no host can start the guest from a record without that mark. */
-export async function markMerging({ deps, guest, images }: Subject, snapshot: GuestSnapshot, signal: AbortSignal) {
-  const { records, ownership, recorder, hypervisors } = deps;
-  const { histories } = await hypervisors.of(guest);
-  await images.annotate(snapshot.name, { ...snapshot.notes, isMerging: true });
-  recorder.machine.request(guest);
-  const isRecorded = () => {
-    const [record, view] = [records.get(guest), ownership.guest(guest)];
-    const documents = histories?.documents(record?.extension?.history?.packed ?? "");
-    const xml = documents?.get(`snapshot ${snapshot.name}`);
-    const isMarked = xml !== undefined && snapshotIn(xml).notes?.isMerging === true;
-    const isConfirmed = view?.record?.isPending === false && isRecordCurrent(view.record.version, record);
-    return isMarked && (isConfirmed || view?.isInGossipMode === true);
-  };
-  for (const endMs = performance.now() + recordTimeoutMs; !isRecorded(); await delay(recordPollMs)) {
-    signal.throwIfAborted();
-    if (performance.now() > endMs)
-      throw refusal("no quorum has recorded the deletion, so nothing was merged; see `berth status`");
-  }
+  return { modifiedMs: await modificationTimes(subject, { overlays: constant }) };
 }

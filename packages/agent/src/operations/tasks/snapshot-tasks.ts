@@ -1,5 +1,4 @@
-import { dirname } from "node:path";
-import { isDeepStrictEqual } from "node:util";
+import { basename, dirname } from "node:path";
 import {
   backingChain,
   describeSource,
@@ -13,11 +12,22 @@ import {
 } from "@berth/domain-xml";
 import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
-import { imageFiles } from "@berth/storage";
+import { createExternal } from "@berth/records/jobs/storage/external-snapshot";
+import { settleInternal } from "@berth/records/jobs/storage/internal-snapshot";
+import type { JobFile } from "@berth/records/jobs/storage/job-files";
+import { mergeSnapshot } from "@berth/records/jobs/storage/snapshot-merge";
+import type { JobOverlay } from "@berth/records/jobs/storage/snapshot-ports";
+import { revertRunning, revertStopped } from "@berth/records/jobs/storage/snapshot-revert";
+import { barrierSuffix } from "@berth/records/start/chain-check";
+import type { Task } from "@berth/records/task";
+import { snapshotFiles } from "@berth/storage";
 import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace } from "./free-space.ts";
 import { fleetImageUsers } from "./image-users.ts";
-import { listSnapshots, markMerging, modificationTimes, SnapshotCheck, seal } from "./snapshot-integrity.ts";
+import { describeFiles, hasLocalFile } from "./job-files.ts";
+import { jobDirectory, SnapshotGuest } from "./snapshot-guest.ts";
+import { findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
+import { externalPorts, internalPorts, mergePorts, revertPorts } from "./snapshot-ports.ts";
 import { freePath, inspect, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
@@ -50,27 +60,47 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
     const what = isActive
       ? `the disks and memory of ${guest}, which pauses while its memory is saved`
       : `the disks of ${guest}`;
-    return { sentences: [`The snapshot ${name} keeps ${what}.`, ...limits], run: () => images.createSnapshot(name) };
+    const files = await describeFiles(
+      deps,
+      disks.map(({ file = "" }) => file),
+    );
+    const check = new SnapshotCheck(subject);
+    for (const { path } of files)
+      if ((await check.snapshotsIn(path)).some((each) => each.name === name))
+        throw refusal(`${path} contains a snapshot ${name} that libvirt does not list; choose another name`);
+    return {
+      sentences: [`The snapshot ${name} keeps ${what}.`, ...limits],
+      ...asJob(subject, { version: 1, files }, files, function* (running) {
+        yield* running.withImages((each) => each.createInternalSnapshot(name));
+        yield* running.ports().record();
+      }),
+    };
   }
   refuseEncrypted(subject, "its later writes would go to an unencrypted overlay");
   // libvirt 9 would switch such a volume to the overlay, and then be unable to save or show the guest's definition.
   for (const [target, disk] of disksByTarget(await images.definition({ inactive: true })))
     if (imageFormat(disk) === undefined && disks.some((each) => each.target === target))
       throw refusal(`the definition of ${guest} states no format for ${target}; add <driver type='raw'/> to that disk`);
-  const overlays = new Map<string, string>();
-  for (const { target, file = "" } of disks)
-    overlays.set(target, await freePath(deps, `${dirname(file)}/${guest}-${target}.${name}`));
-  const paths = [...overlays.values()];
+  const planned = [];
+  // The planner's `disk-drift.ts` recognizes Berth's overlays by this name.
+  for (const { target, file: base = "", format: baseFormat } of disks)
+    planned.push({
+      target,
+      base,
+      baseFormat,
+      path: await freePath(deps, `${dirname(base)}/${guest}-${target}.${name}`),
+    });
+  const overlays = await describeOverlays(subject, planned);
+  const paths = overlays.map(({ path }) => path);
   return {
     sentences: [
       `The snapshot ${name} keeps the disks of ${guest}, without memory or firmware state. New writes go to ${paths.join(", ")}.`,
       ...limits,
     ],
     paths,
-    async run() {
-      await images.createSnapshot(name, overlays);
-      await seal(subject, await find(subject, name));
-    },
+    ...asJob(subject, { version: 1, overlays }, overlays, (running) =>
+      createExternal(externalPorts(running, name), overlays),
+    ),
   };
 }
 
@@ -82,9 +112,13 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
   const defect = await new SnapshotCheck(subject).defectOf(snapshot);
   if (defect !== undefined) throw refusal(`the snapshot ${name} cannot be restored: ${defect.why}`);
   if (!resumes) refuseEncrypted(subject, "Berth can revert such a disk only together with the running guest's memory");
-  const revert = await (overlays.length > 0
-    ? externalRevert(subject, snapshot)
-    : internalRevert(subject, snapshot, resumes));
+  if (!isActive && (await images.hasSavedMemory()))
+    throw refusal(`${guest} has saved memory, which would not match the reverted disks; start it first`);
+  const paths = await (overlays.length > 0
+    ? overlaysToEmpty(subject, snapshot)
+    : imagesToRevert(subject, snapshot, resumes));
+  const intent = await planRevert(subject, snapshot, paths, resumes);
+  const isUnguarded = resumes && paths.length > 1 && intent.barrier === undefined;
   const unchecked = overlays.filter(({ base }) => notes !== undefined && notes.modifiedMs?.[base] === undefined);
   const needsStop = isActive && !resumes;
   const why = isActive ? "libvirt cannot load the memory of a guest with hot-plugged CPUs" : "it is stopped";
@@ -95,44 +129,74 @@ export async function revertSnapshot(subject: TaskGuest, { name }: TaskOf<"rever
       ...unchecked.map(
         ({ base }) => `warning: Berth cannot check ${base}. Do not revert if a merge into it by virsh was interrupted.`,
       ),
+      ...(isUnguarded
+        ? [
+            "warning: The agent may not change its images. If this is interrupted, it may start with only some disks reverted.",
+          ]
+        : []),
       ...(needsStop ? ["It is shut down for that, and then started again."] : []),
       ...((await images.hasCheckpoints())
         ? ["Its backup checkpoints are deleted, so its next backup must be a full one."]
         : []),
     ],
     needsStop,
-    async run() {
-      // A bitmap would miss what the revert changes. QEMU also refuses the revert, after libvirt has ended the guest.
-      await images.forgetCheckpoints();
-      await revert();
-    },
+    ...asJob(subject, intent, intent.images, (running) =>
+      (resumes ? revertRunning : revertStopped)(revertPorts(running, name, intent), intent),
+    ),
   };
 }
 
-/** libvirt 9 cannot revert to an external snapshot, so its overlays are replaced with empty ones. */
-async function externalRevert(subject: TaskGuest, { name, overlays }: GuestSnapshot): Promise<() => Promise<void>> {
+async function planRevert(subject: TaskGuest, { overlays }: GuestSnapshot, paths: readonly string[], resumes: boolean) {
+  const { deps, guest, jobId, disks } = subject;
+  const [barred] = paths;
+  if (barred === undefined) throw refusal(`the snapshot has no disk of ${guest}; use \`virsh snapshot-revert\``);
+  const files = await describeFiles(deps, await Promise.all(paths.map(snapshotFiles.realPath)));
+  const changeable = await Promise.all(files.map(({ path }) => snapshotFiles.isChangeable(path)));
+  const denied = paths.find((_, index) => !changeable[index]);
+  if (denied !== undefined && !resumes)
+    throw refusal(`the agent may not change ${denied} or its directory; on NFS, use no_root_squash`);
+  const needsKey = disks.some(({ element }) => isEncrypted(element));
+  const hasBarrier = resumes && denied === undefined && (!needsKey || paths.length > 1);
+  return {
+    version: 1,
+    phase: "planned" as const,
+    images: files.map((file, index) => ({
+      ...file,
+      aside: `${jobDirectory(file.path, jobId)}/${basename(file.path)}.reverting`,
+      base: overlays[index] && { path: overlays[index].base, format: overlays[index].baseFormat },
+    })),
+    hasMemory: resumes,
+    barrier: hasBarrier ? `${barred}.${jobId}${barrierSuffix}` : undefined,
+    barred,
+    isEncrypted: needsKey,
+    host: deps.home.self,
+    epoch: deps.ownership.guest(guest)?.claim?.epoch ?? 0,
+    wasPaused: (await subject.images.pauseReason()) !== undefined,
+  };
+}
+
+async function overlaysToEmpty(subject: TaskGuest, { name, overlays }: GuestSnapshot): Promise<readonly string[]> {
   const { guest, disks } = subject;
   if (!overlays.every(({ target, path }) => disks.some((disk) => disk.target === target && disk.file === path)))
     throw refusal(
       `${name} is an external snapshot, and ${guest} has left its images since; delete the later snapshots first`,
     );
-  await refuseOtherUsers(
-    subject,
-    overlays.map(({ path }) => path),
-  );
-  return async () => {
-    for (const { path, base, baseFormat } of overlays)
-      await imageFiles.create(path, { path: base, format: baseFormat });
-  };
+  const paths = overlays.map(({ path }) => path);
+  await refuseOtherUsers(subject, paths);
+  const bases = overlays.map(({ base }) => base);
+  const missing = (await inspect(subject.deps, bases)).find(({ status }) => status.is === "missing");
+  if (missing !== undefined)
+    throw refusal(`the snapshot ${name} needs ${missing.path}, which is missing; restore that file first`);
+  return paths;
 }
 
-async function internalRevert(
+async function imagesToRevert(
   subject: TaskGuest,
   snapshot: GuestSnapshot,
   resumes: boolean,
-): Promise<() => Promise<void>> {
-  const { deps, guest, disks, images } = subject;
-  const { name, hasMemory } = snapshot;
+): Promise<readonly string[]> {
+  const { deps, guest, disks } = subject;
+  const { name } = snapshot;
   // libvirt would end the guest before it missed a file.
   const needed = snapshot.disks.filter(({ exclusive }) => exclusive || resumes);
   const found = await inspect(deps, needed);
@@ -145,16 +209,11 @@ async function internalRevert(
     throw refusal(
       `${name} is in ${left}, which is not one of the files that ${guest} writes; attach it again, or delete the later snapshots`,
     );
-  return async () => {
-    for (const path of resumes ? [] : written) await imageFiles.removeBitmaps(path);
-    if (resumes || !hasMemory) return images.revertSnapshot(snapshot);
-    for (const path of written) await imageFiles.applySnapshot(path, name);
-    await images.markCurrent(snapshot);
-  };
+  return written.filter((path) => snapshot.internalDisks.some(({ place }) => pathOf(deps, place) === path));
 }
 
 export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delete-snapshot">): Promise<PlannedTask> {
-  const { guest, images, isActive } = subject;
+  const { guest, isActive } = subject;
   const snapshot = await find(subject, name);
   const { overlays } = snapshot;
   if (overlays.length > 0 && !isActive)
@@ -175,39 +234,78 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
       `The snapshot ${name} is deleted, and ${guest} keeps its current data.`,
       ...overlays.map(({ path, base }) => `${path} is merged into ${base}.`),
     ],
-    run: ({ signal }) => (overlays.length > 0 ? merge(subject, snapshot, signal) : images.deleteSnapshot(snapshot)),
+    ...(await (overlays.length > 0 ? planMerge : planErasure)(subject, snapshot)),
   };
 }
 
-/** Deletes an external snapshot. The merge overwrites its images, which then hold the data of the next snapshot. */
-async function merge(subject: TaskGuest, snapshot: GuestSnapshot, signal: AbortSignal): Promise<void> {
-  const { deps, guest, images } = subject;
+async function planErasure(subject: TaskGuest, { name, internalDisks }: GuestSnapshot) {
+  const { deps, disks } = subject;
+  const paths = internalDisks.map(({ place }) => pathOf(deps, place));
+  const files = await describeFiles(
+    deps,
+    paths.filter((path) => disks.some(({ file }) => file === path)),
+  );
+  return asJob(subject, { version: 1, files }, files, function* (running) {
+    yield* running.withImages((images) => images.deleteSnapshot(name));
+    yield* settleInternal(internalPorts(running, name), files, "deletion");
+  });
+}
+
+/** The merge overwrites the images of an external snapshot, which then hold the data of the next snapshot. */
+async function planMerge(subject: TaskGuest, snapshot: GuestSnapshot) {
+  const { deps, guest, disks } = subject;
+  const overlays = await describeOverlays(subject, snapshot.overlays);
+  for (const { target, path, base, seen } of overlays) {
+    const chain = disks
+      .flatMap((disk) => (disk.target === target ? [disk.element, ...backingChain(disk.element)] : []))
+      .map((image) => pathOf(deps, describeSource(image)));
+    // An overlay that is gone was merged by an interrupted deletion.
+    const isMergeable = chain.includes(path) ? chain[chain.indexOf(path) + 1] === base : seen === undefined;
+    if (!isMergeable || !base.startsWith("/"))
+      throw refusal(
+        `${guest} does not use ${path} on the file ${base}; attach it as ${target}, or use \`virsh snapshot-delete\``,
+      );
+  }
   const check = new SnapshotCheck(subject);
   const children = (await listSnapshots(subject)).filter(
     (each) => each.parent === snapshot.name && each.overlays.length > 0,
   );
-  const intact: GuestSnapshot[] = [];
+  const intact: string[] = [];
   for (const child of children) {
     // An overlay that the agent may not read does not hinder the merge, which QEMU performs.
     const defect = await check.defectOf(child).catch(() => undefined);
     // A child's note would not apply to the image that it moves to, so its change would be forgotten.
     if (defect?.state === "changed") throw refusal(`delete the later snapshot ${child.name} first: ${defect.why}`);
-    if (defect === undefined) intact.push(child);
+    if (defect === undefined) intact.push(child.name);
   }
-  const before = await modificationTimes(subject, snapshot);
-  const unmarkIfUntouched = async () => {
-    const isIdle = (await deps.hypervisors.of(guest)).histories?.jobs(guest)?.isCommitting === false;
-    if (isIdle && isDeepStrictEqual(before, await modificationTimes(subject, snapshot)))
-      await images.annotate(snapshot.name, snapshot.notes);
+  const intent = { version: 1, overlays, hasBegun: false, released: [], notes: snapshot.notes, children: intact };
+  return asJob(subject, intent, overlays, (running) =>
+    mergeSnapshot(mergePorts(running, snapshot.name, intent), intent),
+  );
+}
+
+function asJob(
+  { deps, guest, jobId }: TaskGuest,
+  intent: object,
+  files: readonly JobFile[],
+  work: (running: SnapshotGuest) => Task,
+): Pick<PlannedTask, "intent" | "isLocal" | "run"> {
+  return {
+    intent,
+    isLocal: hasLocalFile(files),
+    async run(control) {
+      control.signal.throwIfAborted();
+      await SnapshotGuest.run({ ...control, deps, guest, jobId }, work);
+    },
   };
-  try {
-    await markMerging(subject, snapshot, signal);
-    await images.deleteSnapshot(snapshot);
-  } catch (error) {
-    await unmarkIfUntouched().catch(() => {});
-    throw error;
-  }
-  for (const { name } of intact) await seal(subject, await find(subject, name));
+}
+
+async function describeOverlays({ deps }: TaskGuest, overlays: GuestSnapshot["overlays"]): Promise<JobOverlay[]> {
+  const files = await describeFiles(
+    deps,
+    overlays.map(({ path }) => path),
+  );
+  return overlays.map((overlay, index) => ({ ...(files[index] as JobFile), ...overlay }));
 }
 
 function refuseEncrypted({ guest, disks }: TaskGuest, why: string): void {
@@ -217,7 +315,7 @@ function refuseEncrypted({ guest, disks }: TaskGuest, why: string): void {
 }
 
 async function find({ deps, guest, images }: TaskGuest, name: string): Promise<GuestSnapshot> {
-  const snapshot = (await listSnapshots({ deps, images })).find((each) => each.name === name);
+  const snapshot = await findSnapshot({ deps, images }, name);
   if (snapshot === undefined)
     throw refusal(`${guest} has no snapshot ${name}; see \`berth snapshot list ${guestWord(guest)}\``);
   return snapshot;

@@ -1,4 +1,4 @@
-import type { GuestId, HostId } from "@berth/claims";
+import { type GuestId, type HostId, isRecordCurrent, versionHost } from "@berth/claims";
 import { disksByTarget, imageFormat, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import { sourceAt } from "@berth/records/disks";
@@ -19,7 +19,7 @@ export interface TaskDependencies
   readonly membership: Membership;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
-  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
   readonly recorder: Pick<StateRecorder, "machine">;
   readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
 }
@@ -105,6 +105,22 @@ export function guestHosts({ membership }: TaskDependencies): readonly HostId[] 
 export function reachableHosts(deps: TaskDependencies): readonly HostId[] {
   const up = deps.network.liveness().flatMap(({ member, state }) => (state === "up" ? member.hostId : []));
   return guestHosts(deps).filter((host) => host === deps.home.self || up.includes(host));
+}
+
+/** Whether the guest is kept off, and no other host has a newer state of it. */
+export function isAtHome(
+  { recorder, records, startCheck, ownership, home }: TaskDependencies,
+  guest: GuestId,
+): boolean {
+  const [record, view] = [startCheck.recordOf(guest), ownership.guest(guest)];
+  const isOwn = record === undefined || (record.host === versionHost(home.self) && record.applied);
+  const isUnclaimed = (view?.claim?.owner ?? home.self) === home.self;
+  return (
+    isOwn &&
+    isUnclaimed &&
+    isRecordCurrent(records.get(guest), view?.requiredRecord) &&
+    recorder.machine.home.isKeptOff(guest)
+  );
 }
 
 export async function recordAtHome({ recorder }: TaskDependencies, guest: GuestId): Promise<void> {

@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { expect, test } from "vitest";
+import {
+  type MergeIntent,
+  type MergePorts,
+  mergeSnapshot,
+  recoverMerge,
+} from "../../../src/jobs/storage/snapshot-merge.ts";
+import type { JobOverlay, Recovered } from "../../../src/jobs/storage/snapshot-ports.ts";
+import { drive, effect, finish, interruptEverywhere, OverlayWorld, overlays, port } from "./snapshot-world.ts";
+
+/** The overlay of the disk `a` is its top image. That of `b` is below a later one. */
+function merging() {
+  const intent: MergeIntent = { overlays, hasBegun: false, released: [] };
+  const world = Object.assign(new OverlayWorld(), { intent, fault: "" });
+  for (const path of ["/vm/a.s", "/vm/b.s"]) world.files.set(path, { blocks: { 1: 7 }, modifiedMs: 0 });
+  world.files.set("/vm/top", { blocks: {}, modifiedMs: 0 });
+  world.written[1] = 7;
+  world.live = { a: ["/vm/a.s", "/vm/a"], b: ["/vm/top", "/vm/b.s", "/vm/b"] };
+  Object.assign(world, { next: { ...world.live }, snapshot: "complete" });
+  world.recorded = world.state();
+  const commits = new Map<string, { isTop: boolean }>();
+  const complete = ({ target, path, base }: JobOverlay) => {
+    world.write(base, world.image(path).blocks);
+    world.live[target] = world.next[target] = world.live[target]?.filter((each) => each !== path) ?? [];
+    if (world.fault !== "not deleted") world.files.delete(path);
+    assert(commits.delete(path));
+  };
+  const ports: MergePorts = {
+    ...world.overlayPorts,
+    save: effect((saved) => Object.assign(world, { intent: saved })),
+    mark: effect((isMerging) => Object.assign(world, { snapshot: isMerging ? "merging" : "complete" })),
+    isRecorded: (path) => Object.values(world.recorded.next).flat().includes(path),
+    isCommitting: port(({ path }) => commits.has(path)),
+    beginCommit: port(({ target, path }, isTop) => {
+      if (world.fault === "refused") throw new Error("permission denied");
+      assert(!commits.has(path) && world.place === "running" && isTop === (world.live[target]?.[0] === path));
+      assert.equal(world.recorded.snapshot, "merging");
+      commits.set(path, { isTop });
+    }),
+    awaitCommit: port((overlay) => {
+      world.write(overlay.base, world.read([overlay.path, overlay.base]));
+      if (world.fault === "full") commits.delete(overlay.path);
+      else if (commits.get(overlay.path)?.isTop) return "ready";
+      else complete(overlay);
+      return "ended";
+    }),
+    pivot: port(complete),
+    forget: effect(() => Object.assign(world, { snapshot: undefined })),
+  };
+  return {
+    world,
+    run: () => mergeSnapshot(ports, intent),
+    recover: () => recoverMerge(ports, world.intent),
+    tick: () => world.tick(),
+    failOver() {
+      commits.clear();
+      world.failOver();
+    },
+    check(result: Recovered) {
+      world.requireWrites();
+      assert.deepEqual(world.recorded, world.state());
+      assert.deepEqual(
+        [world.snapshot, world.files.size, world.image("/vm/a").blocks[1], commits.size + world.drafts.size],
+        result === "done" ? [undefined, 3, 7, 0] : ["complete", 5, 0, 0],
+      );
+    },
+  };
+}
+
+function afterFault(fault: string, message: string) {
+  const scenario = merging();
+  Object.assign(scenario.world, { fault, isCancelled: fault === "cancelled" });
+  expect(() => finish(scenario.run())).toThrow(message);
+  scenario.world.fault = "";
+  return scenario;
+}
+
+test("a merge that has begun is finished, and one that has not leaves the snapshot intact", () => {
+  expect(interruptEverywhere(merging)).toEqual(["done", "undone"]);
+});
+
+test.each([
+  ["cancelled", "cancelled", "undone"],
+  ["refused", "permission denied", "undone"],
+  ["full", "free space", "done"],
+] as const)("a merge with the fault %s reports '%s', and is then %s", (fault, message, result) => {
+  const { recover, check } = afterFault(fault, message);
+  expect(finish(recover())).toBe(result);
+  check(result);
+});
+
+test.each([
+  [{ place: "stopped" }, "`berth start db`"],
+  [{ place: "elsewhere" }, "`berth start db`"],
+  [{ isMounted: false }, "not mounted"],
+])("a merge waits with %o", (change, message) => {
+  const { world, recover } = afterFault("full", "free space");
+  Object.assign(world, change);
+  expect(() => finish(recover())).toThrow(message);
+});
+
+test("an overlay that libvirt has not deleted is removed", () => {
+  const { world, run, check } = merging();
+  world.fault = "not deleted";
+  finish(run());
+  check("done");
+});
+
+test("an overlay that vanished before its commit was complete is not replaced with an empty one", () => {
+  const { world, recover, failOver } = afterFault("full", "free space");
+  world.files.delete("/vm/a.s");
+  failOver();
+  expect(() => finish(recover())).toThrow();
+  expect(world.canStart()).toBe(false);
+});
+
+test("the recovery names the overlay that it may not replace", () => {
+  const { world, run, recover, failOver } = merging();
+  drive(run(), () => !world.files.has("/vm/a.s"));
+  failOver();
+  world.mayCreate = false;
+  expect(() => finish(recover())).toThrow("create /vm/a.s as an empty overlay on /vm/a");
+});
+
+test.each([
+  ["detached", ["/vm/a.s"], []],
+  ["moved to its base", [], ["/vm/a"]],
+])("the unmerged overlay of a disk that an operator has %s is kept", (_, released, chain) => {
+  const { world, recover } = afterFault("full", "free space");
+  Object.assign(world, { intent: { ...world.intent, released }, live: { ...world.live, a: chain } });
+  finish(recover());
+  expect(world.files.has("/vm/a.s")).toBe(true);
+});
