@@ -53,9 +53,8 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
     existing.every(({ overlays }) => overlays.length === 0);
   if (isInternal) {
     if (!isActive) refuseEncrypted(subject, "its image can be opened only while it runs");
-    // QEMU saves the memory, with the guest's cache of all disks, in one of the images.
-    if (!disks.every(({ element }) => isEncrypted(element)))
-      refuseEncrypted(subject, "its memory could be saved in an unencrypted image");
+    // QEMU 7.2 aborts when it saves memory in a LUKS image, and any other image would expose the guest's cache.
+    refuseEncrypted(subject, "QEMU cannot safely save its memory");
     if (isActive) await requireSpace(imageDirectory(subject), domainSize(definition).memoryKib * 1024);
     const what = isActive
       ? `the disks and memory of ${guest}, which pauses while its memory is saved`

@@ -81,6 +81,8 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
       throw new Refusal(`the merge continues when the guest runs; run \`berth start ${ports.guestWord}\``);
     const depth = yield* depthOf(ports, overlay);
     if (depth < 0) continue;
+    // A failover during this commit must not need an overlay that an earlier one has deleted.
+    yield* ports.record();
     // The commit of a lower image ends without a pivot.
     if (depth > 0) yield* release(path);
     if (!(yield* ports.isCommitting(overlay))) yield* ports.beginCommit(overlay, depth === 0);
@@ -90,7 +92,6 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
     }
     if ((yield* depthOf(ports, overlay)) >= 0)
       throw new Refusal(`QEMU could not merge ${path} into ${base}; check that its storage works and has free space`);
-    yield* ports.record();
   }
   yield* ports.forget();
   yield* ports.record();

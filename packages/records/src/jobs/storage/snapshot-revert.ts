@@ -113,7 +113,7 @@ function* recoverLoading(ports: RevertPorts, intent: RevertIntent): Task<Recover
   const isLoaded = barrier !== undefined && (yield* versionAt(ports, barrier)) === undefined;
   if (process === "replaced" || isLoaded) return yield* endLoading(ports, intent);
   if (barrier === undefined || process === "moved") {
-    yield* ports.save(intent);
+    yield* ports.save({ ...intent, phase: "planned" });
     yield* cleanUp(ports, intent);
     return { kept: `the guest may not have been reverted; repeat \`berth snapshot revert ${ports.guestWord}\`` };
   }

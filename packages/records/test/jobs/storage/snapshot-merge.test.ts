@@ -36,6 +36,7 @@ function merging() {
       if (world.fault === "refused") throw new Error("permission denied");
       assert(!commits.has(path) && world.place === "running" && isTop === (world.live[target]?.[0] === path));
       assert.equal(world.recorded.snapshot, "merging");
+      assert.deepEqual(world.recorded.next, world.next);
       commits.set(path, { isTop });
     }),
     awaitCommit: port((overlay) => {
@@ -100,8 +101,15 @@ test.each([
   expect(() => finish(recover())).toThrow(message);
 });
 
-test("an overlay that libvirt has not deleted is removed", () => {
+test("only the guest's host takes back the mark of a merge that has not begun", () => {
+  const { world, recover } = afterFault("cancelled", "cancelled");
+  world.place = "elsewhere";
+  expect(() => finish(recover())).toThrow("`berth start db`");
+});
+
+test("an overlay that libvirt has not deleted is removed, and so is a draft", () => {
   const { world, run, check } = merging();
+  world.drafts.add("/vm/a.s");
   world.fault = "not deleted";
   finish(run());
   check("done");

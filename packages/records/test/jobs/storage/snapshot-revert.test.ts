@@ -62,7 +62,10 @@ function reverting(hasMemory: boolean, change: Partial<RevertIntent> = {}) {
       world.files.set(to, world.image(from)).delete(from);
     }),
     requireExclusive: port(() => require(!world.isOpen, "locked")),
-    apply: port(({ aside }) => revert(aside)),
+    apply: port(({ aside }) => {
+      revert(aside);
+      assert.equal(world.intent.phase, "applying");
+    }),
     forgetCheckpoints: effect(() => world.checkpoints === "present" && Object.assign(world, { checkpoints: "gone" })),
     record: effect(() => world.checkpoints === "gone" && Object.assign(world, { checkpoints: "recorded" })),
     restoreMetadata: port(() => {
@@ -164,6 +167,15 @@ test("a revert does not continue after an operator has moved an image back", () 
   drive(run(), () => world.intent.phase === "applying");
   world.files.set("/vm/b", world.image("/vm/b.job/image")).delete("/vm/b.job/image");
   expect(() => finish(recover())).toThrow("move it back");
+});
+
+test("the barrier of a loaded guest is removed even without a quorum", () => {
+  const { world, run } = reverting(true);
+  const loseQuorum = () => {
+    if (world.process === "replaced") world.runner = 1;
+  };
+  expect(() => finish(run(), loseQuorum)).toThrow("another host has the job");
+  expect(world.files.has(barrier)).toBe(false);
 });
 
 describe("an interrupted load", () => {
