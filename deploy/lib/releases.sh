@@ -132,10 +132,32 @@ ignores_pins() {
   print_line "  Remove run_if_pinned from the policy and the configuration of every host first, and wait for the events UNPINNED." >&2
 }
 
+# has_unfinished_jobs VERSION: waits for jobs that this release would abandon. It succeeds, and says why, if some remain.
+has_unfinished_jobs() {
+  case $1 in 0.[0-3].*) ;; *) return 1 ;; esac
+  find_state
+  waited=0
+  while grep -qsE '"phase":"(forward|backward)","at":' "$state"/jobs/*.json; do
+    if [ "$waited" -ge "${BERTH_JOB_WAIT:-600}" ]; then
+      print_line "release $1 does not know jobs, and would leave a guest command half done." >&2
+      print_line "  Try again when berth get jobs shows none as running or waiting; berth cancel ends one." >&2
+      return 0
+    fi
+    [ "$waited" -gt 0 ] || print_line "waiting for unfinished jobs; see berth get jobs" >&2
+    sleep 1
+    waited=$((waited + 1))
+  done
+  return 1
+}
+
+refuses_release() {
+  ignores_pins "$1" || has_unfinished_jobs "$1"
+}
+
 # dpkg ignores a refusal by the installed package. But an older release tests itself with this host's configuration
 # before it becomes active, and fails at a key that it does not know.
 block_older_release() {
-  printf '%s\n' "# The fleet uses pinned claims. Installing release 0.4.0 or later again removes this file." \
+  printf '%s\n' "# The fleet has pinned claims or unfinished jobs. Installing release 0.4.0 or later again removes this file." \
     "refuse_downgrade: true" > "$root$pin_guard"
 }
 
@@ -191,7 +213,7 @@ confirm_downgrade() {
 # Switches to the previous release. A second call switches forward again.
 roll_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
-  if ignores_pins "$(readlink "$root$releases/previous")"; then fail "nothing was changed"; exit 1; fi
+  if refuses_release "$(readlink "$root$releases/previous")"; then fail "nothing was changed"; exit 1; fi
   warn_of_downgrade "$(readlink "$root$releases/previous")" || confirm_downgrade
   activate_release "$(readlink "$root$releases/previous")"
   install_active_release_files

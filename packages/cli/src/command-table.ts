@@ -174,6 +174,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/snapshot.ts"),
   },
   {
+    name: "cancel",
+    group: "Guest commands:",
+    summary: "cancel the job of a guest command, where that is safe",
+    load: () => import("./commands/cancel.ts"),
+  },
+  {
     name: "delete",
     group: "Guest commands:",
     summary: "delete a guest, and optionally its disks",

@@ -80,6 +80,8 @@ export type AgentNotice =
   /** The response to a remote command. Without `refusal` the command was accepted, though it may not have finished. */
   | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
   /** A live migration request. The agent's `migration/calls.ts` has the schemas of the bodies. */
+  | { readonly kind: "job-call"; readonly id: string; readonly call: string; readonly body: unknown }
+  | { readonly kind: "job-answer"; readonly id: string; readonly body: unknown; readonly failure?: unknown }
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | {
       readonly kind: "move-answer";

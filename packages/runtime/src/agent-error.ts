@@ -46,6 +46,9 @@ export type AgentErrorCode =
   | "AGENT_UNREACHABLE"
   /** The command is unsafe, would cause an outage, or conflicts with a hold. */
   | "REFUSED"
+  /** A guest command is ambiguous, or (POLICY_INVALID) would result in a policy with errors. */
+  | "USAGE"
+  | "POLICY_INVALID"
   /** The command must be run on another host. */
   | "ELSEWHERE"
   /** The agent refuses this caller. */

@@ -1,4 +1,5 @@
 /** Tests deploy/set-up.sh in a temporary root (DESTDIR), so that nothing on this machine is changed or started. */
+import { newJob } from "../../../packages/agent/src/operations/jobs/job-schema.ts";
 import { execFile, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -103,7 +104,7 @@ describe("deploy/set-up.sh", () => {
     expect(readlinkSync(join(root, releases, "previous"))).toBe(second);
   });
 
-  it("refuses both ways back to a release without pins while run_if_pinned is in use", () => {
+  it("refuses both ways back to release 0.3.0 while run_if_pinned is in use, or a job is unfinished", () => {
     setUp();
     const [first, older] = [readlinkSync(join(root, releases, "current")), "0.3.0-00000000"];
     cpSync(join(root, releases, first), join(root, releases, older), { recursive: true });
@@ -118,6 +119,12 @@ describe("deploy/set-up.sh", () => {
     setUp({}, "before-version", "0.3.0");
     expect(read(guard)).toContain("refuse_downgrade: true");
     write("/etc/berth/policy/site.cf", "# run_if_pinned is no longer used.\n");
+    const job = newJob({ id: "a", guests: ["db"], steps: [], command: "", operator: "", origin: "", afterPolicy: 0 });
+    write("/var/lib/berth/jobs/a.json", JSON.stringify({ job }));
+    expect(setUp({ BERTH_JOB_WAIT: "1" }, "back")).toMatchObject({ status: 1, output: expect.stringMatching(/waiting for unfinished jobs.*does not know jobs/s) });
+    setUp({ BERTH_JOB_WAIT: "0" }, "before-version", "0.3.0");
+    expect(read(guard)).toContain("refuse_downgrade: true");
+    write("/var/lib/berth/jobs/a.json", JSON.stringify({ job: { ...job, phase: "done" } }));
     expect(setUp({}, "back").status).toBe(0);
     expect(filesBelow(root)).not.toContain(guard);
   });

@@ -30,6 +30,8 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_FOUND: 404,
   OPERATION_INVALID: 409,
   REFUSED: 409,
+  USAGE: 400,
+  POLICY_INVALID: 409,
   ELSEWHERE: 409,
   AGENT_UNREACHABLE: 503,
   NOT_AUTHORISED: 403,

@@ -1,7 +1,7 @@
 /**
  * The routes of the API; `npm run reference` generates the manual's table from them. A GET is served from one snapshot
- * and waits for no hypervisor or peer, so status works while both are unreachable. Only the details of guests are
- * fetched, for a limited time.
+ * and waits for no hypervisor or peer, so status works while both are unreachable. Only the details of guests and
+ * the progress of jobs are fetched, for a limited time.
  */
 
 import * as z from "zod";
@@ -32,6 +32,8 @@ import { eventsQuery, matchesQuery, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
 import { guestRoutes } from "./guest-routes.ts";
 import { send } from "./http-connection.ts";
+import { jobRoutes } from "./job-routes.ts";
+import { openApiDocument } from "./open-api.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 import { encodePlacementSnapshot, encodeSnapshot } from "./snapshot-wire.ts";
@@ -159,6 +161,10 @@ export const routes: readonly Route[] = [
   moveCommand("cancel", "cancel-move", "cancels a migration"),
   ...consoleRoutes,
   ...guestRoutes,
+  ...jobRoutes,
+  get("/v1/openapi.json", "observer", "these routes as an OpenAPI document", () =>
+    JSON.stringify(openApiDocument(routes)),
+  ),
   post(
     "/v1/policy/sign",
     "For `berth policy push` without the fleet key: has a signer sign the policy, or only names the signer",

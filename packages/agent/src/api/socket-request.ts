@@ -149,6 +149,8 @@ const preservedCodes: readonly AgentErrorCode[] = [
   "AGENT_UNREACHABLE",
   "REFUSED",
   "ELSEWHERE",
+  "USAGE",
+  "POLICY_INVALID",
 ];
 
 function refusal(status: number, text: string, { socketPath }: SocketTarget): AgentError {

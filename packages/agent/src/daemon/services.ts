@@ -34,6 +34,7 @@ import { MigrationService } from "../migration/migration-service.ts";
 import { Notifier } from "../notify/notifier.ts";
 import { FleetDetails } from "../operations/fleet-details.ts";
 import { FleetPowerOff } from "../operations/fleet-power-off.ts";
+import { createJobServices } from "../operations/jobs/job-services.ts";
 import { MaintenanceCheck } from "../operations/maintenance-check.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { PolicySigning } from "../operations/policy-signing.ts";
@@ -95,7 +96,7 @@ export type Services = ReturnType<typeof createServices>;
 export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
   const maintenance = new MaintenanceCheck(base, source);
-  const services = {
+  const commands = {
     ...base,
     consoles: new Consoles(base),
     operations: new Operations({ ...base, maintenance }, source),
@@ -104,6 +105,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     guestTasks: new GuestTasks(base),
     details: new FleetDetails(base),
   };
+  const services = { ...commands, jobs: createJobServices(commands, source) };
   subscribe(services);
   subscribeRecords(services);
   subscribeGuestMonitors(services);
@@ -114,7 +116,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.consoles,
-    services.guestTasks,
+    ...services.jobs.services,
     services.readinessService,
     services.localStates,
     services.imageDigests,

@@ -41,6 +41,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     ...(lastReport && { lastPass: lastReport }),
     acts: [...guests.actions].map(([act, bootMs]) => ({ what: act, ageMs: age(bootMs) })),
     draining: services.operations.draining,
+    jobs: services.jobs.list.open,
     places: managedPlaces(services.config),
     troubles: peerStatus.problems.values(),
     ...peerStatus.snapshotReports(),

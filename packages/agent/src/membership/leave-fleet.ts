@@ -3,6 +3,7 @@ import { basename, join } from "node:path";
 import type { Configuration } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import { definitionsPath } from "../store/definitions-path.ts";
+import { jobsPath } from "../store/jobs-path.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
 import { ownedGuestsPath } from "../store/owned-guests-file.ts";
 import { promisedGuestsPath } from "../store/promised-guests-file.ts";
@@ -61,6 +62,7 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
       keyCopiesPath(stateDir),
       paths.removalNotices,
       pushedPolicyPath(stateDir),
+      jobsPath(stateDir),
     ];
     // Without an agent, the hook would refuse to start the listed guests forever. The epochs of state records are
     // meaningless in another fleet.

@@ -1,9 +1,11 @@
-import type { HostId } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import { holdAgainst, refuseHeld } from "../membership/holds.ts";
+import { guestHold, holdAgainst, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { type Command, operationOf } from "./command-table.ts";
+import { refuseDuringJob } from "./guest-checks.ts";
+import { hasQuorum, refusal } from "./host-checks.ts";
 import type { Effect } from "./operation.ts";
 
 export interface OperationRequest {
@@ -52,6 +54,22 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
     });
   for (const step of effect.steps) refuseHeld(holdAgainst(step, host, claims));
   return { fleet, asSeenBy: self, host, ...effect };
+}
+
+/** Checks a guest command where it is given, and again on the host that runs its job. @throws AgentError */
+export function checkJob(
+  { id, guests }: { readonly id?: string | undefined; readonly guests: readonly GuestId[] },
+  snapshot: AgentSnapshot,
+): void {
+  for (const guest of guests) {
+    refuseHeld(guestHold(snapshot.claims, guest));
+    refuseDuringJob(guest, snapshot, (job) => job.id !== id);
+  }
+  if (!hasQuorum(snapshot))
+    throw refusal(
+      `${snapshot.self} has no quorum, which has to record the job`,
+      "see `berth status`, or try another host",
+    );
 }
 
 /** Peers drop an observer's calls without replying, so the caller would wait for its timeout. */

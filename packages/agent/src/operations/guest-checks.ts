@@ -3,6 +3,7 @@ import { obstacleTo, type Purpose } from "@berth/claims";
 import { guestWord, shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { isUnderWay, type JobItem, shortId } from "../status/items/job-items.ts";
 import { type KnownGuest, knownGuests } from "../status/views/fleet-guests.ts";
 import { conditionsOn, describeObstacle } from "../status/views/host-obstacles.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
@@ -89,4 +90,19 @@ export function whyStranded(
     obstacles.push(`${host}: ${obstacle}`);
   }
   return obstacles.join("; ") || "the fleet has no other host";
+}
+
+/** @throws AgentError REFUSED if an unfinished job of the guest conflicts with the command */
+export function refuseDuringJob(
+  guest: GuestId,
+  { jobs = [] }: AgentSnapshot,
+  conflicts: (job: JobItem) => boolean,
+): void {
+  const job = jobs.find((each) => isUnderWay(each) && each.guests.includes(guest) && conflicts(each));
+  if (job === undefined) return;
+  const waits = job.state === "waiting" ? `, which waits: ${job.reason}` : "";
+  throw refusal(
+    `another command is still working on ${guest}: \`berth ${job.command}\`${waits}`,
+    `\`berth get jobs\` shows its progress, and \`berth cancel ${shortId(job)}\` ends it if that is safe.`,
+  );
 }

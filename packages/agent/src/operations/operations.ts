@@ -41,7 +41,7 @@ export interface SnapshotSource {
 
 type Entry = Omit<AuditEntry, "at">;
 
-const anonymous = "a user of the local socket";
+export const anonymous = "a user of the local socket";
 
 export class Operations implements Service {
   readonly handlers: NoticeHandlers;
@@ -121,6 +121,16 @@ export class Operations implements Service {
     this.#recordInBackground({ operator, act, reason: `requested on ${this.#deps.home.self}` });
   }
 
+  auditRefusal({ operator, act }: Pick<Entry, "operator" | "act">, from: HostId, error: unknown): void {
+    const reason = reasonOf(error);
+    this.#recordInBackground({ operator, act: `refused: ${act}`, reason: `requested on ${from}: ${reason}` });
+    this.#deps.eventLog.write({
+      level: "warning",
+      code: "OPERATOR",
+      text: `refused "${act}" from ${operator} on ${from}: ${reason}`,
+    });
+  }
+
   /** Handles a migration command from another host. The command is executed only after its audit entry is on disk. */
   async #receive(request: OperationRequest, from: HostId): Promise<Record<string, never>> {
     const plan = this.#check(request, from);
@@ -144,18 +154,11 @@ export class Operations implements Service {
 
   /** Refused dry runs are audited too, because the CLI stops at its dry run. */
   #check(request: OperationRequest, from: HostId): Plan {
-    const { home, agent, eventLog } = this.#deps;
+    const { home, agent } = this.#deps;
     try {
       return checkRequest(request, this.#source.snapshot(), from === home.self ? undefined : agent);
     } catch (error) {
-      const { operator, act } = auditEntry(request, from);
-      const reason = reasonOf(error);
-      this.#recordInBackground({ operator, act: `refused: ${act}`, reason: `requested on ${from}: ${reason}` });
-      eventLog.write({
-        level: "warning",
-        code: "OPERATOR",
-        text: `refused "${act}" from ${operator} on ${from}: ${reason}`,
-      });
+      this.auditRefusal(auditEntry(request, from), from, error);
       throw error;
     }
   }

@@ -11,6 +11,7 @@ import type { PolicyInForce } from "../core/policy-in-force.ts";
 import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
+import type { JobItem } from "./items/job-items.ts";
 import type { ReceiverItem } from "./items/site-items.ts";
 
 /** A value (`what`) with its age in milliseconds of this host's boot-time clock. */
@@ -60,6 +61,8 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly lastPass?: PassReport;
   readonly acts: readonly Aged<Action>[];
   readonly draining: boolean;
+  /** The jobs that are unfinished or have failed. Agents up to release 0.3.0 have no such list. */
+  readonly jobs?: readonly JobItem[];
   /** The location of managed guests by guest type, such as `ec2:eu-central-1`. Absent if unknown. */
   readonly places?: ReadonlyMap<GuestType, string>;
   /** The health conditions that each host reports, including this one. */

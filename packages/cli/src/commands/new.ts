@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
+import { requireOnHosts } from "@berth/agent/operations/guest-commands/remote-guest";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
 import { isSharedPath } from "@berth/agent/policy/shared-path";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -11,8 +12,9 @@ import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { creationTags } from "../guests/creation-tags.ts";
+import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { addGuestOptions, type GuestOptions, noteNextSteps, readNewGuest } from "../guests/guest-options.ts";
-import { requireOnHosts } from "../guests/remote-guest.ts";
+import { runJob } from "../guests/run-job.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
@@ -27,23 +29,27 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
-  const described = await readNewGuest(name, options, session);
+  const guest = await readNewGuest(name, options, session);
   const { config } = await readDaemonConfig(options, session);
-  const guest = { ...described, tags: await creationTags(name, config.stateDir) };
-  const announce = async () => {
-    checkStorage(guest, config, session);
-    if (options.push === true) await checkHosts(name, options, session);
-    noteNextSteps(guest, options, session);
-  };
-  const { pushGuest, refuseConflicts } = await import("../guests/push-guest.ts");
+  if (options.push === true) return push(guest, config, options, session);
+  const { refuseConflicts } = await import("@berth/agent/operations/policy-edits/guest-conflicts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
-  if (options.push === true) return pushGuest(guest, { config, options, announce }, session);
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
   const followed = withFollowedPolicy(config);
   if (existsSync(followed.policyPath))
-    refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config);
-  await announce();
-  session.data(newGuestPolicy(guest));
+    await refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config).catch(asOwnError);
+  checkStorage(guest, config, session);
+  noteNextSteps(guest, options, session);
+  session.data(newGuestPolicy({ ...guest, tags: await creationTags(name, config.stateDir) }));
+}
+
+async function push(guest: NewGuest, config: BerthConfig, options: NewOptions, session: Session): Promise<void> {
+  await runJob({ kind: "new", definition: guest }, options, session, async () => {
+    checkStorage(guest, config, session);
+    await checkHosts(guest.name, options, session).catch(asOwnError);
+    noteNextSteps(guest, options, session);
+  });
+  if (options.dryRun !== true) await noteInactiveNetwork(guest, options, session);
 }
 
 function checkStorage({ name, image }: NewGuest, { volumeDir }: BerthConfig, session: Session): void {
@@ -66,7 +72,26 @@ function checkStorage({ name, image }: NewGuest, { volumeDir }: BerthConfig, ses
 }
 
 async function checkHosts(name: string, options: NewOptions, session: Session): Promise<void> {
-  const guest = { name, client: await connect(options, session) };
-  if (options.bridge !== undefined) await requireOnHosts({ kind: "bridge", name: options.bridge }, guest, session);
-  if (options.iso !== undefined) await requireOnHosts({ kind: "file", name: resolve(options.iso) }, guest, session);
+  const guest = { name, fleet: fleetAccess(await connect(options, session)) };
+  const { bridge, iso } = options;
+  const warnings = [
+    ...(bridge === undefined ? [] : await requireOnHosts({ kind: "bridge", name: bridge }, guest)),
+    ...(iso === undefined ? [] : await requireOnHosts({ kind: "file", name: resolve(iso) }, guest)),
+  ];
+  for (const warning of warnings) session.note(warning, "yellow");
+}
+
+/** Warns if the guest's network is inactive. Debian installs the network `default` without starting it. */
+async function noteInactiveNetwork(guest: NewGuest, options: SignOptions, session: Session) {
+  const { name, network } = guest;
+  if (network === undefined) return;
+  const client = await connect(options, session);
+  if ((await client.snapshot()).policy.promises.some((each) => each.kind === "network" && each.name === network))
+    return;
+  const { items, asSeenBy } = await client.list("networks");
+  if (!items.some((each) => each.name === network && each.state === "active"))
+    session.note(
+      `warning: network ${network} is not active on ${asSeenBy}; ${name} starts only where it is.`,
+      "yellow",
+    );
 }

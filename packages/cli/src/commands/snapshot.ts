@@ -1,18 +1,19 @@
 import type { SnapshotItem } from "@berth/agent/guests/guest-calls";
+import { asRefusal, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
 import { guestWord } from "@berth/model";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAction, confirmLoss } from "../core/confirm.ts";
 import { addOperatorOption } from "../core/operation.ts";
 import { addDryRunOption, addOutputOptions, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
-import { asRefusal, RemoteGuest } from "../guests/remote-guest.ts";
+import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
+import { awaitStart } from "../guests/guest-power.ts";
+import { runJob } from "../guests/run-job.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { start } from "./start.ts";
-import { stop } from "./stop.ts";
 
 interface Options extends AgentOptions, ConfirmOptions, OutcomeOptions {
   readonly dryRun?: true;
@@ -36,8 +37,8 @@ export function define(command: Command, session: Session): void {
     addAgentOptions(command.command(name).description(summary).argument("<guest>", "guest/NAME or NAME"));
   addOutputOptions(subcommand("list", "list a guest's snapshots")).action(
     async (text: string, options: AgentOptions & OutputChoice) => {
-      const guest = await RemoteGuest.find(parseGuest(text), options, session);
-      await session.list(snapshotView, await snapshotsOf(guest), outputChoice(options), { asSeenBy: guest.host });
+      const { items, host } = await snapshotsOf(parseGuest(text), options, session);
+      await session.list(snapshotView, items, outputChoice(options), { asSeenBy: host });
     },
   );
   for (const [action, [summary, argument, about]] of Object.entries(actions))
@@ -59,44 +60,37 @@ async function change(
     throw new CliError("USAGE", `${JSON.stringify(named)} cannot be a snapshot's name`, {
       remedy: "Use up to 63 ASCII letters, digits, dots and dashes. QEMU would take a mere number for an ID.",
     });
-  const guest = await RemoteGuest.find(guestName, options, session);
-  const name = named ?? (await defaultName(action, guest, session));
-  const task = { kind: `${action}-snapshot`, name } as const;
-  const { sentences, needsStop } = await guest.plan(task);
-  for (const sentence of sentences) session.note(sentence);
+  const name = named ?? (await defaultName(action, guestName, options, session));
+  const confirm = async () => {
+    if (options.dryRun !== true && action !== "create")
+      await (action === "revert" ? confirmLoss : confirmAction)([], options, session);
+  };
+  const command = { kind: `${action}-snapshot`, guest: guestName, name } as const;
+  const { host, steps } = await runJob(command, { ...options, timeout: "5m" }, session, confirm);
   if (options.dryRun === true) return;
-  if (action !== "create") await (action === "revert" ? confirmLoss : confirmAction)([], options, session);
-  const power = { ...options, yes: true, wait: true, timeout: "1h", output: "table" } as const;
-  if (needsStop) await stop(guestName, power, session);
-  await guest.run(task).catch((error: unknown) => {
-    if (needsStop)
-      session.note(
-        `${guestName} stays stopped, because the revert may be incomplete. Repeat it, and then run \`berth start ${guestWord(guestName)}\`.`,
-      );
-    throw error;
-  });
-  if (needsStop) await start(guestName, power, session);
+  if (steps.includes("start")) await awaitStart(guestName, await connect(options, session), session);
   session.note(
     action === "revert" ? `${guestName} is back at ${name}.` : `The snapshot ${name} of ${guestName} is ${action}d.`,
   );
   await printOutcomes(
-    [{ act: `snapshot ${action}`, target: `guest/${guestName}`, outcome: "done", details: { name, host: guest.host } }],
+    [{ act: `snapshot ${action}`, target: `guest/${guestName}`, outcome: "done", details: { name, host } }],
     options,
     session,
   );
 }
 
-async function defaultName(action: Action, guest: RemoteGuest, session: Session): Promise<string> {
+async function defaultName(action: Action, guest: string, options: Options, session: Session): Promise<string> {
   if (action === "create") return new Date(session.terminal.nowMs()).toISOString().replaceAll(/:|\.\d+/g, "");
-  const current = (await snapshotsOf(guest)).find((each) => each.current);
+  const current = (await snapshotsOf(guest, options, session)).items.find((each) => each.current);
   if (current !== undefined) return current.name;
-  throw new CliError("NOT_FOUND", `${guest.name} has no current snapshot`, {
-    remedy: `See \`berth snapshot list ${guestWord(guest.name)}\`.`,
+  throw new CliError("NOT_FOUND", `${guest} has no current snapshot`, {
+    remedy: `See \`berth snapshot list ${guestWord(guest)}\`.`,
   });
 }
 
-async function snapshotsOf({ client, host, name: guest }: RemoteGuest): Promise<readonly SnapshotItem[]> {
-  return (await client.guestCall(host, "snapshots", { guest }).catch(asRefusal)).items;
+async function snapshotsOf(guest: string, options: AgentOptions, session: Session) {
+  const { fleet, host } = await RemoteGuest.find(guest, fleetAccess(await connect(options, session))).catch(asOwnError);
+  return { host, ...(await fleet.guestCall(host, "snapshots", { guest }).catch(asRefusal).catch(asOwnError)) };
 }
 
 const snapshotView: ListView<SnapshotItem> = {

@@ -5,14 +5,14 @@ import { prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
-import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guests/guest-power.ts";
+import { addPowerOptions, awaitGuest, copiesOf, isUp, type PowerOptions, whyKeptDown } from "../guests/guest-power.ts";
 import { type CommandOutcome, printOutcomes } from "../output/outcomes.ts";
 
 export function define(command: Command, session: Session): void {
   addPowerOptions(command).action((text: string, options: PowerOptions) => start(parseGuest(text), options, session));
 }
 
-export async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
+async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
   const operator = options.operator ?? requesterName(session);
@@ -44,14 +44,4 @@ export async function start(guest: string, options: PowerOptions, session: Sessi
     details: { host: up?.host ?? null, kept_down: keptDown ?? null, operator },
   };
   await printOutcomes([result], options, session, plan.asSeenBy);
-}
-
-function isUp({ state, promised }: GuestItem): boolean {
-  return state === (promised === "suspended" ? "paused" : "running");
-}
-
-function whyKeptDown(copies: readonly GuestItem[]): string | undefined {
-  const promised = copies[0]?.promised;
-  if (promised === "down" || promised === "delete") return `policy promises it "${promised}"`;
-  return copies.some((copy) => copy.protected || isUp(copy)) ? undefined : "no policy promises it";
 }

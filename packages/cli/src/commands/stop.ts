@@ -22,7 +22,7 @@ export function define(command: Command, session: Session): void {
     .action((text: string, options: Options) => stop(parseGuest(text), options, session));
 }
 
-export async function stop(guest: string, options: Options, session: Session): Promise<void> {
+async function stop(guest: string, options: Options, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const seconds = options.for === undefined ? undefined : parsePeriod("--for", options.for);
   if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))

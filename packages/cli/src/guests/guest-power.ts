@@ -1,4 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
+import { jobOperatorPrefix } from "@berth/agent/status/items/job-items";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
@@ -47,4 +48,25 @@ export async function awaitGuest(
   };
   await waitUntil({ ...wait, poll }, session);
   return copies;
+}
+
+export function isUp({ state, promised }: GuestItem): boolean {
+  return state === (promised === "suspended" ? "paused" : "running");
+}
+
+export function whyKeptDown(copies: readonly GuestItem[]): string | undefined {
+  const promised = copies[0]?.promised;
+  if (promised === "down" || promised === "delete") return `policy promises it "${promised}"`;
+  return copies.some((copy) => copy.protected || isUp(copy)) ? undefined : "no policy promises it";
+}
+
+/** Waits for a guest whose stop a job has lifted, unless an operator or policy keeps it off. */
+export async function awaitStart(guest: string, client: AgentClient, session: Session): Promise<void> {
+  const isStopped = ({ stopped }: GuestItem) => stopped !== undefined && !stopped.by.startsWith(jobOperatorPrefix);
+  const isDone = (copies: readonly GuestItem[]) =>
+    copies.some(isUp) || copies.some(isStopped) || whyKeptDown(copies) !== undefined;
+  const up = (await awaitGuest({ guest, isDone, timeoutSeconds: 3_600, what: "the start" }, client, session)).find(
+    isUp,
+  );
+  session.note(up === undefined ? "It stays off; `berth explain` shows why." : `It is ${up.state} on ${up.host}.`);
 }

@@ -2,15 +2,17 @@
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { canBePromised, type Existing, importedPolicy } from "@berth/agent/converge/imported-policy";
+import { asRefusal, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { editNewest, type PolicyChange } from "@berth/agent/operations/policy-edits/edit-newest";
+import { refusePromised } from "@berth/agent/operations/policy-edits/guest-conflicts";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
-import { changePolicy, type PolicyChange } from "../policy/change-policy.ts";
-import type { SignOptions } from "../policy/sign.ts";
+import { catchUp, findSigner, firstEditNote, type SignOptions, sign } from "../policy/sign.ts";
+import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { requireHostClass } from "./guest-options.ts";
 import { pinAdvice } from "./pin-advice.ts";
-import { refusePromised } from "./push-guest.ts";
-import { asRefusal, RemoteGuest } from "./remote-guest.ts";
 
 interface Options extends SignOptions {
   readonly all?: true;
@@ -25,13 +27,15 @@ export async function pushImport(typed: readonly string[], options: Options, ses
   const names = options.all ? await unpromisedHere(await connect(options, session)) : [...new Set(typed)];
   if (names.length === 0)
     throw new CliError("USAGE", "no guest was specified", { remedy: "Name some, or give --all." });
+  const fleet = fleetAccess(await connect(options, session));
   const found = new Map<string, Existing>();
   const classes = new Set<string>();
   for (const name of names) {
-    const { client, host } = await RemoteGuest.find(name, options, session);
-    const { existing, notes, hostClass } = await client
+    const { host } = await RemoteGuest.find(name, fleet).catch(asOwnError);
+    const { existing, notes, hostClass } = await fleet
       .guestCall(host, "exportGuest", { guest: name })
-      .catch(asRefusal);
+      .catch(asRefusal)
+      .catch(asOwnError);
     for (const note of notes) session.note(note);
     if (existing.every(isNetwork)) throw new CliError("NOT_FOUND", `${host} has no definition of ${name} to import`);
     if (!canBePromised(name))
@@ -57,15 +61,19 @@ export async function pushImport(typed: readonly string[], options: Options, ses
         importedPolicy({ existing, environmentHost, placementOnly: options.placementOnly }, appending),
       );
     },
-    announce() {
-      session.note(
-        `Berth takes over ${names.join(", ")} now, without a restart, for the hosts of class ${environmentHost}.`,
-      );
-      if (options.host === undefined)
-        session.note("That is one host, so there is no failover. `--host any` allows every host.");
-    },
   };
-  await changePolicy(change, options, session);
+  const { config } = await readDaemonConfig(options, session);
+  await findSigner(options, session);
+  await catchUp(options, session);
+  const { push, notes, isFirstEdit } = await editNewest(change, config, fleet).catch(asOwnError);
+  for (const note of notes) session.note(note);
+  session.note(
+    `Berth takes over ${names.join(", ")} now, without a restart, for the hosts of class ${environmentHost}.`,
+  );
+  if (options.host === undefined)
+    session.note("That is one host, so there is no failover. `--host any` allows every host.");
+  await sign({ act: "policy push", options: { ...options, wait: true } }, push, session);
+  if (options.dryRun !== true && isFirstEdit) session.note(firstEditNote);
 }
 
 async function unpromisedHere(client: AgentClient): Promise<readonly string[]> {

@@ -14,6 +14,7 @@ import {
   fleetPromiseView,
   peerView,
 } from "../views/fleet-views.ts";
+import { jobView } from "../views/job-view.ts";
 import { refuseMissing } from "./host-lists.ts";
 
 type Kinds = keyof ListItems | "holds" | "moves";
@@ -25,6 +26,7 @@ const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } =
   claims: claimView,
   promises: fleetPromiseView,
   peers: peerView,
+  jobs: jobView,
 };
 
 export interface FleetListRequest {

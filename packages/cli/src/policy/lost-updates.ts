@@ -13,7 +13,7 @@ import type { Session } from "../core/session.ts";
 import { lacksChange } from "./lacks-change.ts";
 import type { PolicyBase } from "./policy-base.ts";
 
-export function evaluatePolicy(content: PolicyContent, config: BerthConfig) {
+function evaluatePolicy(content: PolicyContent, config: BerthConfig) {
   return withUnpacked(content, config, (policyPath) => loadPolicy({ files: [], config: { ...config, policyPath } }));
 }
 

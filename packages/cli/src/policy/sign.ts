@@ -1,4 +1,5 @@
-import { newestDocument, readDocument, storedNumbers } from "@berth/agent/policy/rollout/policy-history";
+import { requireDeliverable, whyOutdated } from "@berth/agent/operations/policy-edits/push-checks";
+import { newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
 import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
 import { type SignRequest, signRequested } from "@berth/agent/policy/rollout/sign-request";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
@@ -13,7 +14,6 @@ import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addFleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { requireDeliverable } from "./large-policy.ts";
 import { type Candidate, confirmPush, type PreviewOptions, showPush } from "./push-preview.ts";
 import { statesOf } from "./rollout-status.ts";
 
@@ -31,6 +31,9 @@ export function addSignOptions(command: Command): Command {
     .option("--timeout <period>", "how long --wait waits", "2m")
     .option("--operator <name>", "operator name for the audit trail (default: the current user)");
 }
+
+export const firstEditNote =
+  "Your own files lack this change. Before your next push, fetch the policy: `berth policy pull DIR`.";
 
 export interface Invocation {
   readonly act: "policy push" | "policy rollback" | "policy edit";
@@ -57,31 +60,17 @@ export async function findSigner(options: SignOptions, session: Session): Promis
   }
 }
 
-/** Waits until this host has the newest policy, because extending an outdated one would drop a peer's later push. */
+/** Waits until this host has the newest policy. */
 export async function catchUp(options: SignOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const poll = async (): Promise<Progress> => {
-    const { rollout, peers, self } = await (await connect(options, session)).snapshot();
-    const others = peers.filter(({ member }) => member.hostId !== self && member.role !== "observer");
-    const reachable = others.filter(({ state }) => state === "up");
-    if (reachable.length * 2 < others.length - 1 || (others.length > 1 && reachable.length === 0))
-      return { done: false, left: "most hosts are unreachable, and may have a newer policy" };
-    const [own = 0] = storedNumbers(stateDir);
-    const ahead = reachable.find(({ member }) => (rollout?.hosts.get(member.hostId)?.newest ?? 0) > own);
-    return ahead === undefined ? { done: true } : { done: false, left: `${ahead.member.hostId} has a newer policy` };
+    const left = whyOutdated(stateDir, await (await connect(options, session)).snapshot());
+    return left === undefined ? { done: true } : { done: false, left };
   };
   await waitUntil(
     { poll, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "fetching the newest policy" },
     session,
   );
-}
-
-/** An edit of a canary policy would give that policy to every host. */
-export function refuseCanary(newest: PolicyDocument | undefined): void {
-  if (newest?.first !== undefined)
-    throw new CliError("REFUSED", `policy ${newest.number} is still a canary on ${newest.first}`, {
-      remedy: "Run `berth policy push --rest` or `berth policy rollback` first.",
-    });
 }
 
 /** @param onSigned called before the wait for the hosts, which may fail although the policy is signed */
@@ -95,7 +84,7 @@ export async function sign(
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
   const signer = await findSigner(options, session);
-  await requireDeliverable(wanted, signer, options, session);
+  await requireDeliverable(wanted, signer, stateDir, async () => (await connect(options, session)).snapshot());
   const isRemote = signer !== undefined;
   // A script that pushes its own files replaces whatever is the newest, as it always has.
   const isUnconditional = session.terminal.prompter === undefined && !isRemote;
@@ -143,7 +132,7 @@ async function signRemotely(request: SignRequest, options: SignOptions, session:
 }
 
 export async function reportPush(
-  document: PolicyDocument,
+  document: Pick<PolicyDocument, "number" | "digest" | "first" | "from">,
   outcome: "asked" | "unchanged",
   { act, options }: Invocation,
   session: Session,
@@ -163,7 +152,7 @@ export async function reportPush(
 
 /** @throws CliError POLICY_INVALID if a host rejects the policy, NOT_DONE_YET */
 async function waitForHosts(
-  { number: signed, first }: PolicyDocument,
+  { number: signed, first }: Pick<PolicyDocument, "number" | "first">,
   options: SignOptions,
   session: Session,
 ): Promise<void> {

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { refuseCanary } from "@berth/agent/operations/policy-edits/push-checks";
 import { unpackPolicy } from "@berth/agent/policy/rollout/policy-bundle";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import { shellWord } from "@berth/model";
@@ -11,7 +12,7 @@ import { type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { writeBase } from "./policy-base.ts";
 import { pushFiles } from "./push.ts";
-import { catchUp, findSigner, refuseCanary, type SignOptions } from "./sign.ts";
+import { catchUp, findSigner, type SignOptions } from "./sign.ts";
 
 async function copyNewest(directory: string, options: FleetOptions, session: Session) {
   const newest = newestDocument(await stateDirOf(options, session));

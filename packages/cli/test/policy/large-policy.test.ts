@@ -1,12 +1,11 @@
+import { requireDeliverable } from "@berth/agent/operations/policy-edits/push-checks";
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { expect, test } from "vitest";
-import type { Session } from "../../src/core/session.ts";
-import { requireDeliverable } from "../../src/policy/large-policy.ts";
 
 test("a policy that is too large to reach its signer is refused, and the remedy names that host", async () => {
   const push = (chars: number) =>
-    requireDeliverable({ bundle: "x".repeat(chars) } as PolicyContent, "h2", {}, {} as Session);
+    requireDeliverable({ bundle: "x".repeat(chars) } as PolicyContent, "h2", "", () => Promise.reject());
   await expect(push(smallBundleCharsMax)).resolves.toBeUndefined();
   await expect(push(smallBundleCharsMax + 1)).rejects.toMatchObject({ remedy: "Run the command on h2." });
 });

@@ -63,6 +63,8 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     operator: z.string().min(1).max(256),
   }),
   z.strictObject({ kind: z.literal("order-answer"), id: requestId, refusal: text.exactOptional() }),
+  z.object({ kind: z.literal("job-call"), id: requestId, call: id, body: z.unknown() }),
+  z.object({ kind: z.literal("job-answer"), id: requestId, body: z.unknown(), failure: z.unknown().optional() }),
   z.strictObject({ kind: z.literal("move-call"), id: requestId, call: id, body: z.unknown() }),
   z.strictObject({
     kind: z.literal("move-answer"),

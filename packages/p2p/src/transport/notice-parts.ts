@@ -84,6 +84,8 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "state-want",
   "order",
   "order-answer",
+  "job-call",
+  "job-answer",
   "move-call",
   "move-answer",
   "console-call",
@@ -108,6 +110,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "order" && notice.command.kind === "reboot") return "guest-power";
   if (kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
+  if (kind === "job-call" || kind === "job-answer") return "jobs";
   if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "powered-off" || kind === "state-digests") return kind;

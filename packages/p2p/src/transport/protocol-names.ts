@@ -57,6 +57,7 @@ const listedFeatures: readonly string[] = [
   "withheld-leases",
   // Accepts `hostCodes` in `troubles`, `isSuspended` in `replication`, and `condition` in `move-answer`.
   "condition-codes",
+  "jobs",
 ];
 
 export const protocolFeatures: readonly string[] = [

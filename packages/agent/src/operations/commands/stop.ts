@@ -6,7 +6,7 @@ import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
-import { requireGuest } from "../guest-checks.ts";
+import { refuseDuringJob, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { membersWithout, requireVoters } from "../member-checks.ts";
 import { name, operation, text } from "../operation.ts";
@@ -46,6 +46,7 @@ export const start = operation({
   validate({ guest, operator: by }, { snapshot }) {
     const isStopped = stoppedOf(snapshot, guest) !== undefined;
     if (!isStopped) requireGuest(guest, snapshot);
+    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot");
     requireVoters("start guests", "start", snapshot);
     const steps = [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs } as const];
     if (isStopped) return { steps };

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import type { GuestId, HostId } from "@berth/claims";
@@ -5,40 +6,34 @@ import { canonify } from "@berth/policy";
 import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../../converge/import-guests.ts";
-import type { Service } from "../../core/service.ts";
-import type { GuestCall, SnapshotItem } from "../../guests/guest-calls.ts";
+import { type GuestCall, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { localImageUsers } from "./image-users.ts";
-import { taskText } from "./plan-task.ts";
+import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
-import { TaskRunner } from "./task-runner.ts";
 
-/** Serves the calls of `guest-calls.ts`, and sends them for this host's commands. */
-export class GuestTasks implements Service {
+/** Serves the calls of `guest-calls.ts` that change nothing, and sends all of them for this host's commands. */
+export class GuestTasks {
   readonly #deps: TaskDependencies;
-  readonly #runner: TaskRunner;
+  readonly #details: LocalDetails;
 
   constructor(deps: TaskDependencies) {
-    const [runner, details] = [new TaskRunner(deps), new LocalDetails(deps)];
+    const details = new LocalDetails(deps);
     this.#deps = deps;
-    this.#runner = runner;
+    this.#details = details;
     const authorized =
       <Request, Response>(serve: (request: Request, from: HostId) => Response) =>
       (from: HostId, request: Request) => {
-        this.#authorize(from);
+        authorizeTasks(deps, from);
         return serve(request, from);
       };
     deps.moves.rpc.register({
-      planTask: authorized(({ guest, task }) => runner.plan(guest, task)),
-      startTask: authorized((request, from) => runner.start(request, () => this.#audit(request, "", from))),
-      followTask: authorized((request) => {
-        const status = runner.follow(request);
-        if (status.done) details.forgetSizes();
-        return status;
-      }),
+      planTask: authorized(({ guest, task }) =>
+        withPlannedTask(deps, { guest, task, jobId: randomUUID() }, (plan) => guestCalls.planTask[1].parse(plan)),
+      ),
       exportGuest: authorized(({ guest }) => this.#export(guest)),
       snapshots: (_from, { guest }) => this.#snapshots(guest),
       guestDetails: async (_from, { guests, fresh }) => {
@@ -56,32 +51,21 @@ export class GuestTasks implements Service {
     request: CallRequest<Name>,
   ): Promise<CallResponse<Name>> {
     const { home, moves } = this.#deps;
-    if (call === "startTask" && host !== home.self)
-      await this.#audit(request as CallRequest<"startTask">, `ask ${host} to `, home.self);
+    if (call === "startTask" && host !== home.self) await this.#audit(request as CallRequest<"startTask">, host);
     return moves.rpc.call(host, call, request);
   }
 
-  stop(): void {
-    this.#runner.stop();
+  /** A task may have changed the size of an image. */
+  forgetSizes(): void {
+    this.#details.forgetSizes();
   }
 
-  #authorize(from: HostId): void {
-    const { agent, home } = this.#deps;
-    if (!guestHosts(this.#deps).includes(from))
-      throw new AgentError(
-        "NOT_AUTHORISED",
-        `${from} is a witness or an observer; run this on a host that runs guests`,
-      );
-    if (from !== home.self && !agent.remoteOrders)
-      throw new AgentError("NOT_AUTHORISED", `it has \`remote_orders: false\`; run this on ${home.self}`);
-  }
-
-  #audit({ guest, task, operator }: CallRequest<"startTask">, prefix: string, from: HostId): Promise<void> {
+  #audit({ guest, task, operator }: CallRequest<"startTask">, host: HostId): Promise<void> {
     const entry = {
       at: new Date().toISOString(),
       operator,
-      act: prefix + taskText(guest, task),
-      reason: `requested on ${from}`,
+      act: `ask ${host} to ${taskText(guest, task)}`,
+      reason: `requested on ${this.#deps.home.self}`,
     };
     return appendAuditAsync(this.#deps.home.stateDir, entry);
   }
@@ -131,4 +115,13 @@ export class GuestTasks implements Service {
       return config.embedded || (!name.includes("/") && existsSync(`/sys/class/net/${name}/bridge`));
     return (await inspect(this.#deps, [name])).every(isFound);
   }
+}
+
+/** @throws AgentError NOT_AUTHORISED unless that host may have this one work on images */
+export function authorizeTasks(deps: TaskDependencies, from: HostId): void {
+  const { agent, home } = deps;
+  if (!guestHosts(deps).includes(from))
+    throw new AgentError("NOT_AUTHORISED", `${from} is a witness or an observer; run this on a host that runs guests`);
+  if (from !== home.self && !agent.remoteOrders)
+    throw new AgentError("NOT_AUTHORISED", `it has \`remote_orders: false\`; run this on ${home.self}`);
 }

@@ -10,6 +10,8 @@ const schema = z.object({
   version: z.literal(1),
   /** The command that made this very policy. */
   command: z.string().optional(),
+  /** The job and step that made this very policy, so that a resumed job does not repeat its edit. */
+  job: z.string().optional(),
   /** Identifies the pulled copy and the operator that this very policy came from. */
   source: z.string().optional(),
   /** The number of the policy that this one replaced, so that only a rollback repeats an earlier bundle. */
@@ -37,11 +39,11 @@ export async function withCommandEdits(
   content: PolicyContent,
   base: PolicyContent,
   changes: readonly PromiseChange[],
-  { command, source, parent }: Pick<CommandEdits, "command" | "source" | "parent">,
+  { command, job, source, parent }: Pick<CommandEdits, "command" | "job" | "source" | "parent">,
 ): Promise<PolicyContent> {
   const kept = (await commandEditsOf(base)).edits.filter((edit) => !changes.some((change) => replaces(change, edit)));
   const added = command === undefined ? [] : changes.map(({ kind, name, part }) => ({ kind, name, part, command }));
-  const list: CommandEdits = { version: 1, command, source, parent, edits: [...kept, ...added] };
+  const list: CommandEdits = { version: 1, command, job, source, parent, edits: [...kept, ...added] };
   return (command ?? source) === undefined && kept.length === 0
     ? content
     : withEditsText(content, JSON.stringify(list));

@@ -33,13 +33,21 @@ export async function withUnpacked<T>(
 /** @throws AgentError OPERATION_FAILED if the bundle evaluates differently from the files that it was packed from */
 export function requireSameUnpacked(
   content: PolicyContent,
-  original: { readonly entry: string; readonly load: PolicyLoad; readonly memo?: PolicyMemo },
+  original: {
+    readonly entry: string;
+    readonly load: PolicyLoad;
+    readonly memo?: PolicyMemo;
+    readonly othersWait?: boolean;
+  },
   config: BerthConfig,
 ): Promise<void> {
   const directory = dirname(original.entry);
   const compare = async (path: string, root: string) => {
     const memo = original.memo?.fork() ?? new PolicyMemo();
-    const load = await loadPolicy({ files: [path], config: { ...config, policyPath: path } }, memo);
+    const load = await loadPolicy(
+      { files: [path], config: { ...config, policyPath: path }, othersWait: original.othersWait ?? false },
+      memo,
+    );
     const missing = memo.paths
       .filter((file) => file.startsWith(root) && !existsSync(file))
       .map((file) => resolve(directory, relative(dirname(path), file)))

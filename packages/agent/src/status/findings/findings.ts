@@ -9,9 +9,9 @@
 import type { FindingItem } from "../items/status-items.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
-
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
+import { failedJobs, waitingJobs } from "./job-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
@@ -329,6 +329,20 @@ export const findingRules = {
     whatToDo:
       "Make sure that the other hosts provide what these elements need. `berth release GUEST` tries it, with a restart.",
     find: guests.uncheckedFailover,
+  },
+  JOB_FAILED: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Incomplete commands",
+    whatToDo: "The data is kept. Run the command that the line names, or dismiss the job with `berth cancel JOB`.",
+    find: failedJobs,
+  },
+  JOB_WAITS: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Commands that wait",
+    whatToDo: "Each job continues by itself once the cause is gone. `berth cancel JOB` ends it if that is safe.",
+    find: waitingJobs,
   },
   POLICY_DRIFTED: {
     level: "today",

@@ -7,6 +7,7 @@ import type { Stopped } from "../../membership/stops.ts";
 import type { Unreachable } from "./envelope.ts";
 import type { HostItem, ReplicationItem } from "./fleet-items.ts";
 import type { HoldItem } from "./hold-items.ts";
+import type { JobItem } from "./job-items.ts";
 import type { PeerNetworkItem } from "./peer-items.ts";
 import type { SiteStatus } from "./site-items.ts";
 
@@ -202,4 +203,6 @@ export interface StatusItem extends SiteStatus {
   readonly network?: PeerNetworkItem;
   /** The findings, most urgent first. Absent from older releases. */
   readonly findings?: readonly FindingItem[];
+  /** The jobs that are unfinished or have failed, if there are any. */
+  readonly jobs?: readonly JobItem[];
 }

@@ -44,6 +44,7 @@ function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Om
     at: new Date(snapshot.wallClockMs).toISOString(),
     draining: snapshot.draining,
     ...(snapshot.claims.holds !== undefined && { holds: holdItems(snapshot) }),
+    ...(snapshot.jobs?.[0] !== undefined && { jobs: snapshot.jobs }),
     ...siteStatus(snapshot),
     lease: leaseOf(snapshot),
     peers: {

@@ -1,6 +1,6 @@
-import type { Hardware } from "@berth/agent/guests/guest-calls";
 import { guestHardware } from "@berth/domain-xml";
-import { statedDevices } from "./change-hardware.ts";
+import type { Hardware } from "../../guests/guest-calls.ts";
+import { statedDevices } from "../policy-edits/hardware-edits.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
 export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
@@ -10,7 +10,7 @@ export interface KnownDevices extends Pick<Hardware, "disks" | "nics"> {
 
 /** The devices that a guest has now, or will have. One that is off gets what policy has added only at its start. */
 export async function knownDevices(guest: RemoteGuest): Promise<KnownDevices> {
-  const [now, { policy }] = await Promise.all([guest.details(), guest.client.snapshot()]);
+  const [now, { policy }] = await Promise.all([guest.details(), guest.fleet.snapshot()]);
   const promise = policy.promises.filter((each) => each.kind === "guest").find(({ name }) => name === guest.name);
   const stated = guestHardware(statedDevices(promise));
   // The first version decides the order, and the last one the values.

@@ -1,9 +1,10 @@
-import type { Appending } from "@berth/agent/converge/generated-policy";
-import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
-import { type PolicyContent, withAppended, withReplaced } from "@berth/agent/policy/rollout/policy-bundle";
 import type { EnvironmentPromise, GuestPromise } from "@berth/model";
 import { NotEditable, PromiseEditor, parsePolicy } from "@berth/policy";
-import { CliError } from "../core/cli-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Appending } from "../../converge/generated-policy.ts";
+import type { PolicyLoad } from "../../policy/policy-load-types.ts";
+import { type PolicyContent, withAppended, withReplaced } from "../../policy/rollout/policy-bundle.ts";
+import { notFound } from "../host-checks.ts";
 
 export interface EditedPolicy {
   readonly content: PolicyContent;
@@ -35,13 +36,15 @@ export class PolicyDraft {
     return this.promises.filter((each) => each.kind === "guest");
   }
 
-  /** @throws CliError NOT_FOUND */
+  /** @throws AgentError NOT_FOUND */
   promiseOf(guest: string): GuestPromise {
     const promise = this.guests.find(({ name }) => name === guest);
     if (promise !== undefined) return promise;
-    throw new CliError("NOT_FOUND", `the fleet's policy has no guest "${guest}"`, {
-      unknown: { word: guest, known: this.guests.map(({ name }) => name) },
-    });
+    throw notFound(
+      `the fleet's policy has no guest "${guest}"`,
+      guest,
+      this.guests.map(({ name }) => name),
+    );
   }
 
   async append(names: readonly string[], textOf: (appending: Appending | undefined) => string): Promise<EditedPolicy> {
@@ -53,7 +56,7 @@ export class PolicyDraft {
     return { content: await withAppended(this.content, textOf(appending)), names, adds: true };
   }
 
-  /** @throws CliError REFUSED, with the line, if the promise is handwritten in a way that a command cannot change */
+  /** @throws AgentError REFUSED, with the line, if the promise is handwritten in a way that a command cannot change */
   async edit(guest: string, change: (editor: PromiseEditor, promise: GuestPromise) => void): Promise<EditedPolicy> {
     const [promise, sources] = [this.promiseOf(guest), this.load?.sources ?? new Map<string, string>()];
     try {
@@ -70,7 +73,7 @@ export class PolicyDraft {
     } catch (error) {
       if (!(error instanceof NotEditable)) throw error;
       const file = bundleName(error.position.file);
-      throw new CliError(
+      throw new AgentError(
         "REFUSED",
         `${file}:${error.position.line}: a command cannot change ${guest} safely, because ${error.message}`,
         {

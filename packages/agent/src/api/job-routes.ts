@@ -1,0 +1,57 @@
+import * as z from "zod";
+import { jobRequestSchema } from "../operations/guest-commands/plan-job.ts";
+import { text } from "../operations/operation.ts";
+import { envelope } from "../status/items/envelope.ts";
+import { RefusedRequest } from "./api-failure.ts";
+import { type Route, type RouteContext, route } from "./route.ts";
+
+function jobsOf({ agent }: RouteContext) {
+  if (agent.jobs === undefined)
+    throw new RefusedRequest(404, "NOT_FOUND", "this agent runs no jobs", { condition: "ROUTE_UNKNOWN" });
+  return agent.jobs;
+}
+
+export const jobRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    path: "/v1/jobs",
+    permission: "observer",
+    summary: "unfinished jobs and those of the last day; waits up to 3 s for their hosts",
+    async handle(context) {
+      const { self, members } = context.agent.snapshot();
+      if (members.members.some(({ hostId, role }) => hostId === self && role === "observer"))
+        throw new RefusedRequest(403, "NOT_AUTHORISED", `${self} is an observer, and is not told of jobs`, {
+          remedy: "run it on a host whose role is voter or member",
+        });
+      return envelope("JobList", self, await jobsOf(context).list.recent());
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/v1/jobs/ID",
+    permission: "observer",
+    summary: "one job",
+    handle: (context) => jobsOf(context).requests.get(context.name),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/jobs",
+    permission: "admin",
+    summary: "a guest command; 202 with its job once a quorum has stored that, or the plan of a dry run",
+    schema: jobRequestSchema,
+    handle(context, request) {
+      const { requests } = jobsOf(context);
+      if (request.dry_run === true) return requests.plan(request);
+      context.response.statusCode = 202;
+      return requests.submit(request);
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/jobs/ID/cancel",
+    permission: "admin",
+    summary: "cancels a job where that is safe; `force` gives up a waiting job as it stands",
+    schema: z.strictObject({ operator: text.optional(), force: z.boolean().optional() }),
+    handle: (context, options) => jobsOf(context).requests.cancel(context.name, options),
+  }),
+];

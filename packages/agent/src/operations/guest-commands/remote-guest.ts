@@ -1,0 +1,89 @@
+import { guestWord } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
+import type { FleetAccess } from "../fleet-access.ts";
+import { notFound } from "../host-checks.ts";
+
+/** The hosts that run guests. */
+export async function guestHosts(fleet: FleetAccess): Promise<Readonly<Record<"up" | "away", readonly string[]>>> {
+  const hosts = (await fleet.hosts()).filter(({ hypervisor, role }) => hypervisor && role !== "observer");
+  const { up = [], away = [] } = Object.groupBy(hosts, ({ state }) => (state === "up" ? "up" : "away"));
+  return { up: up.map(({ name }) => name), away: away.map(({ name }) => name) };
+}
+
+/** The reachable hosts whose hypervisors have a guest of this name, running or not. */
+export async function definingHosts(guest: string, fleet: FleetAccess): Promise<readonly string[]> {
+  const { up } = await guestHosts(fleet);
+  const answers = await Promise.all(up.map((host) => fleet.guestCall(host, "guestDetails", { guests: [guest] })));
+  return up.filter((_, index) => answers[index]?.items.length !== 0);
+}
+
+/** A host's refusal has the exit code of the command's own refusals. */
+export function asRefusal(error: unknown): never {
+  if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
+  const isOld = error.condition === "CALL_UNKNOWN";
+  throw new AgentError("REFUSED", error.message, isOld ? { remedy: "Upgrade Berth on that host." } : {});
+}
+
+/** A guest on the host that runs it, or that ran it last. */
+export class RemoteGuest {
+  readonly name: string;
+  readonly host: string;
+  readonly fleet: FleetAccess;
+
+  constructor(name: string, host: string, fleet: FleetAccess) {
+    this.name = name;
+    this.host = host;
+    this.fleet = fleet;
+  }
+
+  /** @throws AgentError NOT_FOUND, REFUSED */
+  static async find(name: string, fleet: FleetAccess): Promise<RemoteGuest> {
+    const items = await fleet.details(name);
+    const hosts = items[0]?.host ? [items[0].host] : await definingHosts(name, fleet).catch(asRefusal);
+    const [host] = hosts;
+    if (host !== undefined && hosts.length === 1) return new RemoteGuest(name, host, fleet);
+    const known = (await fleet.guests()).map((each) => each.name);
+    if (host === undefined && !known.includes(name)) throw notFound(`the fleet has no guest "${name}"`, name, known);
+    const where =
+      host === undefined ? "no reachable host has it" : `${hosts.join(" and ")} each have a guest of that name`;
+    throw new AgentError("REFUSED", `${name} has not run in this fleet yet, and ${where}`, {
+      remedy: `\`berth explain ${guestWord(name)}\` says why. Until it has run, use \`berth policy edit\`, or \`berth delete\` without --disks.`,
+    });
+  }
+
+  async details(): Promise<GuestDetails> {
+    const { items } = await this.fleet
+      .guestCall(this.host, "guestDetails", { guests: [this.name], fresh: true })
+      .catch(asRefusal);
+    if (items[0] !== undefined) return items[0];
+    throw new AgentError("REFUSED", `${this.host} has no definition of ${this.name}`, {
+      remedy: `See \`berth explain ${guestWord(this.name)}\`.`,
+    });
+  }
+
+  plan(task: GuestTask): Promise<TaskPlan> {
+    return this.fleet.guestCall(this.host, "planTask", { guest: this.name, task }).catch(asRefusal);
+  }
+}
+
+/**
+ * Refuses something that the guest's host lacks, because the guest could not start again.
+ * Returns a warning of other such hosts.
+ * @param host undefined for a new guest, which needs any one host that has it
+ */
+export async function requireOnHosts(
+  needed: { readonly kind: "file" | "bridge" | "network"; readonly name: string },
+  { name: guest, host, fleet }: { readonly name: string; readonly host?: string; readonly fleet: FleetAccess },
+): Promise<readonly string[]> {
+  const { up, away } = await guestHosts(fleet);
+  const answers = await Promise.all(up.map((each) => fleet.guestCall(each, "hostHas", needed).catch(() => undefined)));
+  const lacking = up.filter((_, index) => answers[index]?.has !== true);
+  const what = `the ${needed.kind === "network" ? "active network" : needed.kind} ${needed.name}`;
+  if (host === undefined ? lacking.length === up.length : lacking.includes(host))
+    throw new AgentError("REFUSED", `${what} was not found on ${host ?? "any host"}`, {
+      remedy: `Provide it on every host that may run ${guest}.`,
+    });
+  const others = [...lacking, ...away].join(", ");
+  return others === "" ? [] : [`warning: ${what} was not found on ${others}; ${guest} can run only where it exists.`];
+}

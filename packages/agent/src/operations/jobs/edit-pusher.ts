@@ -1,0 +1,131 @@
+/** Pushes the edits of jobs from this host, each at most once. The caller has checked that the job may do so. */
+import { setTimeout as delay } from "node:timers/promises";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { commandEditsOf } from "../../policy/rollout/command-edits.ts";
+import { intactDocument, newestDocument, storedNumbers } from "../../policy/rollout/policy-history.ts";
+import { requirePusher } from "../../policy/rollout/policy-push.ts";
+import { signRequested } from "../../policy/rollout/sign-request.ts";
+import type { PushedPolicy } from "../../status/items/job-items.ts";
+import type { FleetAccess } from "../fleet-access.ts";
+import { editNewest } from "../policy-edits/edit-newest.ts";
+import { applyEdit, type GuestEdit } from "../policy-edits/guest-edit.ts";
+import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
+import { asPassing, type GuestJob } from "./job-schema.ts";
+
+const patienceMs = 20_000;
+const pollMs = 100;
+
+const markOf = ({ id, at }: GuestJob) => `${id}/${at}`;
+
+export class EditPusher {
+  readonly #config: BerthConfig;
+  readonly #fleet: FleetAccess;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(config: BerthConfig, fleet: FleetAccess) {
+    this.#config = config;
+    this.#fleet = fleet;
+  }
+
+  /** Returns the host that signs for this one, or undefined if it has the fleet key. @throws AgentError NOT_AUTHORISED */
+  async signer(): Promise<string | undefined> {
+    try {
+      requirePusher(this.#config.stateDir);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof AgentError && error.condition === "FLEET_KEY_ABSENT")) throw error;
+      return (await this.#fleet.signPolicy(undefined)).signer;
+    }
+  }
+
+  /** Resolves once the reachable hosts have the policy, so that it survives the loss of this one. */
+  async push(job: GuestJob): Promise<PushedPolicy> {
+    const pushed = await this.#inTurn(async () => {
+      await this.#catchUp();
+      return (await this.stored(job)) ?? this.#sign(job);
+    });
+    if (pushed.unchanged) return pushed;
+    await this.#until(() => this.#whyNotSpread(pushed.number)).catch(() => {});
+    const kept = intactDocument(this.#config.stateDir, pushed.number);
+    if (kept === undefined || kept.digest === pushed.digest) return pushed;
+    throw new AgentError("OPERATION_FAILED", "another signer pushed a policy at the same moment");
+  }
+
+  /** Like {@link stored}, but waits for the pushes that are under way. */
+  find(job: GuestJob): Promise<PushedPolicy | undefined> {
+    return this.#inTurn(() => this.#catchUp().then(() => this.stored(job)));
+  }
+
+  /** Looks for the job's current edit in this host's history. */
+  async stored(job: GuestJob): Promise<PushedPolicy | undefined> {
+    const { stateDir } = this.#config;
+    for (const number of storedNumbers(stateDir).filter((each) => each > job.afterPolicy)) {
+      const document = intactDocument(stateDir, number);
+      if (document !== undefined && (await commandEditsOf(document)).job === markOf(job))
+        return { number, digest: document.digest, from: document.from, unchanged: false, first_edit: false };
+    }
+    return undefined;
+  }
+
+  async #sign(job: GuestJob): Promise<PushedPolicy> {
+    const [config, fleet, { command, operator, origin }] = [this.#config, this.#fleet, job];
+    const [{ stateDir }, { self }] = [config, await fleet.snapshot()];
+    if (self !== origin && (newestDocument(stateDir)?.entry ?? null) === null)
+      throw new AgentError(
+        "OPERATION_FAILED",
+        `no pushed policy is in force, and only ${origin} has the files to edit`,
+      );
+    const change = job.steps[job.at]?.edit as GuestEdit;
+    const edited = await editNewest(
+      { command, job: markOf(job), edit: (draft) => applyEdit(job.guests[0], change, draft, config) },
+      config,
+      fleet,
+    );
+    const { entry, bundle, digest, after } = edited.push;
+    const result = { digest, from: self, unchanged: edited.isUnchanged, first_edit: edited.isFirstEdit };
+    if (edited.isUnchanged) return { ...result, number: edited.number };
+    const signer = await this.signer();
+    await requireDeliverable(edited.push, signer, stateDir, fleet.snapshot);
+    const request = { version: 1, act: "policy push", operator, entry, bundle, digest, after } as const;
+    const signing =
+      signer === undefined
+        ? signRequested(stateDir, request, Date.now(), self === origin ? undefined : origin)
+        : fleet.signPolicy(request);
+    const { number = 0 } = await signing.catch(asPassing);
+    await this.#until(async () =>
+      intactDocument(stateDir, number) === undefined
+        ? `${signer} has signed policy ${number}, which has not arrived here`
+        : undefined,
+    );
+    return { ...result, number, from: signer ?? self };
+  }
+
+  #catchUp(): Promise<void> {
+    return this.#until(async () => whyOutdated(this.#config.stateDir, await this.#fleet.snapshot()));
+  }
+
+  async #whyNotSpread(number: number): Promise<string | undefined> {
+    const { peers, rollout } = await this.#fleet.snapshot();
+    const signature = intactDocument(this.#config.stateDir, number)?.signature;
+    const behind = peers.find(({ state, member }) => {
+      const status = rollout?.hosts.get(member.hostId);
+      return state === "up" && status !== undefined && status.newest <= number && status.mark !== signature;
+    });
+    return behind && `${behind.member.hostId} lacks policy ${number}`;
+  }
+
+  async #until(poll: () => Promise<string | undefined>): Promise<void> {
+    for (const endMs = performance.now() + patienceMs; ; await delay(pollMs)) {
+      const left = await poll();
+      if (left === undefined) return;
+      if (performance.now() > endMs) throw new AgentError("OPERATION_FAILED", left);
+    }
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+}

@@ -1,0 +1,64 @@
+/** The calls between agents about jobs. Their names and fields are part of the wire format. */
+import type { NoticeChannel } from "@berth/p2p/agent-notice";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { Rpc } from "../../core/rpc.ts";
+import {
+  ballotSchema,
+  entrySchema,
+  errorOf,
+  failureOf,
+  failureSchema,
+  jobSchema,
+  progressSchema,
+  pushedSchema,
+} from "./job-schema.ts";
+
+const nothing = z.object({});
+const withJob = z.object({ job: jobSchema });
+const withId = z.object({ id: z.string() });
+
+const calls = {
+  vote: [withJob.extend({ promise: ballotSchema.optional() }), entrySchema.extend({ isAccepted: z.boolean() })],
+  unfinished: [nothing, z.object({ ids: z.array(z.string()) })],
+  /** `progress` is set while the host is working on the job. */
+  read: [withId, z.object({ job: jobSchema.optional(), progress: progressSchema.optional() })],
+  start: [withJob, withJob],
+  cancel: [withId, nothing],
+  mayPush: [withJob, nothing],
+  push: [withJob, pushedSchema],
+  findPush: [withJob, z.object({ pushed: pushedSchema.optional() })],
+} as const;
+
+const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
+  read: 3_000,
+  start: 50_000,
+  push: 600_000,
+  findPush: 600_000,
+};
+
+export type JobRpc = Rpc<typeof calls, "job-call", "job-answer">;
+
+/** A handler's error reaches the caller with its code. A peer of an earlier release gives the condition CALL_UNKNOWN. */
+export function createJobRpc(
+  network: Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "self" | "onPeerDown">,
+): JobRpc {
+  return new Rpc(network.self, network, {
+    calls,
+    notices: ["job-call", "job-answer"],
+    options: (call) => ({ timeoutMs: timeoutsMs[call] ?? 20_000, endOnPeerDown: network }),
+    encodeResponse: (body) => ({ body }),
+    encodeError: (error) => ({ body: null, failure: failureOf(error) }),
+    decodeOutcome(outcome, host) {
+      if (outcome.kind === "response") {
+        const { body, failure } = outcome.response;
+        if (failure !== undefined) throw errorOf(failureSchema.parse(failure));
+        return body;
+      }
+      if (outcome.kind === "dropped" && outcome.reason === "unsupported")
+        throw new AgentError("OPERATION_INVALID", `the release on ${host} has no jobs`, { condition: "CALL_UNKNOWN" });
+      throw new AgentError("AGENT_UNREACHABLE", `${host} is not responding`);
+    },
+  });
+}

@@ -1,0 +1,119 @@
+/** Version 1 of a job, as hosts store and send it. */
+import { currentStep, type JobFailure, type StepKind, stepTraits } from "@berth/records/jobs/job";
+import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { guestCalls } from "../../guests/guest-calls.ts";
+import type { JobItem } from "../../status/items/job-items.ts";
+import { guestEditSchema } from "../policy-edits/guest-edit.ts";
+
+const text = z.string();
+const count = z.int().nonnegative();
+
+export const ballotSchema = z.object({ round: count, host: text });
+export const failureSchema = z.object({
+  code: text,
+  message: text,
+  remedy: text.optional(),
+  isFinal: z.boolean().optional(),
+});
+export const pushedSchema = z.object({
+  number: count,
+  digest: text,
+  from: text,
+  unchanged: z.boolean(),
+  first_edit: z.boolean(),
+});
+
+const stepSchema = z.object({
+  kind: z.enum(Object.keys(stepTraits) as StepKind[]),
+  task: guestCalls.planTask[0].shape.task.optional(),
+  /** The files of the task, as the operator has confirmed them. */
+  paths: z.array(text).optional(),
+  edit: guestEditSchema.optional(),
+  /** What the step has noted for its own recovery. */
+  intent: z.unknown().optional(),
+});
+
+export const jobSchema = ballotSchema.extend({
+  version: z.literal(1),
+  id: z.uuid(),
+  guests: z.tuple([text], text),
+  steps: z.array(stepSchema).readonly(),
+  command: text,
+  operator: text,
+  /** The host that has accepted the command. */
+  origin: text,
+  createdMs: z.number(),
+  /** The number of the newest policy at that time. */
+  afterPolicy: count,
+  /** The fleet key's signature of the job's edits, if its origin has that key. */
+  grant: text.optional(),
+  /** The guest's host, if it runs release 0.3.0 and the job's tasks are therefore sent there. */
+  taskHost: text.optional(),
+  serial: count,
+  phase: z.enum(["forward", "backward", "done", "undone", "failed"]),
+  at: count,
+  hasBegun: z.boolean(),
+  boundTo: text.optional(),
+  waitsFor: text.optional(),
+  failure: failureSchema.optional(),
+  /** An operator has taken note of the failure. */
+  isDismissed: z.boolean().optional(),
+  log: z.array(z.union([text, pushedSchema])).readonly(),
+});
+
+export const entrySchema = z.object({ job: jobSchema, promised: ballotSchema });
+
+/** What only the host that is running a job knows. `left` says what the current step awaits. */
+export const progressSchema = z.object({ fraction: z.number().optional(), left: text.optional() });
+
+export type JobStep = z.infer<typeof stepSchema>;
+export type GuestJob = z.infer<typeof jobSchema>;
+export type JobProgress = z.infer<typeof progressSchema>;
+
+export function newJob(
+  parts: Pick<GuestJob, "id" | "guests" | "steps" | "command" | "operator" | "origin" | "afterPolicy">,
+): GuestJob {
+  const start = { round: 0, host: parts.origin, serial: 1, phase: "forward", at: 0, hasBegun: false } as const;
+  return { version: 1, ...parts, ...start, createdMs: Date.now(), log: [] };
+}
+
+export function jobItem(job: GuestJob, progress?: JobProgress): JobItem {
+  const { id, command, guests, host, operator, phase, waitsFor, failure, log } = job;
+  const isOver = phase !== "forward" && phase !== "backward";
+  const error =
+    isOver && failure !== undefined ? { code: failure.code, message: failure.message, remedy: failure.remedy } : null;
+  return {
+    id,
+    command,
+    guest: guests[0],
+    guests,
+    host,
+    operator,
+    created_at: new Date(job.createdMs).toISOString(),
+    state: isOver ? phase : waitsFor === undefined ? "running" : "waiting",
+    steps: job.steps.map(({ kind }) => kind),
+    step: isOver ? null : (currentStep(job) ?? null),
+    progress: progress?.fraction ?? null,
+    reason: (isOver ? error?.message : (waitsFor ?? progress?.left)) ?? null,
+    error,
+    log,
+  };
+}
+
+/** These codes say that a step was refused. Any other error may pass. */
+const finalCodes: readonly AgentErrorCode[] = ["REFUSED", "NOT_FOUND", "POLICY_INVALID"];
+
+export function failureOf(error: unknown): JobFailure {
+  if (!(error instanceof AgentError)) return { code: "OPERATION_FAILED", message: reasonOf(error) };
+  return { code: error.code, message: reasonOf(error), remedy: error.remedy, isFinal: finalCodes.includes(error.code) };
+}
+
+export function errorOf({ code, message, remedy }: JobFailure): AgentError {
+  return new AgentError(code as AgentErrorCode, message, remedy === undefined ? {} : { remedy });
+}
+
+/** Makes a refusal count as a passing failure, after which the job waits. */
+export function asPassing(error: unknown): never {
+  throw new AgentError("OPERATION_FAILED", reasonOf(error));
+}

@@ -1,0 +1,85 @@
+import { randomUUID } from "node:crypto";
+import type { HostContext } from "../../core/host-context.ts";
+import { isUnderWay } from "../../status/items/job-items.ts";
+import { guestItems } from "../../status/views/fleet-guests.ts";
+import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
+import { authoriseCallTo } from "../check-request.ts";
+import type { FleetAccess } from "../fleet-access.ts";
+import type { FleetDetails } from "../fleet-details.ts";
+import type { Operations, SnapshotSource } from "../operations.ts";
+import type { PolicySigning } from "../policy-signing.ts";
+import { authorizeTasks, type GuestTasks } from "../tasks/guest-tasks.ts";
+import { taskText } from "../tasks/plan-task.ts";
+import { refusal, type TaskDependencies } from "../tasks/task-context.ts";
+import { JobEngine } from "./job-engine.ts";
+import { JobList } from "./job-list.ts";
+import { JobRequests } from "./job-requests.ts";
+import { createJobRpc } from "./job-rpc.ts";
+import { newJob } from "./job-schema.ts";
+import { JobSigning } from "./job-signing.ts";
+import { JobStore } from "./job-store.ts";
+
+interface Dependencies extends TaskDependencies, Pick<HostContext, "network"> {
+  readonly operations: Operations;
+  readonly guestTasks: GuestTasks;
+  readonly details: FleetDetails;
+  readonly policySigning: PolicySigning;
+}
+
+export function createJobServices(deps: Dependencies, source: SnapshotSource) {
+  const base = { ...deps, fleet: ownFleetAccess(deps, source), jobRpc: createJobRpc(deps.network) };
+  const stored = { ...base, jobStore: new JobStore(base) };
+  const parts = { ...stored, jobSigning: new JobSigning(stored), jobList: new JobList(stored) };
+  const jobEngine = new JobEngine(parts, source);
+  const requests = new JobRequests({ ...parts, jobEngine });
+  serveTaskCalls(deps, requests, jobEngine);
+  return { requests, list: parts.jobList, services: [parts.jobRpc, parts.jobStore, parts.jobSigning, jobEngine] };
+}
+
+function ownFleetAccess(
+  { details, guestTasks, operations, policySigning }: Dependencies,
+  source: SnapshotSource,
+): FleetAccess {
+  return {
+    snapshot: async () => source.snapshot(),
+    hosts: async () => hostItems(source.snapshot()),
+    guests: async () => guestItems(source.snapshot()),
+    claims: async () => claimItems(source.snapshot()),
+    details: (guest) => details.of([guest], source.snapshot(), { maxAgeMs: 0, waitMs: 0 }),
+    async guestCall(host, call, request) {
+      authoriseCallTo(host, source.snapshot());
+      return guestTasks.call(host, call, request);
+    },
+    operate: (request) => operations.submit(request),
+    signPolicy: (policy) => policySigning.request(policy),
+  };
+}
+
+/** The commands of release 0.3.0 start and follow single tasks. Each becomes a job of one step. */
+function serveTaskCalls(deps: Dependencies, requests: JobRequests, engine: JobEngine): void {
+  const { moves, home } = deps;
+  moves.rpc.register({
+    async startTask(origin, { guest, task, operator }) {
+      authorizeTasks(deps, origin);
+      const plan = await moves.rpc.call(home.self, "planTask", { guest, task });
+      if (plan.needsStop) throw refusal(`${guest} is running; stop it first`);
+      const steps = [{ kind: task.kind, task, paths: plan.paths }];
+      const job = newJob({
+        id: randomUUID(),
+        guests: [guest],
+        steps,
+        command: taskText(guest, task),
+        operator,
+        origin,
+        afterPolicy: 0,
+      });
+      return { ...plan, id: (await requests.accept(job, origin)).id };
+    },
+    async followTask(from, { id, cancel }) {
+      authorizeTasks(deps, from);
+      const job = await requests.get(id);
+      if (cancel) engine.cancel(job.id);
+      return { done: !isUnderWay(job), fraction: job.progress ?? undefined, failure: job.error?.message };
+    },
+  });
+}

@@ -1,0 +1,89 @@
+/** The steps that change a guest's promise, and the wait between the two changes of a deletion. */
+import type { HostId } from "@berth/claims";
+import { guestWord } from "@berth/model";
+import { rolloutStates } from "../../policy/rollout/rollout-states.ts";
+import type { PushedPolicy } from "../../status/items/job-items.ts";
+import type { FleetAccess } from "../fleet-access.ts";
+import { definingHosts, guestHosts } from "../guest-commands/remote-guest.ts";
+import { refusal } from "../host-checks.ts";
+import { asPassing, type GuestJob } from "./job-schema.ts";
+import type { JobTurn, StepHandler } from "./job-turn.ts";
+
+export interface JobPusher {
+  /** Returns a host that may push the job's edits. */
+  choose(job: GuestJob): Promise<HostId>;
+  /** Pushes the edit of the job's current step, unless that has happened already. */
+  push(host: HostId, job: GuestJob): Promise<PushedPolicy>;
+  /** Returns that push if it has happened. Otherwise it no longer will. */
+  find(host: HostId, job: GuestJob): Promise<PushedPolicy | undefined>;
+}
+
+/** After this time the job counts as waiting, so that status shows it. */
+const undefineLimitMs = 10 * 60_000;
+
+export function policySteps(
+  fleet: FleetAccess,
+  pusher: JobPusher,
+): Record<"policy" | "retire" | "undefine" | "forget", StepHandler> {
+  const perform = async (turn: JobTurn) => {
+    const host = await pusher.choose(turn.job);
+    await turn.begin(host);
+    turn.log(await pusher.push(host, turn.job));
+  };
+  return {
+    policy: { perform },
+    retire: {
+      perform,
+      async recover(turn) {
+        const { job, guest, step } = turn;
+        const pushed = await pusher.find(String(step.intent), job);
+        if (pushed === undefined) return "undone";
+        turn.log(pushed);
+        if (job.waitsFor === undefined || !job.steps.some(({ kind }) => kind === "delete-disks")) return "done";
+        const command = `berth delete ${guestWord(guest)} --disks`;
+        return {
+          kept: `${guest} ran on while its deletion was interrupted, so its disks are kept; \`${command}\` deletes them`,
+        };
+      },
+    },
+    undefine: {
+      async perform(turn) {
+        await turn.begin();
+        await turn.until(undefineLimitMs, async () => {
+          const isDeleted = await isPromisedAsDeleted(turn, fleet);
+          const hosts = await definingHosts(turn.guest, fleet).catch(asPassing);
+          if (hosts.length > 0) return `${turn.guest} is still defined on ${hosts.join(", ")}`;
+          return isDeleted ? undefined : "waiting for every host to follow the policy";
+        });
+      },
+    },
+    forget: {
+      async perform(turn) {
+        const { away } = await guestHosts(fleet);
+        if (away.length === 0) await perform(turn);
+        turn.log(
+          away.length === 0
+            ? `${turn.guest} is deleted.`
+            : `${turn.guest} is deleted on every host but ${away.join(", ")}, so its promise stays as "delete". Repeat the command once all hosts are back.`,
+        );
+      },
+    },
+  };
+}
+
+/** @throws AgentError REFUSED if a later policy has taken the deletion back */
+async function isPromisedAsDeleted({ job, guest }: JobTurn, fleet: FleetAccess): Promise<boolean> {
+  const { self, members, peers, rollout, policy } = await fleet.snapshot();
+  const pushed = job.log.findLast((entry) => typeof entry !== "string")?.number ?? 0;
+  if (rollout === undefined || (rollout.newest?.number ?? 0) < pushed) return false;
+  const rows = rolloutStates({ self, members: members.members, peers, rollout });
+  const isWanted = [...policy.promises, ...policy.guarded].some(
+    ({ kind, name, state }) => kind === "guest" && name === guest && state !== "delete",
+  );
+  if (
+    isWanted &&
+    rows.some(({ host, state, number }) => host === self && state === "current" && (number ?? 0) > pushed)
+  )
+    throw refusal(`the policy promises ${guest} again, so its disks are kept`);
+  return rows.every(({ state }) => state !== "behind" && state !== "refused");
+}

@@ -1,0 +1,47 @@
+/** Keeps a guest off during a revert. The job uses an ordinary stop order, which hosts of earlier releases obey too. */
+import { stoppedOf } from "../../membership/stops.ts";
+import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
+import type { FleetAccess } from "../fleet-access.ts";
+import { refusal } from "../host-checks.ts";
+import { asPassing } from "./job-schema.ts";
+import type { JobTurn, StepHandler } from "./job-turn.ts";
+
+const shutdownLimitMs = 3_600_000;
+
+export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHandler> {
+  /** A stop by an operator is neither replaced nor lifted. */
+  const order = async (kind: "stop" | "start", { job, guest }: JobTurn) => {
+    // Registers keep only the first 40 characters of the name.
+    const mark = jobOperatorPrefix + shortId(job);
+    const stopped = stoppedOf(await fleet.snapshot(), guest);
+    if (stopped !== undefined && !stopped.by.startsWith(mark)) return;
+    await fleet.operate({ command: { kind, guest, operator: `${mark} of ${job.operator}`.slice(0, 256) } });
+  };
+  const lift = (turn: JobTurn) => order("start", turn).catch(asPassing);
+  const whyNotOff = async (guest: string) => {
+    const copies = (await fleet.guests()).filter(({ name }) => name === guest);
+    if (copies.some(({ stopped }) => stopped === undefined))
+      throw refusal(`the stop of ${guest} ended before the guest had shut down`);
+    const copy = copies.find(({ host, owner }) => (host ?? owner) !== null);
+    return copy && `${guest} is ${copy.state} on ${copy.host ?? copy.owner}`;
+  };
+  return {
+    stop: {
+      async perform(turn) {
+        await turn.begin();
+        await order("stop", turn);
+        await turn.until(shutdownLimitMs, () => whyNotOff(turn.guest));
+        turn.log(`${turn.guest} is off.`);
+      },
+      recover: (turn) => lift(turn).then(() => "undone"),
+      undo: lift,
+    },
+    start: {
+      async perform(turn) {
+        await turn.begin();
+        await lift(turn);
+        turn.log(`${turn.guest} is no longer stopped.`);
+      },
+    },
+  };
+}

@@ -1,0 +1,49 @@
+/** Runs the steps that change images, on the host that has the guest. */
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { GuestTask } from "../../guests/guest-calls.ts";
+import { refusal } from "../host-checks.ts";
+import { diskRecoveries } from "../tasks/disk-recoveries.ts";
+import { taskText, withPlannedTask } from "../tasks/plan-task.ts";
+import { snapshotRecoveries } from "../tasks/snapshot-recoveries.ts";
+import type {
+  InterruptedTask,
+  PlannedTask,
+  TaskDependencies,
+  TaskRecoveries,
+  TaskRecovery,
+} from "../tasks/task-context.ts";
+import type { JobTurn, StepHandler } from "./job-turn.ts";
+
+const recoveries: Required<TaskRecoveries> = { ...diskRecoveries, ...snapshotRecoveries } as Required<TaskRecoveries>;
+
+export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
+  const recovery = recoveries[task.kind] as TaskRecovery<GuestTask>;
+  const subjectOf = (turn: JobTurn): InterruptedTask => ({
+    deps,
+    guest: turn.guest,
+    jobId: turn.job.id,
+    intent: turn.step.intent,
+    signal: turn.signal,
+    onProgress: (fraction) => turn.report({ fraction }),
+    warn: (text) => turn.log(`warning: ${text.replace(/^warning: /, "")}`),
+    save: (intent) => turn.save(intent),
+  });
+  const run = async (turn: JobTurn, planned: PlannedTask) => {
+    const { guest, step, job } = turn;
+    if (planned.needsStop) throw refusal(`${guest} is running; stop it first`);
+    if (planned.paths?.some((path) => !step.paths?.includes(path)))
+      throw refusal(`the files of ${guest} have changed meanwhile, so nothing was done`, "Repeat the command.");
+    await turn.begin(planned.intent, planned.isLocal);
+    await planned.run(subjectOf(turn)).catch((error: unknown) => {
+      throw new AgentError("OPERATION_FAILED", `on ${deps.home.self}: ${reasonOf(error)}`);
+    });
+    deps.eventLog.write({ level: "info", code: "OPERATOR", guest, text: `${job.operator}: ${taskText(guest, task)}` });
+    if (task.kind === "clone") turn.log(`Copying on ${deps.home.self}: 100%`);
+  };
+  return {
+    perform: (turn) =>
+      withPlannedTask(deps, { guest: turn.guest, task, jobId: turn.job.id }, (planned) => run(turn, planned)),
+    recover: (turn) => recovery.recover(subjectOf(turn), task),
+    undo: async (turn) => recovery.undo?.(subjectOf(turn), task),
+  };
+}

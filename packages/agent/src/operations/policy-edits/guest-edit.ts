@@ -1,0 +1,108 @@
+/** The changes that a job can make to a guest's promise. They are data, so that another host can apply them later. */
+import { driveDevice, withMedium } from "@berth/domain-xml";
+import { type GuestPromise, isManagedType } from "@berth/model";
+import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import * as z from "zod";
+import { importedPolicy } from "../../converge/imported-policy.ts";
+import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
+import { newGuestSchema } from "../../converge/new-guest-schema.ts";
+import { openFleetHome } from "../../membership/fleet-home.ts";
+import { creationTag, creationTagName } from "../../policy/creation-tag.ts";
+import { refusal } from "../host-checks.ts";
+import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
+import { editDevice, editSize, parsed } from "./hardware-edits.ts";
+import type { EditedPolicy, PolicyDraft } from "./policy-draft.ts";
+
+const text = z.string();
+const size = z.int().optional();
+
+/** `key` is the target of a disk, or the MAC address of an interface. */
+export const guestEditSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("new"), guest: newGuestSchema }),
+  z.object({ kind: z.literal("clone"), name: text, xml: text, isDown: z.boolean(), hostClass: text.optional() }),
+  z.object({ kind: z.literal("resize"), cpus: size, memoryKib: size, diskMib: size }),
+  z.object({ kind: z.literal("add-device"), key: text, xml: text }),
+  z.object({ kind: z.literal("insert"), key: text, file: text }),
+  z.object({ kind: z.enum(["remove-device", "eject"]), key: text }),
+  /** The disks of a guest that was deleted earlier have no promise. */
+  z.object({ kind: z.enum(["retire", "forget"]), mayBeUnpromised: z.boolean() }),
+]);
+
+export type GuestEdit = z.infer<typeof guestEditSchema>;
+
+export async function applyEdit(
+  guest: string,
+  edit: GuestEdit,
+  draft: PolicyDraft,
+  config: BerthConfig,
+): Promise<EditedPolicy> {
+  const created = (name: string) => creationTag(name, openFleetHome(config.stateDir).members);
+  if (edit.kind === "new") {
+    if (draft.load !== undefined) await refuseConflicts(edit.guest, draft.load, config);
+    const tags = [...(edit.guest.tags ?? []), created(guest)];
+    return draft.append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending));
+  }
+  if (edit.kind === "clone") {
+    const { name, xml, isDown } = edit;
+    refusePromised(name, draft.guests);
+    const { type, hostClass, meta: tags } = draft.promiseOf(guest);
+    // The definition already has what the build tags describe.
+    const meta = [...tags.filter((tag) => !isBuildTag(tag) && !tag.trim().startsWith(creationTagName)), created(name)];
+    const existing = [{ name, type, state: isDown ? "down" : "create", meta, xml } as const];
+    return draft.append([name], (appending) =>
+      importedPolicy({ existing, environmentHost: edit.hostClass ?? hostClass }, appending),
+    );
+  }
+  const isVoid =
+    edit.kind === "resize"
+      ? (statedDiskMib(edit, draft.promiseOf(guest)) ?? edit.cpus ?? edit.memoryKib) === undefined
+      : "mayBeUnpromised" in edit && edit.mayBeUnpromised && !draft.guests.some(({ name }) => name === guest);
+  if (isVoid) return { content: draft.content, names: [] };
+  return draft.edit(guest, (editor, promise) => editPromise(edit, editor, promise));
+}
+
+/** libvirt's XML has no place for the size of a disk, so only `env_disk` states one. */
+function statedDiskMib({ diskMib }: GuestEdit & { kind: "resize" }, { resources }: GuestPromise): number | undefined {
+  return resources.diskMb === undefined ? undefined : diskMib;
+}
+
+function editPromise(
+  edit: Exclude<GuestEdit, { kind: "new" | "clone" }>,
+  editor: PromiseEditor,
+  promise: GuestPromise,
+): void {
+  switch (edit.kind) {
+    case "resize":
+      if ((edit.cpus ?? edit.memoryKib) !== undefined) editSize(editor, promise, edit);
+      if (statedDiskMib(edit, promise) !== undefined) editor.setResource("env_disk", String(edit.diskMib));
+      break;
+    case "add-device":
+      editDevice(editor, promise, edit.key, (stated) => {
+        if (stated === undefined) return parsed(edit.xml, promise);
+        throw refusal(`somebody else has just given ${promise.name} a device ${edit.key}`, "Repeat the command.");
+      });
+      break;
+    case "insert":
+      editDevice(editor, promise, edit.key, (stated) => withMedium(stated ?? driveDevice(edit.key), edit.file));
+      break;
+    case "remove-device":
+    case "eject":
+      editDevice(editor, promise, edit.key, (stated) => {
+        if (stated !== undefined) return edit.kind === "eject" ? withMedium(stated, undefined) : undefined;
+        throw new NotEditable(
+          `the promise does not name ${edit.key}; it is implied, already detached, or was attached with virsh`,
+          promise,
+        );
+      });
+      break;
+    case "retire":
+      if (isManagedType(promise.type))
+        throw new NotEditable("it runs outside the fleet, where a deletion may include its disks", promise);
+      editor.setAttribute("environment_state", "delete");
+      break;
+    case "forget":
+      if (promise.state !== "delete") throw new NotEditable("somebody has promised it again meanwhile", promise);
+      editor.remove();
+  }
+}

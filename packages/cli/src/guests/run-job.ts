@@ -1,0 +1,74 @@
+/** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
+import type { GuestCommand } from "@berth/agent/operations/guest-commands/guest-command";
+import type { JobApi, JobPlan } from "@berth/agent/operations/guest-commands/plan-job";
+import { RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { policyTokenPath } from "@berth/agent/store/jobs-path";
+import { conditionOf } from "@berth/runtime/agent-error";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { connect } from "../core/agent-session.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import { requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { Session } from "../core/session.ts";
+import { stateDirOf } from "../membership/fleet-options.ts";
+import { confirmPush, showPush } from "../policy/push-preview.ts";
+import { catchUp, findSigner, type SignOptions } from "../policy/sign.ts";
+import { awaitEffects } from "./await-effects.ts";
+import { asOwnError, fleetAccess } from "./fleet-access.ts";
+import { followJob, noteSentence } from "./follow-job.ts";
+
+/** @param confirm called after the plan was shown, also in a dry run; it may refuse */
+export async function runJob(
+  command: GuestCommand,
+  options: SignOptions,
+  session: Session,
+  confirm?: () => Promise<void>,
+): Promise<JobPlan> {
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const client = await connect(options, session);
+  const operator = options.operator ?? requesterName(session);
+  const request = { command, operator, policy_token: await policyToken(command, options, session) };
+  using cleanup = new DisposableStack();
+  let jobs: JobApi = client.jobs;
+  const plan = await jobs
+    .plan(request)
+    .catch(async (error: unknown) => {
+      if (conditionOf(error) !== "ROUTE_UNKNOWN") throw error;
+      const { clientJobs } = await import("@berth/agent/operations/jobs/client-jobs");
+      jobs = cleanup.use(
+        clientJobs(fleetAccess(client), operator, async () => (await readDaemonConfig(options, session)).config),
+      );
+      return jobs.plan(request);
+    })
+    .catch(asOwnError);
+  const { id, host, paths, policy, effects } = plan;
+  for (const sentence of [...(policy?.notes ?? []), ...plan.sentences]) noteSentence(sentence, session);
+  await confirm?.();
+  if (options.dryRun === true) {
+    if (policy !== undefined) await showPush(policy, options, session);
+    return plan;
+  }
+  if (policy?.unchanged === false)
+    await confirmPush(policy, command.kind === "new" ? options : { ...options, yes: true }, session);
+  await followJob(jobs, { ...request, id, paths }, options, session).catch(asOwnError);
+  if (effects.length > 0 && host !== null && "guest" in command)
+    await awaitEffects(
+      new RemoteGuest(command.guest, host, fleetAccess(client)),
+      effects,
+      timeoutSeconds,
+      session,
+    ).catch(asOwnError);
+  return plan;
+}
+
+/** Checks that this user and host can change the policy, and returns the proof of that for the agent. */
+async function policyToken(
+  { kind }: GuestCommand,
+  options: SignOptions,
+  session: Session,
+): Promise<string | undefined> {
+  if (kind.endsWith("-snapshot")) return undefined;
+  await findSigner(options, session);
+  await catchUp(options, session);
+  return readOrUndefined(policyTokenPath(await stateDirOf(options, session)));
+}

@@ -1,0 +1,93 @@
+/** A guest command whose progress a quorum has stored. Jobs are stored and sent, so their field names are fixed. */
+import type { GuestId, HostId } from "@berth/claims";
+
+interface StepTraits {
+  /** A completed step can be taken back. After any other step, its job can only go forward. */
+  readonly isReversible?: true;
+  /** Running the step again does no harm, and is how it is recovered. */
+  readonly isRepeatable?: true;
+  /** The step discards the state that the operator saw, so it does not begin after an interruption. */
+  readonly isDestructive?: true;
+  /** The guest's hypervisor takes no part in the step, or the guest cannot fail over before it has ended. */
+  readonly runsAnywhere?: true;
+}
+
+const traits = {
+  stop: { isReversible: true, runsAnywhere: true },
+  start: { isRepeatable: true, runsAnywhere: true },
+  policy: { isRepeatable: true, runsAnywhere: true },
+  /** Promises the guest as deleted. */
+  retire: { isDestructive: true, runsAnywhere: true },
+  undefine: { isRepeatable: true, runsAnywhere: true },
+  /** Removes the promise of a deleted guest. */
+  forget: { isRepeatable: true, runsAnywhere: true },
+  "new-disk": { isReversible: true },
+  "create-disk": { isReversible: true },
+  "use-disk": { isReversible: true },
+  "grow-disk": {},
+  clone: { isReversible: true },
+  "create-snapshot": {},
+  "revert-snapshot": { isDestructive: true, runsAnywhere: true },
+  "delete-snapshot": {},
+  "delete-disks": { runsAnywhere: true },
+} satisfies Record<string, StepTraits>;
+
+export type StepKind = keyof typeof traits;
+export const stepTraits: Readonly<Record<StepKind, StepTraits>> = traits;
+
+/** Identifies one host's turn at a job. */
+export interface JobBallot {
+  readonly round: number;
+  readonly host: HostId;
+}
+
+export interface JobFailure {
+  readonly code: string;
+  readonly message: string;
+  readonly remedy?: string | undefined;
+  /** The step has changed nothing, and would be refused again. */
+  readonly isFinal?: boolean | undefined;
+}
+
+export interface Job extends JobBallot {
+  readonly id: string;
+  /** The job's guest, and the name of its clone. Unfinished jobs have no name in common. */
+  readonly guests: readonly GuestId[];
+  readonly steps: readonly { readonly kind: StepKind }[];
+  /** Counts the writes of the job, from 1. */
+  readonly serial: number;
+  /** `failed`: the job could be neither completed nor undone, and has kept all data. */
+  readonly phase: "forward" | "backward" | "done" | "undone" | "failed";
+  /** The number of steps that are in effect, and thus the index of the next one. */
+  readonly at: number;
+  /** Whether the next step may have changed something. */
+  readonly hasBegun: boolean;
+  /** The only host that can reach the job's files. */
+  readonly boundTo?: HostId | undefined;
+  /** Why the job cannot continue now. */
+  readonly waitsFor?: string | undefined;
+  readonly failure?: JobFailure | undefined;
+}
+
+export function isFinished({ phase }: Pick<Job, "phase">): boolean {
+  return phase !== "forward" && phase !== "backward";
+}
+
+/** Whether a step is in effect that cannot be taken back. */
+export function isCommitted({ steps, at }: Job): boolean {
+  return steps.slice(0, at).some(({ kind }) => !stepTraits[kind].isReversible);
+}
+
+/** The step that the job is performing or taking back. */
+export function currentStep({ steps, at, phase }: Job): StepKind | undefined {
+  return steps[phase === "backward" ? at - 1 : at]?.kind;
+}
+
+export function compareBallots(a: JobBallot, b: JobBallot): number {
+  return a.round - b.round || Number(a.host > b.host) - Number(a.host < b.host);
+}
+
+/** A job is marked as finished only after its last effect, so that version outranks those of any ballot. */
+export function compareJobs(a: Job, b: Job): number {
+  return Number(isFinished(a)) - Number(isFinished(b)) || compareBallots(a, b) || a.serial - b.serial;
+}

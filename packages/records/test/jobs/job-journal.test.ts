@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import { JobReplica } from "../../src/jobs/job-replica.ts";
+import { runnerOf } from "../../src/jobs/job-runner.ts";
+import { immediately, type Outcome, run, type Task, unwrap } from "../../src/task.ts";
+import { JobFleet, jobOf } from "./job-fleet.ts";
+
+function now<Value>(task: Task<Value>): Value {
+  const outcomes: Outcome<Value>[] = [];
+  run(task, (outcome) => outcomes.push(outcome));
+  return unwrap(outcomes[0] as Outcome<Value>);
+}
+
+function without(fleet: JobFleet, ...hosts: string[]): JobFleet {
+  fleet.unreachable.clear();
+  for (const host of hosts) fleet.unreachable.add(host);
+  return fleet;
+}
+
+const clone = jobOf(["clone", "policy"], { guests: ["db", "copy"] });
+
+test("a job changes nothing without a majority", () => {
+  const fleet = without(new JobFleet(), "h2", "h3");
+  expect(() => now(fleet.journal("h1").write(clone))).toThrow("no quorum");
+  fleet.resume("h1");
+  expect(fleet.effects).toEqual([]);
+});
+
+test("a second job for one of the names is refused on a host that has missed the first, until that is finished", () => {
+  const fleet = new JobFleet();
+  const write = (id: string, guest: string) =>
+    now(
+      without(fleet, "h1")
+        .journal("h3")
+        .write(jobOf(["policy"], { id, host: "h3", guests: [guest] })),
+    );
+  now(without(fleet, "h3").journal("h1").write(clone));
+  expect(() => write("b", "copy")).toThrow("another command is still working on db and copy");
+  write("c", "web");
+  fleet.resume("h2");
+  write("d", "db");
+});
+
+test("a successor learns of a step that it has missed, and its predecessor can begin no other", () => {
+  const fleet = new JobFleet();
+  now(fleet.journal("h1").write(clone));
+  now(
+    without(fleet, "h3")
+      .journal("h1")
+      .write({ ...clone, serial: 2, hasBegun: true }),
+  );
+  expect(now(without(fleet, "h1").journal("h3").takeOver(clone))).toMatchObject({ host: "h3", hasBegun: true });
+  expect(() =>
+    now(
+      without(fleet)
+        .journal("h1")
+        .write({ ...clone, serial: 9 }),
+    ),
+  ).toThrow("taken the job over");
+});
+
+test("a promise alone excludes the predecessor and lower ballots, and the next attempt outbids it", () => {
+  const fleet = new JobFleet();
+  const journal = fleet.journal("h1");
+  now(journal.write(clone));
+  for (const host of ["h2", "h3"]) now(fleet.replica(host).vote(clone, { round: 7, host: "h2" }));
+  expect(() => now(journal.write({ ...clone, serial: 2 }))).toThrow("taken the job over");
+  expect(() => now(journal.takeOver(clone))).toThrow("no quorum");
+  expect(now(journal.takeOver(clone)).round).toBe(8);
+});
+
+test("a host that returns with an old copy does not interrupt its successor", () => {
+  const [fleet, job] = [new JobFleet(), { ...clone, host: "h3" }];
+  now(fleet.journal("h3").write(job));
+  const taken = now(without(fleet, "h3").journal("h1").takeOver(job));
+  expect(() => now(without(fleet).journal("h3").takeOver(job))).toThrow("no quorum");
+  expect(fleet.replica("h3").get("a")).toEqual(taken);
+  now(fleet.journal("h1").write({ ...taken, serial: taken.serial + 1 }));
+});
+
+test("reachable voters of an earlier release count towards the majority, unless another voter objects", () => {
+  const fleet = without(new JobFleet(), "h3");
+  fleet.older.add("h2");
+  now(fleet.journal("h1").write(clone));
+  expect(() =>
+    now(
+      without(fleet)
+        .journal("h3")
+        .write({ ...clone, id: "b" }),
+    ),
+  ).toThrow("another command");
+});
+
+test("a voter whose disk fails neither accepts nor remembers a job", () => {
+  const replica = new JobReplica([], () => immediately(() => expect.fail("no space")));
+  expect(() => now(replica.vote(clone))).toThrow("no space");
+  expect(replica.all()).toEqual([]);
+});
+
+const revert = { steps: [{ kind: "revert-snapshot" as const }] };
+
+test.each([
+  ["its live host, also if the guest has moved", {}, { owner: "h3", isRunnerLost: false }, "h1"],
+  ["the guest's owner if it waits", { waitsFor: "x" }, { owner: "h3", isRunnerLost: false }, "h3"],
+  ["its live host if it waits and the guest has no host", { waitsFor: "x" }, { isRunnerLost: false }, "h1"],
+  ["the guest's next owner", {}, { owner: "h3", home: "h2" }, "h3"],
+  ["the home of a guest that is off", {}, { home: "h3" }, "h3"],
+  ["any host if that home is lost", {}, {}, "h2"],
+  ["any host if the next owner has an earlier release", {}, { owner: "old" }, "h2"],
+  ["its lost host until the guest has failed over", {}, { owner: "h1" }, "h1"],
+  ["any host if it keeps the guest from failing over", revert, { owner: "h1" }, "h2"],
+  ["the only host that has its files", { boundTo: "h1" }, { owner: "h3" }, "h1"],
+])("a job is continued by %s", (_title, job, facts, host) => {
+  const all = { candidates: ["h2", "h3"], owner: undefined, home: undefined, isRunnerLost: true, ...facts };
+  expect(runnerOf({ ...clone, ...job }, all)).toBe(host);
+});
