@@ -46,7 +46,7 @@ export function shellOf(host: () => FleetHost) {
 }
 
 /** Runs the guests on h1 for the tests of one file. @param script creates their images on h1 */
-export function diskSite(hosts: number, guests: readonly GuestPromise[], script: string, nas = {}) {
+export function diskSite(hosts: number, guests: readonly GuestPromise[], script: string, nas = {}, more = {}) {
   let fleet: Fleet;
   const on = (name: string) => shellOf(() => fleet.host(name));
   vi.setConfig({ testTimeout: 240_000 });
@@ -57,7 +57,7 @@ export function diskSite(hosts: number, guests: readonly GuestPromise[], script:
       host: "web",
       edit: (xml: string) => edit(xml.replace(/<serial.*<\/serial>/, "")),
     }));
-    fleet = await Fleet.start({ hosts, guests: quiet, profile: "standard", nas, berth: false });
+    fleet = await Fleet.start({ hosts, guests: quiet, profile: "standard", nas, berth: false, ...more });
     await on("h1").sh(script);
     fleet.host("h1").setClass("web", true);
     await fleet.startBerth();

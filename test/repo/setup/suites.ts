@@ -62,6 +62,7 @@ export const slowFiles: readonly string[] = [
   "test/differential/differential.system.test.ts",
   "test/fleet/failures/stops.integration.test.ts",
   "test/fleet/host-needs.system.test.ts",
+  "test/fleet/operations/jobs.integration.test.ts",
   "test/fleet/operations/outdated-push.integration.test.ts",
   "test/fleet/pool-volumes.system.test.ts",
   "test/fleet/site/commands.integration.test.ts",
@@ -211,7 +212,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   releases: {
     description:
       "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",
-    files: ["test/platform/deploy/release-upgrade.system.test.ts"],
+    files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-jobs.system.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package", "unpinned-package"],
     serial: true,
   },
