@@ -307,6 +307,22 @@ groups:
           summary: "Clocks differ (fleet {{ $labels.fleet }})"
           description: "Synchronize the clocks with NTP. Leases do not depend on them; join tokens and event times do. `berth status` has the details."
           runbook: "docs/troubleshooting.md#clock_skew"
+      - alert: BerthJobFailed
+        expr: 'max by (fleet) (berth_finding{code="JOB_FAILED",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Incomplete commands (fleet {{ $labels.fleet }})"
+          description: "The data is kept. Run the command that the line names, or dismiss the job with `berth cancel JOB`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#job_failed"
+      - alert: BerthJobWaits
+        expr: 'max by (fleet) (berth_finding{code="JOB_WAITS",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Commands that wait (fleet {{ $labels.fleet }})"
+          description: "Each job continues by itself once the cause is gone. `berth cancel JOB` ends it if that is safe. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#job_waits"
       - alert: BerthNoPolicy
         expr: 'berth_finding{code="NO_POLICY",level!="itself"} > 0'
         for: 15m

@@ -95,6 +95,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     HOLD_BEGINS: "A hold began.",
     HOLD_ENDS: "A hold ended.",
     HOST_CONFIRMED_DEAD: "This voter has fenced a host that an operator declared dead.",
+    JOB: "The job of a guest command waits, or continues or ends after an interruption.",
     MAINTENANCE: "`berth maintain` reached another step, or failed.",
     OPERATOR: "An operator's command was accepted or refused.",
     POWER_OFF: "This host powers off with the fleet, or says why it stays on.",

@@ -10,27 +10,35 @@ const { found, berth, stateDir } = embeddedHosts(["web1", "web2"]);
 const api = (host: string) => agentClient({ socketPath: join(stateDir(host), "run/agent.sock") });
 const tokenOf = (host: string) => readFileSync(policyTokenPath(stateDir(host)), "utf8");
 const newest = async () => (await api("h1").snapshot()).rollout?.newest?.number ?? 0;
-const resize = (cpus: number) => ({ command: { kind: "set", guest: "web1", cpus } as const, policy_token: tokenOf("h1") });
+const resize = (cpus: number) => ({
+  command: { kind: "set", guest: "web1", cpus } as const,
+  policy_token: tokenOf("h1"),
+});
 const isDone = (id: string) => expect.poll(async () => (await api("h3").jobs.get(id)).state, waitOptions).toBe("done");
 
 test("a dry run changes nothing, and its job runs once however often it is submitted", async () => {
   await found(thisCheckout, "standard");
+  berth("h1", "policy", "push", "--wait");
   const { id, steps, sentences } = await api("h1").jobs.plan(resize(2));
-  expect([steps, sentences, await newest()]).toEqual([["policy"], [expect.stringContaining("from 1 to 2")], 0]);
+  expect([steps, sentences, await newest()]).toEqual([["policy"], [expect.stringContaining("from 1 to 2")], 1]);
   await api("h1").jobs.submit({ ...resize(2), id });
   await isDone(id);
-  expect(await api("h1").jobs.submit({ ...resize(2), id })).toMatchObject({ state: "done", log: [{ number: 1 }] });
+  expect(await api("h1").jobs.submit({ ...resize(2), id })).toMatchObject({ state: "done", log: [{ number: 2 }] });
   expect(berth("h2", "get", "jobs")).toMatch(new RegExp(`^NAME.*\\n${id.slice(0, 8)} +set web1 +h1 +done.*\\n$`));
   expect(() => berth("h2", "cancel", id.slice(0, 8))).toThrow(/ended with 6.*already done/s);
 });
 
 test("neither the socket nor root on a host without the key can change the policy", async () => {
   expect(statSync(policyTokenPath(stateDir("h1"))).mode & 0o077).toBe(0);
-  for (const [host, policy_token] of [["h1", undefined], ["h1", tokenOf("h2")], ["h2", tokenOf("h2")]] as const)
+  for (const [host, policy_token] of [
+    ["h1", undefined],
+    ["h1", tokenOf("h2")],
+    ["h2", tokenOf("h2")],
+  ] as const)
     for (const send of [api(host).jobs.plan, api(host).jobs.submit])
       await expect(send({ ...resize(3), policy_token })).rejects.toMatchObject({ code: "NOT_AUTHORISED" });
   expect(berth("h1", "audit")).toContain("refused: set web1");
-  expect(await newest()).toBe(1);
+  expect(await newest()).toBe(2);
 });
 
 test("the API refuses what the command line refuses", async () => {
@@ -49,8 +57,11 @@ test("a held guest is left alone", async () => {
 test("of two simultaneous jobs for a guest one is refused, and another guest's job is not", async () => {
   const deletion = { ...resize(1), command: { kind: "delete", guest: "web2" } as const };
   const results = await Promise.allSettled([resize(3), resize(4), deletion].map(api("h1").jobs.submit));
-  expect(results.flatMap((each) => (each.status === "rejected" ? each.reason.message : []))).toEqual([expect.stringContaining("another command is still working on web1")]);
+  expect(results.flatMap((each) => (each.status === "rejected" ? each.reason.message : []))).toEqual([
+    expect.stringContaining("another command is still working on web1"),
+  ]);
   for (const each of results) if (each.status === "fulfilled") await isDone(each.value.id);
-  const promises = async () => (await api("h2").snapshot()).policy.promises.map(({ name, resources }) => `${name} ${resources.cpus}`);
+  const promises = async () =>
+    (await api("h2").snapshot()).policy.promises.map(({ name, resources }) => `${name} ${resources.cpus}`);
   await expect.poll(promises, waitOptions).toEqual([`web1 ${results[0]?.status === "fulfilled" ? 3 : 4}`]);
 });

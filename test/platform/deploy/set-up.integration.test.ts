@@ -1,5 +1,5 @@
 /** Tests deploy/set-up.sh in a temporary root (DESTDIR), so that nothing on this machine is changed or started. */
-import { newJob } from "../../../packages/agent/src/operations/jobs/job-schema.ts";
+
 import { execFile, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -17,6 +17,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeEach, describe, expect, it } from "vitest";
+import { newJob } from "../../../packages/agent/src/operations/jobs/job-schema.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
@@ -121,7 +122,10 @@ describe("deploy/set-up.sh", () => {
     write("/etc/berth/policy/site.cf", "# run_if_pinned is no longer used.\n");
     const job = newJob({ id: "a", guests: ["db"], steps: [], command: "", operator: "", origin: "", afterPolicy: 0 });
     write("/var/lib/berth/jobs/a.json", JSON.stringify({ job }));
-    expect(setUp({ BERTH_JOB_WAIT: "1" }, "back")).toMatchObject({ status: 1, output: expect.stringMatching(/waiting for unfinished jobs.*does not know jobs/s) });
+    expect(setUp({ BERTH_JOB_WAIT: "1" }, "back")).toMatchObject({
+      status: 1,
+      output: expect.stringMatching(/waiting for unfinished jobs.*does not know jobs/s),
+    });
     setUp({ BERTH_JOB_WAIT: "0" }, "before-version", "0.3.0");
     expect(read(guard)).toContain("refuse_downgrade: true");
     write("/var/lib/berth/jobs/a.json", JSON.stringify({ job: { ...job, phase: "done" } }));

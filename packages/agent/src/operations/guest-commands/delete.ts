@@ -1,4 +1,6 @@
 import { guestWord } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { FleetAccess } from "../fleet-access.ts";
 import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
 import { asRefusal, definingHosts, RemoteGuest } from "./remote-guest.ts";
 
@@ -7,8 +9,8 @@ export async function planDelete(
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   // Nothing may be shut down unless every reachable host can say when its definition is gone.
-  await definingHosts(name, fleet).catch(asRefusal);
-  const guest = disks ? await RemoteGuest.find(name, fleet) : undefined;
+  const defining = await definingHosts(name, fleet).catch(asRefusal);
+  const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
   const plan = await guest?.plan({ kind: "delete-disks" });
   const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
   return {
@@ -26,4 +28,14 @@ export async function planDelete(
       { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true } },
     ],
   };
+}
+
+/** No host has a new guest that could never start, but its promise names its files. */
+async function hostOfDisks(name: string, defining: readonly string[], fleet: FleetAccess): Promise<RemoteGuest> {
+  try {
+    return await RemoteGuest.find(name, fleet);
+  } catch (error) {
+    if (defining.length > 0 || !(error instanceof AgentError && error.code === "REFUSED")) throw error;
+    return new RemoteGuest(name, (await fleet.snapshot()).self, fleet);
+  }
 }

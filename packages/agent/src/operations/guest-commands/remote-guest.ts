@@ -48,7 +48,7 @@ export class RemoteGuest {
     const where =
       host === undefined ? "no reachable host has it" : `${hosts.join(" and ")} each have a guest of that name`;
     throw new AgentError("REFUSED", `${name} has not run in this fleet yet, and ${where}`, {
-      remedy: `\`berth explain ${guestWord(name)}\` says why. Until it has run, use \`berth policy edit\`, or \`berth delete\` without --disks.`,
+      remedy: `\`berth explain ${guestWord(name)}\` says why. Until it has run, use \`berth policy edit\` or \`berth delete\`.`,
     });
   }
 

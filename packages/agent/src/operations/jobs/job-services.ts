@@ -19,7 +19,8 @@ import { newJob } from "./job-schema.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
-interface Dependencies extends TaskDependencies, Pick<HostContext, "network"> {
+interface Dependencies extends TaskDependencies {
+  readonly network: HostContext["network"];
   readonly operations: Operations;
   readonly guestTasks: GuestTasks;
   readonly details: FleetDetails;

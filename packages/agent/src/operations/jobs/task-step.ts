@@ -14,7 +14,7 @@ import type {
 } from "../tasks/task-context.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 
-const recoveries: Required<TaskRecoveries> = { ...diskRecoveries, ...snapshotRecoveries } as Required<TaskRecoveries>;
+const recoveries: TaskRecoveries = { ...diskRecoveries, ...snapshotRecoveries };
 
 export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
   const recovery = recoveries[task.kind] as TaskRecovery<GuestTask>;

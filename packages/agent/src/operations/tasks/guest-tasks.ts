@@ -6,6 +6,7 @@ import { canonify } from "@berth/policy";
 import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../../converge/import-guests.ts";
+import { definedXml, firstDefinition } from "../../guests/definitions/next-definition.ts";
 import { type GuestCall, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
@@ -71,6 +72,7 @@ export class GuestTasks {
   }
 
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
+    if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
     await using images = await openImages(this.#deps, guest);
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
     const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
