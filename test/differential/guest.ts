@@ -6,7 +6,14 @@ export interface GuestKind {
   readonly firmware: "bios" | "uefi";
   readonly policy: "full" | "placement";
   readonly storage: "shared" | "local";
+  /** Stated by the sequences that use Berth's own commands. `luks` is an encrypted qcow2 image. @default "qcow2" */
+  readonly image?: "qcow2" | "raw" | "luks";
 }
+
+const secret = "5ec2e700-0000-4000-8000-000000000001";
+export const keyObject = "secret,id=key,data=open";
+export const secretScript = `echo '<secret><uuid>${secret}</uuid></secret>' | virsh secret-define /dev/stdin
+  printf open | virsh secret-set-value ${secret} --file /dev/stdin --plain`;
 
 /** The variable store of 64 KiB lies directly below the ROM. */
 export const variableAddress = 0xfffe_0000;
@@ -40,20 +47,34 @@ function rom(): Buffer {
   return image;
 }
 
-/** Returns a script that creates and starts the guest `$G`, with its files in `$D`. */
-export function installScript({ firmware }: GuestKind, number: number): string {
+export function osXml(firmware: GuestKind["firmware"]): string {
   const [code, variables] = [romFile("differential", rom()), romFile("variables", Buffer.alloc(65_536))];
   const loader =
     firmware === "uefi"
       ? `<loader readonly='yes' type='pflash'>${code}</loader><nvram template='${variables}'/>`
       : `<loader readonly='yes' type='rom'>${code}</loader>`;
-  return `qemu-img create -q -f qcow2 $D/disk 1M; truncate -s 64K $S/installer.iso
+  return `<os><type arch='x86_64' machine='pc'>hvm</type>${loader}</os><features><acpi/></features>`;
+}
+
+/** Returns a script that creates and starts the guest `$G`, with its files in `$D`. */
+export function installScript({ firmware, image = "qcow2" }: GuestKind, number: number): string {
+  const format = image === "raw" ? "raw" : "qcow2";
+  const [options, encryption] =
+    image === "luks"
+      ? [
+          `--object ${keyObject} -o encrypt.format=luks,encrypt.key-secret=key,encrypt.iter-time=10`,
+          `<encryption format='luks'><secret type='passphrase' uuid='${secret}'/></encryption>`,
+        ]
+      : ["", ""];
+  // QEMU times its key derivation, and fails if the kernel has accounted no CPU time for the first round.
+  return `for try in $(seq 50); do qemu-img create -q -f ${format} ${options} $D/disk 1M && break; done
+truncate -s 64K $S/installer.iso
 cat > /run/$G.xml <<END
 <domain type='qemu'><name>$G</name><uuid>d1ff0000-0000-4000-8000-${String(number).padStart(12, "0")}</uuid>
 <title>installed</title><memory unit='MiB'>8</memory><vcpu>1</vcpu>
-<os><type arch='x86_64' machine='pc'>hvm</type>${loader}</os><features><acpi/></features>
+${osXml(firmware)}
 <devices><controller type='usb' model='none'/><memballoon model='none'/>
-<disk type='file'><driver type='qcow2'/><source file='$D/disk'/><target dev='vda'/></disk>
+<disk type='file'><driver type='${format}'/><source file='$D/disk'>${encryption}</source><target dev='vda'/></disk>
 <disk type='file' device='cdrom'><source file='$S/installer.iso'/><target dev='hdc'/></disk>
 </devices></domain>
 END

@@ -2,10 +2,11 @@ import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { exitOnHelp } from "../repo/script-help.ts";
 import { failuresOf, runSequences, shrink } from "./run.ts";
-import { drawSequence, parseSequence, storageSequences } from "./sequences.ts";
+import { drawCommandSequence, drawSequence, parseSequence, storageSequences } from "./sequences.ts";
 
 const usage = `Usage: npm run differential -- [OPTIONS] ["SEQUENCE"...]
   --seeds N       draw N sequences
+  --commands N    draw N sequences of Berth's own commands
   --seed N        the first seed (default: a random one)
   --storage       add every order of three storage operations
   --shrink N      shorten the first N failures (default: 1)
@@ -17,12 +18,21 @@ exitOnHelp(usage);
 const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seeds: text, seed: text, storage: flag, shrink: text, checkout: text, control: flag },
+  options: {
+    seeds: text,
+    commands: text,
+    seed: text,
+    storage: flag,
+    shrink: text,
+    checkout: text,
+    control: flag,
+  },
 });
 const seed = Number(values.seed ?? randomInt(1e9));
 const sequences = [
   ...positionals.map(parseSequence),
   ...Array.from({ length: Number(values.seeds ?? 0) }, (_, index) => drawSequence(seed + index)),
+  ...Array.from({ length: Number(values.commands ?? 0) }, (_, index) => drawCommandSequence(seed + index)),
   ...(values.storage ? storageSequences() : []),
 ];
 if (sequences.length === 0 || !Number.isInteger(seed)) {

@@ -2,7 +2,7 @@
 import { childNamed, elementsOf, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { type Connection, connect, type Domain } from "node-libvirt";
 import type { PrivateLibvirtd } from "../support/libvirtd.ts";
-import { variableAddress } from "./guest.ts";
+import { keyObject, variableAddress } from "./guest.ts";
 import { qemuIo } from "./operations.ts";
 
 /** Values by aspect, such as `live disk vda` or `snapshots`. */
@@ -24,7 +24,7 @@ interface BlockDevice {
 const markPort = 0x81;
 const connections = new WeakMap<PrivateLibvirtd, Promise<Connection>>();
 
-function connectionTo(host: PrivateLibvirtd): Promise<Connection> {
+export function connectionTo(host: PrivateLibvirtd): Promise<Connection> {
   const known = connections.get(host);
   if (known !== undefined) return known;
   const opened = connect(host.qemuUri());
@@ -44,7 +44,7 @@ export async function stateOn(host: PrivateLibvirtd, guest: string): Promise<str
   }
 }
 
-async function monitor(host: PrivateLibvirtd, guest: string, line: string): Promise<string> {
+export async function monitor(host: PrivateLibvirtd, guest: string, line: string): Promise<string> {
   const libvirt = await connectionTo(host);
   const domain = await libvirt.domains.lookupByName(guest);
   return String(await libvirt.monitor.execute(domain, "human-monitor-command", { "command-line": line })).trim();
@@ -72,7 +72,15 @@ export async function observe(host: PrivateLibvirtd, guest: string): Promise<Obs
   // QEMU caches the image's metadata, so another process would not see what a block job has written.
   await monitor(host, guest, `${qemuIo} flush`);
   const reads = Array.from({ length: 12 }, (_, block) => ["-c", `read -v ${64 * block}k 1`]).flat();
-  const { stdout } = await host.run("qemu-io", "-Ur", ...reads, "--image-opts", imageOptions(live));
+  const { stdout } = await host.run(
+    "qemu-io",
+    "-Ur",
+    "--object",
+    keyObject,
+    ...reads,
+    "--image-opts",
+    imageOptions(live),
+  );
   return {
     ...always,
     ...aspectsOf("live", live),
@@ -93,7 +101,11 @@ function imageOptions(xml: string): string {
       .split("<mirror")[0]
       ?.match(/(?<=<source file=')[^']+/g) ?? [];
   const unlocked = below.slice(1).map((_, depth) => `${"backing.".repeat(depth + 1)}file.locking=off`);
-  return [`file.filename=${top}`, ...unlocked].join();
+  return [
+    `file.filename=${top}`,
+    ...unlocked,
+    ...(xml.includes("<encryption") ? ["encrypt.key-secret=key"] : []),
+  ].join();
 }
 
 function namesOf(items: readonly { readonly name?: string }[]): string {
@@ -103,7 +115,7 @@ function namesOf(items: readonly { readonly name?: string }[]): string {
     .join(", ");
 }
 
-async function historyOf({ snapshots, checkpoints }: Connection, domain: Domain): Promise<Observation> {
+export async function historyOf({ snapshots, checkpoints }: Connection, domain: Domain): Promise<Observation> {
   const parentIn = (xml: string) => /<parent>\s*<name>([^<]+)/.exec(xml)?.[1] ?? "nothing";
   const ofSnapshots = (await snapshots.list(domain)).map(async (each) => ({
     name: `${each.name} after ${parentIn(await snapshots.xml(each))}${(await snapshots.isCurrent(each)) ? " (current)" : ""}`,

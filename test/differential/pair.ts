@@ -1,9 +1,11 @@
 /** One guest of the fleet and its twin, to which the steps of one sequence are applied. */
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
+import { exitCodes } from "../../packages/cli/src/index.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { agentOf, moveOf } from "../support/fleet/moving-fleet.ts";
 import type { PrivateLibvirtd } from "../support/libvirtd.ts";
 import { until } from "../support/until.ts";
+import { type Command, commands } from "./commands.ts";
 import { installScript } from "./guest.ts";
 import { hasBootedSinceMark, markRun, type Observation, observe, stateOn } from "./observe.ts";
 import { operations } from "./operations.ts";
@@ -124,6 +126,8 @@ export class Pair {
   async #take(step: string): Promise<unknown> {
     const operation = operations[step];
     if (operation !== undefined) return this.#operate(operation.script);
+    const command = commands[step];
+    if (command !== undefined) return this.#command(command);
     if (step === "migrate") return this.#migrate("--timeout 60s");
     if (step.startsWith("rename")) return this.#rename(step === "rename-in-policy");
     const twinScript = {
@@ -135,6 +139,33 @@ export class Pair {
     this.#isOff = step === "stop";
     if (this.#site.isControl) return this.#onBoth(twinScript ?? "virsh start $G");
     return Promise.all([this.#onTwin(twinScript ?? "virsh start $G"), this.#changePower(step)]);
+  }
+
+  async #command(command: Command): Promise<void> {
+    const before = { ...this.sequence, steps: this.sequence.steps.slice(0, this.begun - 1), isOff: this.#isOff };
+    const line = command.line(before).replaceAll("$G", this.name).replaceAll("$N", String(this.begun));
+    const { code, output } = await this.#site.command(line);
+    const isRefused = command.isRefused?.(before) ?? false;
+    if (isRefused ? code !== exitCodes.refusedForSafety || !output.includes("encrypted") : code !== 0)
+      throw new Error(`berth ${line} must ${isRefused ? "be refused" : "succeed"}, but exits with ${code}: ${output}`);
+    if (isRefused) this.reported.add("a command is refused for an encrypted disk");
+    else await this.#onTwin(command.twin(before));
+    if (!isRefused && line.startsWith("clone")) await this.#compareAndDelete(line.split(" ")[2] ?? "");
+    if (!this.#isOff) await this.#awaitRunning();
+    const [files, twinFiles] = [this.host.libvirtd, this.#site.twin].map((host) =>
+      readdirSync(host.outsidePath(this.#directories.disk)).sort().join(" "),
+    );
+    if (files !== twinFiles) throw new Error(`the guest has the files "${files}", the twin "${twinFiles}"`);
+  }
+
+  async #compareAndDelete(name: string): Promise<void> {
+    const { libvirtd } = await this.#runningHostOf(name);
+    const [clone, twin] = await Promise.all([observe(libvirtd, name), observe(this.#site.twin, this.name)]);
+    for (const aspect of ["data", "size", "variable", "persistent vcpu"])
+      if (clone[aspect] !== twin[aspect])
+        throw new Error(`${aspect}: the clone has "${clone[aspect]}", the twin "${twin[aspect]}"`);
+    const { code, output } = await this.#site.command(`delete ${name} --disks --yes`);
+    if (code !== 0) throw new Error(`the clone cannot be deleted: ${output}`);
   }
 
   async #changePower(step: string): Promise<unknown> {
@@ -223,14 +254,18 @@ export class Pair {
   }
 
   async #awaitRunning(except?: FleetHost, withinMs = startMs): Promise<void> {
+    this.host = await this.#runningHostOf(this.name, except, withinMs);
+  }
+
+  #runningHostOf(name: string, except?: FleetHost, withinMs = startMs): Promise<FleetHost> {
     const find = async () => {
       const hosts = this.#site.upHosts;
-      const states = await Promise.all(hosts.map(({ libvirtd }) => stateOn(libvirtd, this.name)));
+      const states = await Promise.all(hosts.map(({ libvirtd }) => stateOn(libvirtd, name)));
       const [host, ...others] = hosts.filter((_, index) => /running|paused/.test(states[index] ?? ""));
       return others.length === 0 && states.includes("running") && host !== except && host;
     };
-    const why = () => this.#site.berth(this.#site.upHosts[0] ?? this.host, `explain guest/${this.name}`).catch(String);
-    this.host = await until("the guest runs", find, withinMs, 250, why);
+    const why = () => this.#site.berth(this.#site.upHosts[0] ?? this.host, `explain guest/${name}`).catch(String);
+    return until(`${name} runs`, find, withinMs, 250, why);
   }
 
   async #checked(step: () => Promise<unknown>): Promise<void> {

@@ -22,7 +22,7 @@ export async function runSequences(
   options: SiteOptions = {},
   onResults: (results: readonly Result[]) => void = () => {},
 ): Promise<Result[]> {
-  const needsBerth = (step: string) => [...hostFaults, "migrate"].includes(step) || step.startsWith("begin-");
+  const needsBerth = (step: string) => [...hostFaults, "migrate"].includes(step) || /^(begin|berth)-/.test(step);
   const left = sequences
     .map((each) => (options.control ? { ...each, steps: each.steps.filter((step) => !needsBerth(step)) } : each))
     .sort((a, b) => (faultOf(b) ?? "").localeCompare(faultOf(a) ?? ""));
@@ -30,7 +30,9 @@ export async function runSequences(
   const work = async () => {
     for (let [first] = left; first !== undefined; [first] = left) {
       const fault = faultOf(first);
-      const batch = left.filter((each) => (faultOf(each) ?? fault) === fault).slice(0, guestsPerFleet);
+      const batch = left
+        .filter((each) => (faultOf(each) ?? fault) === fault && !each.image === !first?.image)
+        .slice(0, guestsPerFleet);
       for (const each of batch) left.splice(left.indexOf(each), 1);
       const found = await runOnOneFleet(batch, fault, options);
       onResults(found);
@@ -53,6 +55,7 @@ async function runOnOneFleet(sequences: readonly Sequence[], fault = "", options
   await using site = await Site.start(options, fault === "agent-crash" ? "wan" : "lan");
   const pairs = sequences.map((sequence, index) => new Pair(site, sequence, index + 1));
   const namesWith = (policy: string) => pairs.flatMap(({ sequence, name }) => (sequence.policy === policy ? name : []));
+  if (sequences.some(({ image }) => image === "luks")) await site.defineSecret();
   await forEach(pairs, (pair) => pair.install());
   if (!site.isControl) await site.manage(namesWith("full"), namesWith("placement"));
   for (let active = pairs; active.length > 0; ) {

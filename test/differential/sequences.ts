@@ -1,5 +1,6 @@
 /** Draws, enumerates and shortens sequences of steps. */
 import { SeededChoice } from "../chaos/seeded-choice.ts";
+import { commands } from "./commands.ts";
 import type { GuestKind } from "./guest.ts";
 import { operations } from "./operations.ts";
 
@@ -14,14 +15,17 @@ const whileOff = ["start", "start-elsewhere", "rename", "rename-in-policy"];
 /** These are still in progress when the host fault strikes. */
 const interrupted = ["begin-migration", ...Object.keys(operations).filter((name) => operations[name]?.end)];
 const storageSteps = ["snapshot", "revert", "overlay", "commit", "pull", "copy", "backup"];
+/** Berth's commands push policy, after which the steps that edit the hosts' own files would have no effect. */
+const betweenCommands = ["write", "set-variable", "start", ...handovers, ...hostFaults];
 
-export function sequenceText({ firmware, policy, storage, steps }: Sequence): string {
-  return [firmware, policy, storage, ...steps].join(" ");
+export function sequenceText({ firmware, policy, storage, image, steps }: Sequence): string {
+  return [firmware, policy, storage, ...(image ? [image] : []), ...steps].join(" ");
 }
 
 export function parseSequence(text: string): Sequence {
-  const [, firmware, policy, storage, steps] = /^(bios|uefi) (full|placement) (shared|local) (.+)$/.exec(text) ?? [];
-  const sequence = { firmware, policy, storage, steps: steps?.split(" ") ?? [] } as Sequence;
+  const [, firmware, policy, storage, image, steps] =
+    /^(bios|uefi) (full|placement) (shared|local) (?:(qcow2|raw|luks) )?(.+)$/.exec(text) ?? [];
+  const sequence = { firmware, policy, storage, ...(image && { image }), steps: steps?.split(" ") ?? [] } as Sequence;
   if (steps !== undefined && isValid(sequence)) return sequence;
   throw new Error(`"${text}" is not a valid sequence, such as "bios full shared snapshot migrate revert"`);
 }
@@ -36,6 +40,14 @@ function isOff(steps: readonly string[]): boolean {
 
 function mayFollow(before: Sequence, step: string): boolean {
   const { steps, firmware, storage } = before;
+  const command = commands[step];
+  if (command !== undefined)
+    return (
+      before.image !== undefined &&
+      before.policy === "full" &&
+      (command.applies?.({ ...before, isOff: isOff(steps) }) ?? true)
+    );
+  if (before.image !== undefined && !betweenCommands.includes(step)) return false;
   // A local disk can leave its host only by live migration.
   if (storage === "local" && ["release", "start-elsewhere", "drain", "power-cut"].includes(step)) return false;
   // libvirt 9.0 itself forgets the checkpoints of a renamed guest when it restarts.
@@ -79,6 +91,21 @@ export function drawSequence(seed: number): Sequence {
     draw(steps.length > 0 && random.chance(0.35) ? moves : changes, moves);
   do draw(moves);
   while (isOff(steps) || !isValid(sequence));
+  return sequence;
+}
+
+/** Draws Berth's own commands, between writes, handovers and faults. */
+export function drawCommandSequence(seed: number): Sequence {
+  const random = new SeededChoice(seed, 1);
+  const steps = ["write"];
+  const image = random.of(["qcow2", "qcow2", "raw", "raw", "luks"] as const);
+  const firmware = random.chance(0.3) ? "uefi" : "bios";
+  const sequence: Sequence = { firmware, policy: "full", storage: "shared", image, steps };
+  const frequent = ["write", "berth-snapshot", "berth-revert", "berth-delete-snapshot", "berth-detach"];
+  const changes = [...Object.keys(commands), ...frequent, ...frequent, "write", "set-variable", "stop"];
+  const draw = (group: readonly string[]) => steps.push(random.of(group.filter((step) => mayFollow(sequence, step))));
+  while (steps.length < 8) draw(random.chance(0.2) ? betweenCommands : changes);
+  draw(["start", "release", "migrate"]);
   return sequence;
 }
 

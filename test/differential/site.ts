@@ -2,11 +2,13 @@
 
 import { globSync, mkdirSync } from "node:fs";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
+import { Client, type Exit } from "../support/fleet/client.ts";
 import { Fleet, type ProfileName } from "../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
 import { until } from "../support/until.ts";
+import { secretScript } from "./guest.ts";
 
 export interface SiteOptions {
   /** The checkout whose agents are tested. @default this one */
@@ -20,6 +22,7 @@ export class Site {
   readonly twin: PrivateLibvirtd;
   readonly isControl: boolean;
   #policy = "";
+  #client: Client | undefined;
 
   private constructor(fleet: Fleet, twin: PrivateLibvirtd, isControl: boolean) {
     this.fleet = fleet;
@@ -77,6 +80,17 @@ export class Site {
     const { exitCode, stdout, stderr } = await run(line.split(" "), { environment });
     if (exitCode !== 0) throw new Error(`berth ${line}: ${stdout}${stderr}`.replace(/\s+/g, " "));
     return stdout + stderr;
+  }
+
+  /** Runs a command on h1, which has the fleet key and the policy's files. */
+  command(line: string): Promise<Exit> {
+    if (!this.#client?.isUsable) this.#client = new Client(this.fleet.host("h1"));
+    return this.#client.run(line);
+  }
+
+  async defineSecret(): Promise<void> {
+    for (const host of [this.twin, ...this.upHosts.map(({ libvirtd }) => libvirtd)])
+      await host.run("sh", "-ec", secretScript);
   }
 
   /** Returns each of the guest's events as its code and text. */
