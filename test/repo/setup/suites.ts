@@ -103,7 +103,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     serial: true,
   },
   differential: {
-    description: "300 random and all short storage sequences, on a fleet and on plain libvirt",
+    description: "360 random and all short storage sequences, on a fleet and on plain libvirt",
     files: ["test/differential/{fresh-sequences,reported-differences,upgraded-records}.system.test.ts"],
     needs: ["libvirt", "virtinst", "stop-table-release"],
     serial: true,
@@ -154,6 +154,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "a real Linux guest with UEFI and TPM through snapshot, power cuts and live migration",
     files: ["test/fleet/firmware/*.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest"],
+  },
+  interruptions: {
+    description: "every command that changes a guest, with each fault before, during and after each of its steps",
+    files: ["test/fleet/jobs/*.system.test.ts"],
+    needs: ["libvirt", "fuse"],
+    serial: true,
   },
   life: {
     description: "a guest's whole life by command and in Cockpit, with installation by PXE and backups",

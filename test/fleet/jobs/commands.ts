@@ -1,0 +1,68 @@
+/** Each form of each command that changes a guest or its disks. `$G` is the guest. */
+import type { Observation } from "../../differential/observe.ts";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+
+export interface Command {
+  readonly name: string;
+  readonly line: string;
+  /** Each disk has 1 MiB, and its first block holds ones. A guest without disks does not exist yet. */
+  readonly disks: readonly ("qcow2" | "raw")[];
+  readonly firmware?: "uefi";
+  /** Earlier commands. A number is written to the first that many blocks of each disk. */
+  readonly history?: readonly (string | number)[];
+  readonly isStopped?: true;
+  /** Whether the command itself ends the guest's process. */
+  readonly stops?: true;
+  /** What the command must achieve. Its uninterrupted run supplies all other aspects of the complete result. */
+  readonly achieves: Observation;
+}
+
+const create = { line: "snapshot create $G one", achieves: { snapshots: "one after nothing (current)", vda: "1M: 1" } };
+const history = [create.line, 2];
+const revert = { ...create, line: "snapshot revert $G one --yes", history };
+const remove = { line: "snapshot delete $G one --yes", history, achieves: { snapshots: "", vda: "1M: 2 2" } };
+const clone = { line: "clone $G $Gc --host h2|h3", achieves: { "clone power": "running", "clone vda": "1M: 1" } };
+
+export const commands: readonly Command[] = [
+  {
+    name: "new",
+    line: `new $G --push --image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3`,
+    disks: [],
+    achieves: { power: "running", files: "$G.qcow2" },
+  },
+  { name: "set", line: "set $G --disk 2M --cpus 2", disks: ["qcow2"], achieves: { vda: "2M: 1", cpus: "2" } },
+  { name: "attach", line: "attach $G --disk 2M", disks: ["qcow2"], achieves: { vdb: "2M:" } },
+  {
+    name: "detach",
+    line: "detach $G --disk vdb --yes",
+    disks: ["qcow2", "raw"],
+    achieves: { "live images": "$G-0.qcow2", "file $G-1.raw": "1M: 1" },
+  },
+  { name: "clone-running", ...clone, disks: ["qcow2", "raw"] },
+  { name: "clone-stopped", ...clone, disks: ["qcow2"], firmware: "uefi", isStopped: true },
+  { name: "snapshot-create-internal", ...create, disks: ["qcow2", "qcow2"] },
+  { name: "snapshot-create-internal-stopped", ...create, disks: ["qcow2", "qcow2"], isStopped: true },
+  { name: "snapshot-create-external", ...create, disks: ["raw", "qcow2"] },
+  { name: "snapshot-create-external-stopped", ...create, disks: ["raw"], isStopped: true },
+  { name: "snapshot-revert-internal", ...revert, disks: ["qcow2", "qcow2"], stops: true },
+  { name: "snapshot-revert-internal-stopped", ...revert, disks: ["qcow2", "qcow2"], isStopped: true },
+  { name: "snapshot-revert-external", ...revert, disks: ["raw", "qcow2"], stops: true },
+  { name: "snapshot-revert-external-stopped", ...revert, disks: ["qcow2"], firmware: "uefi", isStopped: true },
+  { name: "snapshot-delete-internal", ...remove, disks: ["qcow2", "qcow2"] },
+  { name: "snapshot-delete-internal-stopped", ...remove, disks: ["qcow2", "qcow2"], isStopped: true },
+  { name: "snapshot-delete-external", ...remove, disks: ["raw", "qcow2"] },
+  {
+    name: "snapshot-delete-external-older",
+    ...remove,
+    disks: ["raw"],
+    history: [...history, "snapshot create $G two", 3],
+    achieves: { snapshots: "two after nothing (current)", vda: "1M: 3 3 3", "file $G-0.raw": "1M: 2 2" },
+  },
+  {
+    name: "delete",
+    line: "delete $G --disks --yes",
+    disks: ["qcow2", "raw"],
+    stops: true,
+    achieves: { power: "undefined", policy: "none", files: "" },
+  },
+];

@@ -1,0 +1,119 @@
+import type { Point } from "./gate.ts";
+import { hasEnded, type Round } from "./round.ts";
+import type { SiteOptions } from "./site.ts";
+
+export interface Fault extends SiteOptions {
+  /** @default at every point */
+  appliesAt?(point: Point): boolean;
+  /** The job must complete. */
+  readonly isHarmless?: true;
+  /** The commands are typed on another host than the guest's. */
+  readonly isRemote?: true;
+  readonly endsGuests?: true;
+  /** Causes the fault, and repairs it. */
+  strike(round: Round): Promise<void>;
+}
+
+async function endClient(round: Round, signal: NodeJS.Signals): Promise<void> {
+  round.site.client().signal(signal);
+  await round.eventually(({ exit }) => exit === undefined && `the command has survived ${signal}`);
+}
+
+export const faults = {
+  client: {
+    isHarmless: true,
+    appliesAt: ({ moment }) => moment !== "racing",
+    strike: (round) => endClient(round, "SIGKILL"),
+  },
+  hangup: {
+    isHarmless: true,
+    appliesAt: ({ index, moment }) => index === 0 && moment === "before",
+    strike: (round) => endClient(round, "SIGHUP"),
+  },
+  "ctrl-c": {
+    appliesAt: ({ moment }) => moment !== "racing",
+    async strike(round) {
+      round.site.client().signal("SIGINT");
+      // A command notices the signal at its next poll.
+      await round.site.fleet.pass(3_000);
+      round.release();
+      await round.eventually(
+        ({ command, point, job }) =>
+          command.name.startsWith("clone") &&
+          point.index === 0 &&
+          point.moment === "before" &&
+          job?.state !== "undone" &&
+          "the copy was not canceled",
+      );
+    },
+  },
+  agent: {
+    isRemote: true,
+    async strike(round) {
+      await round.site.owner.daemon("agent").kill();
+      round.release();
+      await round.site.owner.start("agent");
+    },
+  },
+  libvirtd: {
+    async strike(round) {
+      await round.site.owner.libvirtd.stopDaemon("SIGKILL");
+      await round.runUntilBlocked();
+      await round.site.owner.libvirtd.startDaemon();
+    },
+  },
+  host: {
+    profile: "lan",
+    isRemote: true,
+    endsGuests: true,
+    async strike(round) {
+      const { site } = round;
+      await site.owner.powerCut();
+      // The jobs are still held, so a failover that waited for one would never happen.
+      await round.eventually(async ({ guest, command, isMarked, struckAt, point }) => {
+        const mayBeOff = command.stops && (point.moment === "racing" || struckAt?.moment !== "after");
+        return (
+          isMarked === true && !mayBeOff && (await site.locate(guest)).state !== "running" && "it has not failed over"
+        );
+      });
+      await round.eventually(
+        (trial) =>
+          !hasEnded(trial) &&
+          trial.job?.state !== "waiting" &&
+          trial.job?.host === site.owner.name &&
+          "no host has taken the job over",
+      );
+      await round.runUntilBlocked();
+      await site.owner.powerOn();
+      await site.startBerth(site.owner);
+    },
+  },
+  storage: {
+    isSmall: true,
+    async strike(round) {
+      const { site } = round;
+      const filler = `${site.fleet.storage}/base/filler`;
+      await site.sh(`head -c 700M /dev/zero 2>&1 > ${filler} | grep 'No space left'`);
+      await round.runUntilBlocked();
+      await site.sh(`rm ${filler}`);
+    },
+  },
+  signer: {
+    isHarmless: true,
+    appliesAt: ({ step }) => ["policy", "retire", "forget"].includes(step),
+    async strike(round) {
+      const { signer } = round.site;
+      await signer.daemon("agent").kill();
+      await round.runUntilBlocked();
+      await round.eventually(
+        ({ point, job }) =>
+          point.moment === "before" &&
+          !(job?.state === "waiting" && /sign/.test(job.reason ?? "")) &&
+          "the job does not say that it waits for a signer",
+      );
+      await signer.start("agent");
+    },
+  },
+} as const satisfies Record<string, Fault>;
+
+export type FaultName = keyof typeof faults;
