@@ -65,7 +65,9 @@ export async function pushImport(typed: readonly string[], options: Options, ses
   const { config } = await readDaemonConfig(options, session);
   await findSigner(options, session);
   await catchUp(options, session);
-  const { push, notes, isFirstEdit } = await editNewest(change, config, fleet).catch(asOwnError);
+  const { push, notes, isFirstEdit } = await editNewest(change, config, (await fleet.claims()).length > 0).catch(
+    asOwnError,
+  );
   for (const note of notes) session.note(note);
   session.note(
     `Berth takes over ${names.join(", ")} now, without a restart, for the hosts of class ${environmentHost}.`,

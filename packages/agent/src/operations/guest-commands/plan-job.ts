@@ -10,8 +10,8 @@ import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type GuestJob, newJob } from "../jobs/job-schema.ts";
 import { text } from "../operation.ts";
-import { editNewest } from "../policy-edits/edit-newest.ts";
-import { applyEdit, type GuestEdit } from "../policy-edits/guest-edit.ts";
+import { editInWorker } from "../policy-edits/edit-worker.ts";
+import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import { planAttach } from "./attach.ts";
 import { planClone, planNew, refuseExisting } from "./create.ts";
 import { planDelete } from "./delete.ts";
@@ -89,14 +89,8 @@ export async function planJob(
   readConfig: () => Promise<BerthConfig>,
 ): Promise<{ readonly plan: JobPlan; readonly job: GuestJob }> {
   const [guests, { self, rollout }] = [guestsOf(command), await fleet.snapshot()];
-  const preview = async (edit: GuestEdit) => {
-    const config = await readConfig();
-    return editNewest(
-      { command: commandText(command), edit: (draft) => applyEdit(guests[0], edit, draft, config) },
-      config,
-      fleet,
-    );
-  };
+  const preview = async (edit: GuestEdit) =>
+    editInWorker({ command: commandText(command), config: await readConfig(), guest: guests[0], edit }, fleet);
   if (command.kind === "new") {
     // A name that is taken explains more than its disk, which exists too.
     await preview({ kind: "new", guest: command.definition });

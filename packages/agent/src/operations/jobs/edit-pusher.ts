@@ -8,8 +8,8 @@ import { requirePusher } from "../../policy/rollout/policy-push.ts";
 import { signRequested } from "../../policy/rollout/sign-request.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import type { FleetAccess } from "../fleet-access.ts";
-import { editNewest } from "../policy-edits/edit-newest.ts";
-import { applyEdit, type GuestEdit } from "../policy-edits/guest-edit.ts";
+import { editInWorker } from "../policy-edits/edit-worker.ts";
+import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
 import { asPassing, type GuestJob } from "./job-schema.ts";
 
@@ -76,12 +76,8 @@ export class EditPusher {
         "OPERATION_FAILED",
         `no pushed policy is in force, and only ${origin} has the files to edit`,
       );
-    const change = job.steps[job.at]?.edit as GuestEdit;
-    const edited = await editNewest(
-      { command, job: markOf(job), edit: (draft) => applyEdit(job.guests[0], change, draft, config) },
-      config,
-      fleet,
-    );
+    const edit = job.steps[job.at]?.edit as GuestEdit;
+    const edited = await editInWorker({ command, job: markOf(job), config, guest: job.guests[0], edit }, fleet);
     const { entry, bundle, digest, after } = edited.push;
     const result = { digest, from: self, unchanged: edited.isUnchanged, first_edit: edited.isFirstEdit };
     if (edited.isUnchanged) return { ...result, number: edited.number };

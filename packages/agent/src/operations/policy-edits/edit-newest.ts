@@ -13,7 +13,6 @@ import { filesBelow, ownFiles, type PolicyContent, packPolicy } from "../../poli
 import { newestDocument } from "../../policy/rollout/policy-history.ts";
 import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import { requireSameUnpacked, withUnpacked } from "../../policy/rollout/unpacked-check.ts";
-import type { FleetAccess } from "../fleet-access.ts";
 import { type EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 import { refuseCanary } from "./push-checks.ts";
 
@@ -24,16 +23,18 @@ export interface PolicyChange {
   edit(draft: PolicyDraft): Promise<EditedPolicy>;
 }
 
+export type CheckedEdit = Awaited<ReturnType<typeof editNewest>>;
+
 /** A command evaluates the same two policies for its dry run, its validation and its push. */
 const evaluations = new Map<string, Promise<PolicyLoad>>();
 const evaluationKeptMs = 10_000;
 
 /** Changes nothing. @throws AgentError REFUSED, NOT_FOUND, POLICY_INVALID */
-export async function editNewest({ command, job, edit }: PolicyChange, config: BerthConfig, fleet: FleetAccess) {
+export async function editNewest({ command, job, edit }: PolicyChange, config: BerthConfig, hasClaims: boolean) {
   const newest = newestDocument(config.stateDir);
   refuseCanary(newest);
   const notes: string[] = [];
-  const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, fleet, notes);
+  const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, hasClaims, notes);
   const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base, config));
   const { content, names, adds } = await edit(before);
   const load = await evaluate(content, config);
@@ -59,7 +60,6 @@ export async function editNewest({ command, job, edit }: PolicyChange, config: B
     });
   const changes = promiseChanges(before.promises, after).filter(({ name }) => names.includes(name));
   return {
-    load,
     notes,
     number: newest?.number ?? 0,
     isUnchanged: changes.length === 0,
@@ -96,10 +96,10 @@ function refuseErrors(diagnostics: readonly Diagnostic[], { sources }: PolicyLoa
   });
 }
 
-async function ownPolicy(config: BerthConfig, fleet: FleetAccess, notes: string[]): Promise<PolicyContent> {
+async function ownPolicy(config: BerthConfig, hasClaims: boolean, notes: string[]): Promise<PolicyContent> {
   const entry = resolve(config.policyPath);
   if (!existsSync(entry)) {
-    if ((await fleet.claims()).length === 0) return ownFiles;
+    if (!hasClaims) return ownFiles;
     throw new AgentError(
       "REFUSED",
       `the fleet's guests come from other hosts' own files, and ${entry} does not exist`,

@@ -1,0 +1,47 @@
+/** Edits the policy in a worker thread. Parsing and compressing a large one would stall the protocol for seconds. */
+import { once } from "node:events";
+import { Worker } from "node:worker_threads";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { FleetAccess } from "../fleet-access.ts";
+import type { CheckedEdit } from "./edit-newest.ts";
+import type { EditRequest, EditResponse } from "./edit-thread.ts";
+
+/** The thread stays for the next request of the same command, which reuses its evaluations. */
+const idleMs = 10_000;
+const heapMib = 1_024;
+
+let worker: Worker | undefined;
+let idleTimer: NodeJS.Timeout | undefined;
+let queue: Promise<unknown> = Promise.resolve();
+
+/** Changes nothing. @throws AgentError REFUSED, NOT_FOUND, POLICY_INVALID */
+export async function editInWorker(request: Omit<EditRequest, "hasClaims">, fleet: FleetAccess): Promise<CheckedEdit> {
+  const hasClaims = (await fleet.claims()).length > 0;
+  const result = queue.then(() => ask({ ...request, hasClaims }));
+  queue = result.catch(() => {});
+  const response = await result;
+  if ("push" in response) return response;
+  throw new AgentError(
+    response.code,
+    response.message,
+    response.remedy === undefined ? {} : { remedy: response.remedy },
+  );
+}
+
+async function ask(request: EditRequest): Promise<EditResponse> {
+  clearTimeout(idleTimer);
+  // The thread's file is next to this one, both in the bundle and in the sources.
+  const file = new URL(import.meta.url.endsWith(".ts") ? "./edit-thread.ts" : "./edit-thread.mjs", import.meta.url);
+  worker ??= new Worker(file, { resourceLimits: { maxOldGenerationSizeMb: heapMib } }).on("error", dismiss);
+  worker.ref();
+  worker.postMessage(request);
+  const [response] = await once(worker, "message");
+  worker?.unref();
+  idleTimer = setTimeout(dismiss, idleMs).unref();
+  return response;
+}
+
+function dismiss(): void {
+  void worker?.terminate();
+  worker = undefined;
+}
