@@ -16,7 +16,7 @@ packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,nftables,iptables,apparmor,
 packages=$packages,linux-image-amd64,initramfs-tools,zstd,qemu-guest-agent
 packages=$packages,libvirt-daemon-system,libvirt-clients,qemu-utils,dnsmasq-base
 case $hypervisor in
-  kvm) packages=$packages,qemu-system-x86,git,npm ;;
+  kvm) packages=$packages,qemu-system-x86,xorriso,virtnbdbackup ;;
   xen) packages=$packages,xen-system-amd64,libvirt-daemon-driver-xen,qemu-system-xen,socat ;;
   *) echo "image.sh: $hypervisor is neither kvm nor xen" >&2; exit 64 ;;
 esac

@@ -1,0 +1,62 @@
+/**
+ * The commands for guests and the manual's backup recipe, on stock Debian with AppArmor enforcing. To run only this
+ * file: `npm run test:extended -- vm guest-commands`.
+ */
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { testBackedUpCommands } from "../../support/backed-up-commands.ts";
+import { Lab } from "./lab.ts";
+import type { Machine } from "./machine.ts";
+
+const hourMs = 3_600_000;
+const patience = { timeout: hourMs / 4, interval: 5_000 };
+vi.setConfig({ testTimeout: hourMs });
+
+let lab: Lab | undefined;
+let host: Machine;
+
+const sh = async (script: string) => (await host.must(`set -e; export HOME=/root; cd /srv/guests; ${script}`)).trim();
+
+beforeAll(async () => {
+  lab = new Lab({ guests: [] });
+  host = await lab.machine("h1", { memoryMib: 3072 });
+  await host.must(`set -e; mkdir /srv/guests /srv/backup
+    # KVM does not work on an emulated CPU.
+    udevadm settle; modprobe -r kvm_amd
+    dpkg -i /var/tmp/berth.deb
+    printf 'volume_dir: /srv/guests\\nshutdown_timeout: 1\\n' > /etc/berth/conf.d/test.yaml
+    berth fleet init --profile wan
+    cd /usr/lib/berth/current/deploy/examples/backup
+    install backup-guests /usr/local/sbin/
+    cp backup-guests.service backup-guests.timer /etc/systemd/system/`);
+}, hourMs);
+
+afterAll(() => lab?.close(), 30_000);
+
+// A backup takes minutes here. These are a full one, an incremental one, one of overlays, and one by backup-begin.
+const backupsAfter = /^(attach of a new disk|an internal snapshot|an external snapshot|clone)$/;
+
+testBackedUpCommands(
+  {
+    sh,
+    berth: (line) => sh(`berth ${line}`),
+    async runs(guest) {
+      await vi.waitFor(() => sh(`test -e /run/libvirt/qemu/${guest}.pid`), patience);
+      await vi.waitFor(async () => expect(await sh(`berth get guests ${guest}`)).toMatch(/ h1 +running/), patience);
+      expect(await sh(`cat /proc/$(cat /run/libvirt/qemu/${guest}.pid)/attr/current`)).toMatch(
+        /^libvirt-.*\(enforce\)$/,
+      );
+    },
+    recipe: `systemctl start backup-guests || {
+    journalctl --sync; journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID backup-guests); false; }`,
+    backupDirectory: "/srv/backup",
+    volumeDirectory: "/srv/guests",
+    patience,
+  },
+  backupsAfter,
+);
+
+test("AppArmor has denied no access to a disk or a backup", async () => {
+  expect(await sh("cat /proc/$(cat /run/libvirtd.pid)/attr/current")).toBe("libvirtd (enforce)");
+  const records = (await sh("journalctl -b -o cat --grep apparmor=")).split("\n");
+  expect(records.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
+});
