@@ -17,7 +17,7 @@ export interface Result {
 }
 
 /** Several checks of a command read every guest, so larger fleets take longer per case. */
-const casesPerFleetMax = 45;
+const casesPerFleetMax = 30;
 
 export function withGuests<Item>(items: readonly Item[]): (Item & { readonly guest: string })[] {
   return items.map((item, index) => ({ ...item, guest: `g${101 + index}` }));
