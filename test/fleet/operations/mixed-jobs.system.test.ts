@@ -23,8 +23,7 @@ async function upgrade(name: string) {
 }
 
 test("the new command line runs the jobs itself beside an old agent", async () => {
-  for (const name of ["h2", "h3"]) fleet().host(name).setClass("web", false);
-  fleet().reload();
+  for (const name of ["h2", "h3"]) await run(`cordon ${name} --anyway`);
   await revertsWith(run, 1);
   await run("clone db copy");
   await runs("copy");

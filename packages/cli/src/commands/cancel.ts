@@ -32,7 +32,7 @@ async function cancel(id: string, options: Options, session: Session): Promise<v
   if (force) {
     const risk =
       before.step === "revert-snapshot"
-        ? ` The disks of ${before.guest} may be half reverted, and it then cannot start.`
+        ? ` The disks of ${before.guest} may be half reverted in directories beside their paths, and it then cannot start.`
         : "";
     await confirmLoss(
       [`The ${name} stays half done in its step ${before.step}. Nothing will finish it or remove its files.${risk}`],

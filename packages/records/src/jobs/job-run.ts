@@ -18,7 +18,7 @@ export interface RunPorts<J extends Job> {
   isCanceled(): boolean;
 }
 
-const interrupted: JobFailure = { code: "OPERATION_FAILED", message: "the command was interrupted, and is undone" };
+const interrupted: JobFailure = { code: "OPERATION_FAILED", message: "the command was interrupted; repeat it" };
 const canceled: JobFailure = { code: "REFUSED", message: "the command was canceled" };
 
 export class JobRun<J extends Job> {

@@ -2,7 +2,7 @@ import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
-import { asRefusal, definingHosts, RemoteGuest } from "./remote-guest.ts";
+import { asRefusal, definingHosts, guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 export async function planDelete(
   { guest: name, disks = false }: CommandOf<"delete">,
@@ -13,6 +13,7 @@ export async function planDelete(
   const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
   const plan = await guest?.plan({ kind: "delete-disks" });
   const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
+  const { away: without } = await guestHosts(fleet);
   return {
     host: guest?.host,
     sentences: [
@@ -23,9 +24,9 @@ export async function planDelete(
     ],
     steps: [
       { kind: "retire", edit: { kind: "retire", mayBeUnpromised: disks } },
-      { kind: "undefine" },
+      { kind: "undefine", without },
       ...(task ? [{ kind: task.kind, task, paths: task.paths }] : []),
-      { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true } },
+      { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true }, without },
     ],
   };
 }

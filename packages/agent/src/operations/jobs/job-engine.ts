@@ -1,7 +1,9 @@
 /** Runs the jobs of this host, and continues those that were interrupted here or elsewhere. */
+
 import { type HostId, versionHost } from "@berth/claims";
 import { compareJobs, isFinished } from "@berth/records/jobs/job";
 import { type RunnerFacts, runnerOf } from "@berth/records/jobs/job-runner";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { Service } from "../../core/service.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { hostHold } from "../../membership/holds.ts";
@@ -42,6 +44,7 @@ export class JobEngine implements Service {
   readonly #turns = new Map<string, JobTurn>();
   readonly #retries = new Map<string, { readonly sinceMs: number; readonly dueMs: number }>();
   readonly #canceled = new Set<string>();
+  readonly #problems = new Map<string, string>();
   #isStopped = false;
 
   constructor(deps: Dependencies, source: SnapshotSource) {
@@ -81,7 +84,7 @@ export class JobEngine implements Service {
 
   tick(): void {
     const { unfinished } = this.#deps.jobStore;
-    for (const notes of [this.#retries, this.#canceled])
+    for (const notes of [this.#retries, this.#canceled, this.#problems])
       for (const id of notes.keys()) if (!unfinished.some((job) => job.id === id)) notes.delete(id);
     const due = unfinished.filter(
       ({ id }) => !this.#busy.has(id) && (this.#retries.get(id)?.dueMs ?? 0) <= performance.now(),
@@ -96,10 +99,15 @@ export class JobEngine implements Service {
     for (const turn of this.#turns.values()) turn.end("the agent is stopping");
   }
 
-  /** A failure here is a missing quorum or another host's takeover. Status shows both, and a later tick tries again. */
+  /** After a failure, such as a missing quorum or a full state disk, a later tick tries again. */
   async #whileBusy(id: string, work: () => Promise<void>): Promise<void> {
     this.#busy.add(id);
-    await work().catch(() => {});
+    await work().catch((error: unknown) => {
+      const text = `job ${shortId({ id })} does not continue on this host now: ${reasonOf(error)}`;
+      if (!this.#isStopped && this.#problems.get(id) !== text)
+        this.#deps.eventLog.write({ level: "info", code: "JOB", text });
+      this.#problems.set(id, text);
+    });
     this.#busy.delete(id);
     const { home, jobStore } = this.#deps;
     const nowMs = performance.now();
@@ -114,11 +122,12 @@ export class JobEngine implements Service {
     const { jobStore, home, domains, eventLog } = this.#deps;
     const facts = this.#factsOf(known, snapshot);
     // A runner that is alive hands a job over only between two turns.
-    if (!facts.isRunnerLost && (await jobStore.fetch(known.host, known.id)) !== undefined) return;
+    if (!facts.isRunnerLost && (await jobStore.fetch(known.host, known.id).catch(() => "unknown")) !== undefined)
+      return;
     if (compareJobs(jobStore.replica.get(known.id) ?? known, known) !== 0) return;
     const successor = runnerOf(known, facts);
     if (successor !== home.self) {
-      if (successor !== known.host) await jobStore.fetch(successor, known.id);
+      if (successor !== known.host) await jobStore.fetch(successor, known.id).catch(() => {});
       return;
     }
     if (this.#needsLease(known) && (snapshot.claims.leaseRemainingMs <= 0 || domains.observation === undefined)) return;

@@ -30,6 +30,8 @@ const stepSchema = z.object({
   /** The files of the task, as the operator has confirmed them. */
   paths: z.array(text).optional(),
   edit: guestEditSchema.optional(),
+  /** The hosts that were unreachable when a deletion was accepted, and for which it does not wait. */
+  without: z.array(text).readonly().optional(),
   /** What the step has noted for its own recovery. */
   intent: z.unknown().optional(),
 });

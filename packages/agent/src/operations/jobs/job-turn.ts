@@ -104,17 +104,12 @@ export class JobTurn {
     if (!this.job.log.includes(entry)) this.#run.job = { ...this.job, log: [...this.job.log, entry] };
   }
 
-  report(progress: JobProgress): void {
-    if (Object.keys(this.progress).length === 0) void this.#publish("during");
-    this.progress = progress;
-  }
-
   /** Polls until nothing is `left`. @throws AgentError OPERATION_FAILED after `limitMs`; the signal's reason */
   async until(limitMs: number, poll: () => Promise<string | undefined>): Promise<void> {
     for (const endMs = performance.now() + limitMs; ; await delay(pollMs)) {
       const left = await poll();
       if (left === undefined) return;
-      this.report({ left });
+      this.progress = { left };
       this.signal.throwIfAborted();
       if (performance.now() > endMs) throw new AgentError("OPERATION_FAILED", left);
     }

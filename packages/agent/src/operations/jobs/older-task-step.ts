@@ -21,7 +21,7 @@ export function olderTaskStep(fleet: FleetAccess, host: HostId, task: GuestTask)
       const cancel = turn.signal.aborted && task.kind === "clone";
       const { done, fraction, failure } = await fleet.guestCall(host, "followTask", { guest: turn.guest, id, cancel });
       if (done) return failure;
-      turn.report({ fraction });
+      turn.progress = { fraction };
     }
   };
   const kept = ({ job, guest }: JobTurn, why: string): Recovery => {

@@ -51,6 +51,9 @@ export function policySteps(
         await turn.begin();
         await turn.until(undefineLimitMs, async () => {
           const isDeleted = await isPromisedAsDeleted(turn, fleet);
+          const lost = (await guestHosts(fleet)).away.filter((host) => !turn.step.without?.includes(host));
+          if (lost.length > 0)
+            asPassing(`${turn.guest} may still be defined on ${lost.join(", ")}, which cannot be reached`);
           const hosts = await definingHosts(turn.guest, fleet).catch(asPassing);
           if (hosts.length > 0) return `${turn.guest} is still defined on ${hosts.join(", ")}`;
           return isDeleted ? undefined : "waiting for every host to follow the policy";
@@ -59,7 +62,7 @@ export function policySteps(
     },
     forget: {
       async perform(turn) {
-        const { away } = await guestHosts(fleet);
+        const away = turn.step.without ?? [];
         if (away.length === 0) await perform(turn);
         turn.log(
           away.length === 0

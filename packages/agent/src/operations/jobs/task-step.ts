@@ -24,7 +24,9 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
     jobId: turn.job.id,
     intent: turn.step.intent,
     signal: turn.signal,
-    onProgress: (fraction) => turn.report({ fraction }),
+    onProgress: (fraction) => {
+      turn.progress = { fraction };
+    },
     warn: (text) => turn.log(`warning: ${text.replace(/^warning: /, "")}`),
     save: (intent) => turn.save(intent),
   });
