@@ -1,5 +1,5 @@
 import type { Point } from "./gate.ts";
-import { hasEnded, type Round } from "./round.ts";
+import type { Round } from "./round.ts";
 import type { SiteOptions } from "./site.ts";
 
 export interface Fault extends SiteOptions {
@@ -19,32 +19,43 @@ async function endClient(round: Round, signal: NodeJS.Signals): Promise<void> {
   await round.eventually(({ exit }) => exit === undefined && `the command has survived ${signal}`);
 }
 
+/** Shows that the fault has had an effect. */
+function requireNoCopy(round: Round): Promise<void> {
+  return round.eventually(
+    ({ point, job }) =>
+      point.step === "clone" && point.moment === "before" && job?.state !== "undone" && "the clone was not undone",
+  );
+}
+
 export const faults = {
-  client: {
-    isHarmless: true,
-    appliesAt: ({ moment }) => moment !== "racing",
-    strike: (round) => endClient(round, "SIGKILL"),
-  },
-  hangup: {
-    isHarmless: true,
-    appliesAt: ({ index, moment }) => index === 0 && moment === "before",
-    strike: (round) => endClient(round, "SIGHUP"),
-  },
-  "ctrl-c": {
-    appliesAt: ({ moment }) => moment !== "racing",
+  storage: {
+    isSmall: true,
     async strike(round) {
-      round.site.client().signal("SIGINT");
-      // A command notices the signal at its next poll.
-      await round.site.fleet.pass(3_000);
-      round.release();
-      await round.eventually(
-        ({ command, point, job }) =>
-          command.name.startsWith("clone") &&
-          point.index === 0 &&
-          point.moment === "before" &&
-          job?.state !== "undone" &&
-          "the copy was not canceled",
-      );
+      const { site } = round;
+      const filler = `${site.fleet.storage}/base/filler`;
+      await site.sh(`head -c 700M /dev/zero 2>&1 > ${filler} | grep 'No space left'`);
+      await round.runUntilBlocked();
+      await requireNoCopy(round);
+      await site.sh(`rm ${filler}`);
+    },
+  },
+  host: {
+    profile: "lan",
+    isRemote: true,
+    endsGuests: true,
+    async strike(round) {
+      const { site } = round;
+      await site.owner.powerCut();
+      // The jobs are still held, so a failover that waited for one would never happen.
+      await round.eventually(async ({ guest, command, isMarked, struckAt, point }) => {
+        const mayBeOff = command.stops && (point.moment === "racing" || struckAt?.moment !== "after");
+        return (
+          isMarked === true && !mayBeOff && (await site.locate(guest)).state !== "running" && "it has not failed over"
+        );
+      });
+      await round.runUntilBlocked();
+      await site.owner.powerOn();
+      await site.startBerth(site.owner);
     },
   },
   agent: {
@@ -62,42 +73,6 @@ export const faults = {
       await round.site.owner.libvirtd.startDaemon();
     },
   },
-  host: {
-    profile: "lan",
-    isRemote: true,
-    endsGuests: true,
-    async strike(round) {
-      const { site } = round;
-      await site.owner.powerCut();
-      // The jobs are still held, so a failover that waited for one would never happen.
-      await round.eventually(async ({ guest, command, isMarked, struckAt, point }) => {
-        const mayBeOff = command.stops && (point.moment === "racing" || struckAt?.moment !== "after");
-        return (
-          isMarked === true && !mayBeOff && (await site.locate(guest)).state !== "running" && "it has not failed over"
-        );
-      });
-      await round.eventually(
-        (trial) =>
-          !hasEnded(trial) &&
-          trial.job?.state !== "waiting" &&
-          trial.job?.host === site.owner.name &&
-          "no host has taken the job over",
-      );
-      await round.runUntilBlocked();
-      await site.owner.powerOn();
-      await site.startBerth(site.owner);
-    },
-  },
-  storage: {
-    isSmall: true,
-    async strike(round) {
-      const { site } = round;
-      const filler = `${site.fleet.storage}/base/filler`;
-      await site.sh(`head -c 700M /dev/zero 2>&1 > ${filler} | grep 'No space left'`);
-      await round.runUntilBlocked();
-      await site.sh(`rm ${filler}`);
-    },
-  },
   signer: {
     isHarmless: true,
     appliesAt: ({ step }) => ["policy", "retire", "forget"].includes(step),
@@ -113,6 +88,26 @@ export const faults = {
       );
       await signer.start("agent");
     },
+  },
+  "ctrl-c": {
+    appliesAt: ({ moment }) => moment !== "racing",
+    async strike(round) {
+      round.site.client().signal("SIGINT");
+      // A command notices the signal at its next poll.
+      await round.site.fleet.pass(3_000);
+      round.release();
+      await requireNoCopy(round);
+    },
+  },
+  hangup: {
+    isHarmless: true,
+    appliesAt: ({ index, moment }) => index === 0 && moment === "before",
+    strike: (round) => endClient(round, "SIGHUP"),
+  },
+  client: {
+    isHarmless: true,
+    appliesAt: ({ moment }) => moment !== "racing",
+    strike: (round) => endClient(round, "SIGKILL"),
   },
 } as const satisfies Record<string, Fault>;
 

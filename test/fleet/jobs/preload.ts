@@ -3,9 +3,7 @@ import { subscribe } from "node:diagnostics_channel";
 import { connect } from "node:net";
 
 subscribe("berth:job-step", (message) => {
-  const { waits, ...step } = message as { waits?: Promise<unknown>[] };
-  // A report of progress cannot hold its job. The racing points cover that time.
-  if (waits === undefined) return;
+  const { waits, ...step } = message as { waits: Promise<unknown>[] };
   const socket = connect(process.env.TEST_GATE ?? "").on("error", () => {});
   socket.resume().write(`${JSON.stringify(step)}\n`);
   waits.push(new Promise((resolve) => socket.on("close", resolve)));

@@ -29,8 +29,10 @@ export interface Trial extends Case {
 
 export const mark = 7;
 
-/** A job is retried every few seconds, so one that has not changed for this long is waiting for the repair. */
-const quietMs = 6_000;
+/** A waiting job is retried within this time. */
+const retryMs = 6_000;
+/** A job that reports no wait, but has not advanced for this long, is taken to wait for the repair too. */
+const quietMs = 25_000;
 
 export const hasEnded = ({ job }: Trial) => job !== undefined && job.state !== "running" && job.state !== "waiting";
 
@@ -88,11 +90,13 @@ export class Round {
   async runUntilBlocked(): Promise<void> {
     this.release();
     let [last, sinceMs] = ["", 0];
+    const waits = ({ job }: Trial) => job?.state === "waiting" && this.site.fleet.host(job.host).isUp;
     const isBlocked = async () => {
       await this.readJobs();
       const now = this.open.map((trial) => `${hasEnded(trial)} ${trial.trace.points.at(-1)?.index}`).join();
       if (now !== last) [last, sinceMs] = [now, performance.now()];
-      return this.open.every(hasEnded) || performance.now() - sinceMs > quietMs;
+      const allWait = this.open.every((trial) => hasEnded(trial) || waits(trial));
+      return this.open.every(hasEnded) || performance.now() - sinceMs > (allWait ? retryMs : quietMs);
     };
     await until("the jobs end or wait", isBlocked, 2 * timeoutMs, 500);
     for (const trial of this.open) trial.hasWaited = !hasEnded(trial);
