@@ -125,3 +125,11 @@ test("an encrypted disk gets no plain overlay or copy, and an existing overlay i
   expect(await contentsOf(image)).toBe("41");
   await expect.poll(findings, soon).not.toContain("DISK_UNENCRYPTED");
 });
+
+test("an encrypted disk grows to the given size, which does not include its header", async () => {
+  await run("stop vault");
+  await run("set vault --disk 32M");
+  await run("start vault");
+  await runs("vault");
+  expect(await sh("virsh domblkinfo vault vda")).toMatch(/Capacity: +33554432/);
+});

@@ -1,0 +1,65 @@
+import { expect, test, vi } from "vitest";
+import { diskSite, diskXml, soon } from "./site.ts";
+
+const { on, sh, run, write, contents, contentsOf, runs } = diskSite(
+  2,
+  [{ name: "db", devices: diskXml("db.raw") }],
+  "truncate -s 4M db.raw",
+);
+const h2 = on("h2");
+const cpusOf = (guest: string) => sh(`virsh vcpucount ${guest} --live --active`);
+
+test("a clone that is down can be changed, snapshotted and cloned", async () => {
+  await write("db", 1);
+  await h2.run("clone db golden --down");
+  await h2.run("set golden --disk 8M");
+  await h2.run("snapshot create golden clean");
+  await sh("qemu-io -c 'write -P 2 0 1M' golden.qcow2");
+  await h2.run("snapshot revert golden clean --yes");
+  await h2.run("set golden --cpus 2");
+  await h2.run("attach golden --disk 2M");
+  await sh("qemu-io -c 'write -P 3 0 1M' golden-vdb.qcow2");
+  await h2.run("clone golden web --host h1");
+  await runs("web");
+  expect([await cpusOf("web"), await contents("web"), await contentsOf("web-vdb.qcow2")]).toEqual([
+    "2",
+    "01 00",
+    "03 00",
+  ]);
+  expect(await sh("virsh domblkinfo web vda")).toMatch(/Capacity: +8388608/);
+});
+
+test("a clone has the hardware that its original was given while stopped", async () => {
+  await run("stop web");
+  await run("set web --cpus 3");
+  await run("detach web --disk vdb --yes");
+  await run("clone web shop");
+  await runs("shop");
+  expect(await cpusOf("shop")).toBe("3");
+  expect(await sh("virsh domblklist shop")).not.toContain("vdb");
+});
+
+test("a deletion includes the disks that the guest has never run with, and frees its name", async () => {
+  await run("stop shop");
+  await run("attach shop --disk 2M");
+  for (const guest of ["golden", "shop"]) await run(`delete ${guest} --disks --yes`);
+  expect(await sh("ls")).not.toMatch(/golden|shop/);
+  await run("clone db shop --down");
+  await run("set shop --disk 8M");
+  await run("delete shop --disks --yes");
+  expect(await sh("ls")).not.toContain("shop");
+});
+
+test("a guest that was imported while off is found on its host, and deleted with its external snapshot", async () => {
+  const body = `<name>old</name><memory>32768</memory><os><type>hvm</type></os><devices>${diskXml("old.raw")}</devices>`;
+  await h2.sh(`truncate -s 4M old.raw; echo "<domain type='qemu'>${body}</domain>" | virsh define /dev/stdin`);
+  await vi.waitFor(() => run("import old --host any --push --yes"), soon);
+  await run("set old --cpus 2 --disk 8M");
+  await run("snapshot create old first");
+  await h2.sh(`qemu-io -c 'write -P 4 0 1M' $(virsh domblklist old | awk '$1 == "vda" { print $2 }')`);
+  await run("clone old young --host h1");
+  await run("delete old --disks --yes");
+  await runs("young");
+  expect([await cpusOf("young"), await contents("young")]).toEqual(["2", "04 00"]);
+  expect(await sh("ls")).not.toMatch(/^old/m);
+});
