@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { berth } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
@@ -38,12 +38,11 @@ test("a guest whose local disk could not be created at its first start gets it l
   await sh("mount -t tmpfs -o size=2M,mode=755 local /run/share");
   await fill("/run/share");
   await run(`new db --pxe ${hardware}`);
-  await vi.waitFor(async () => {
-    const view = (await fleet().host("h1").snapshot()).claims.guests.find(({ guest }) => guest === "db");
-    if (view?.owned !== true) await berth(fleet().host("h1"), "retry db");
-    expect(view?.claim?.epoch).toBeGreaterThan(1);
-  }, soon);
+  await expect.poll(() => run("events guest/db"), soon).toContain("No space left");
+  await run("stop db");
   await sh("rm /run/share/filler");
-  await berth(fleet().host("h1"), "retry db");
+  await run("start db");
   await runs("db");
+  const { guests } = (await fleet().host("h1").snapshot()).claims;
+  expect(guests.find(({ guest }) => guest === "db")?.claim?.epoch).toBeGreaterThan(1);
 });

@@ -11,15 +11,16 @@ const cpusOf = (guest: string) => sh(`virsh vcpucount ${guest} --live --active`)
 
 test("a clone that is down can be changed, snapshotted and cloned", async () => {
   await write("db", 1);
-  await h2.run("clone db golden --down");
-  await h2.run("set golden --disk 8M");
-  await h2.run("snapshot create golden clean");
+  await run("clone db golden --down");
+  await run("snapshot list golden");
+  await run("set golden --disk 8M");
+  await run("snapshot create golden clean");
   await sh("qemu-io -c 'write -P 2 0 1M' golden.qcow2");
-  await h2.run("snapshot revert golden clean --yes");
-  await h2.run("set golden --cpus 2");
-  await h2.run("attach golden --disk 2M");
+  await run("snapshot revert golden clean --yes");
+  await run("set golden --cpus 2");
+  await run("attach golden --disk 2M");
   await sh("qemu-io -c 'write -P 3 0 1M' golden-vdb.qcow2");
-  await h2.run("clone golden web --host h1");
+  await run("clone golden web --host h1");
   await runs("web");
   expect([await cpusOf("web"), await contents("web"), await contentsOf("web-vdb.qcow2")]).toEqual([
     "2",

@@ -23,11 +23,13 @@ interface Entry {
 export interface Patience {
   /** Details that were requested at most this long ago are reused. */
   readonly maxAgeMs: number;
+  /** With 0, waits only if a guest's host has yet to be found. */
   readonly waitMs: number;
 }
 
 const hasNotRun = "it has not run on any host";
 const guestsPerCall = 100;
+const searchMs = 10_000;
 /** An earlier answer stands in for a late one for this long. */
 const keptMs = 15_000;
 
@@ -72,7 +74,8 @@ export class FleetDetails {
       while (due.length > 0) this.#ask(host, candidates, due.splice(0, guestsPerCall));
       asked.push(...names.flatMap((name) => this.#entries.get(name) ?? []));
     }
-    await settledWithin(waitMs, Promise.all(asked.map(({ answered }) => answered)));
+    const isSearch = waitMs === 0 && asked.some(({ host }) => host === null);
+    await settledWithin(isSearch ? searchMs : waitMs, Promise.all(asked.map(({ answered }) => answered)));
     return [...asked.map(({ item }) => item), ...unasked];
   }
 

@@ -13,12 +13,11 @@ export async function newDisk(
 ): Promise<PlannedTask> {
   const { deps, guest } = subject;
   if (guest.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
-  if (deps.policy.guests.has(guest)) throw refusal(`${guest} is already promised; choose another name`);
   const path = `${deps.config.volumeDir}/${guest}.qcow2`;
   await recordAtHome(deps, guest);
-  // A start would take an empty image at a recorded path for the data of the earlier guest of this name.
+  // A start would take an empty image for the data of a recorded or promised guest of this name.
   const isRecorded = deps.records.get(guest)?.disks.some(({ source }) => source.place === path);
-  if (!deps.hypervisors.hasMemory() || !isSharedPath(path) || isRecorded)
+  if (!deps.hypervisors.hasMemory() || !isSharedPath(path) || isRecorded || deps.policy.guests.has(guest))
     return { sentences: [], intent: { version: 1, files: [], isBackup: false }, run: async () => {} };
   const backing = image === undefined ? undefined : { path: image, format: baselineFormat(image) ?? "qcow2" };
   return {
