@@ -18,18 +18,22 @@ export interface BackupHost {
   readonly patience: { readonly timeout: number; readonly interval: number };
 }
 
-/** The byte that fills each block of each disk, by target. */
-type Contents = Record<string, number[]>;
+/** What a block repeats: one byte, or several in hexadecimal. */
+type Fill = number | string;
+/** The blocks of each disk, by target. */
+type Contents = Record<string, Fill[]>;
 
+/** `cli`, `hlt` and the boot signature. A guest that boots this uses no more CPU time. */
+const haltingSystem = "faf455aa";
 const blockBytes = 65_536;
-const blocks = (mib: number, byte = 0) => Array<number>((mib * 2 ** 20) / blockBytes).fill(byte);
+const blocks = (mib: number, fill: Fill = 0) => Array<Fill>((mib * 2 ** 20) / blockBytes).fill(fill);
 
 /** @param backupsAfter selects, by title, the steps that end with a backup. The others only compare the disks. */
 export function testBackedUpCommands(host: BackupHost, backupsAfter = /./): void {
   const { sh, berth, runs, volumeDirectory } = host;
-  let guest = new ModeledGuest(host, "shop", { vda: [...blocks(1, 255), ...blocks(1)] });
+  let guest = new ModeledGuest(host, "shop", { vda: [...blocks(1, haltingSystem), ...blocks(1)] });
   let saved: Contents;
-  let detached: number[];
+  let detached: Fill[];
 
   let hasFailed = false;
   /** @param backup `backup-begin` if the recipe must refuse the guest */
@@ -64,7 +68,8 @@ export function testBackedUpCommands(host: BackupHost, backupsAfter = /./): void
   };
 
   step("new --push", "recipe", async () => {
-    await sh(`qemu-img create -f qcow2 cloud.qcow2 1M; qemu-io -c 'write -P 255 0 1M' cloud.qcow2
+    await sh(`perl -e 'print pack("H*", "${haltingSystem}") x 2**18' > cloud.raw
+      qemu-img convert -O qcow2 cloud.raw cloud.qcow2
       echo secret > password; ip link add shop0 type bridge`);
     const files = `--image ${volumeDirectory}/cloud.qcow2 --password-file ${volumeDirectory}/password`;
     await berth(`new shop ${files} --memory 128M --cpus 1 --disk 2M --bridge shop0 --push`);
@@ -197,7 +202,7 @@ class ModeledGuest {
       `for image in ${images.join(" ")}; do qemu-img convert -U -O raw $image /run/copy; md5sum < /run/copy; done`,
     );
     const expected = Object.values(this.contents).map((disk) =>
-      hash("md5", Buffer.concat(disk.map((byte) => Buffer.alloc(blockBytes, byte)))),
+      hash("md5", Buffer.concat(disk.map((fill) => Buffer.alloc(blockBytes, fill, "hex")))),
     );
     expect(digests.match(/\w{32}/g), what).toEqual(expected);
   }
