@@ -18,7 +18,7 @@ const essential = (programs: string): ProgramPackage => ({ programs, relation: "
 /** Keyed by Debian package. Storage backends and fence devices name their own package when a program is missing. */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
-    "b2sum cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink rm seq sha256sum sleep sort stat sync tail timeout touch uname",
+    "b2sum cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv nice readlink realpath rm seq sha256sum sleep sort stat sync tail timeout touch uname",
   ),
   "base-files": essential("awk"),
   bsdutils: essential("logger"),

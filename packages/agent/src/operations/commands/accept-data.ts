@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { guestHold } from "../../membership/holds.ts";
-import { obstacleOn, requireGuest } from "../guest-checks.ts";
+import { obstacleOn, refuseDuringJob, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
@@ -10,6 +10,7 @@ export const acceptData = operation({
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
     const { view, claim, adverts } = requireGuest(guest, snapshot);
+    refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot");
     const obstacle = obstacleOn(host, guest, snapshot, "accept-data");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     const reachable = new Set([
