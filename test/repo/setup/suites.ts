@@ -110,8 +110,8 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   disks: {
     description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
-    files: ["test/fleet/disks/*.test.ts"],
-    needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest"],
+    files: ["test/fleet/disks/{backup,commands,dissolve,failover,interruptions}.system.test.ts"],
+    needs: ["libvirt", "fuse", "virtnbdbackup"],
   },
   editor: {
     description: "the language server in Emacs",
@@ -244,6 +244,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/storage/*.test.ts"],
     needs: ["libvirt", "ceph", "fence-agents", "storage-lab"],
     serial: true,
+  },
+  tasks: {
+    description: "guest commands with a guest agent, on full storage, on templates, and with a backup after each",
+    files: ["test/fleet/disks/{backup-after-commands,full-storage,snapshots,unstarted}.system.test.ts"],
+    needs: ["libvirt", "fuse", "virtnbdbackup", "agent-guest"],
   },
   transcript: {
     description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
