@@ -1,3 +1,4 @@
+import { appendFileSync } from "node:fs";
 import type { Point } from "./gate.ts";
 import type { Round } from "./round.ts";
 import type { SiteOptions } from "./site.ts";
@@ -19,6 +20,14 @@ async function endClient(round: Round, signal: NodeJS.Signals): Promise<void> {
   await round.eventually(({ exit }) => exit === undefined && `the command has survived ${signal}`);
 }
 
+function fill(file: string): void {
+  try {
+    for (;;) appendFileSync(file, Buffer.alloc(65_536));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
+  }
+}
+
 /** Shows that the fault has had an effect. */
 function requireNoCopy(round: Round): Promise<void> {
   return round.eventually(
@@ -32,11 +41,16 @@ export const faults = {
     isSmall: true,
     async strike(round) {
       const { site } = round;
-      const filler = `${site.fleet.storage}/base/filler`;
-      await site.sh(`head -c 700M /dev/zero 2>&1 > ${filler} | grep 'No space left'`);
+      const { storage } = site.fleet;
+      const filler = site.signer.libvirtd.outsidePath(`${storage}/base/filler`);
+      await site.sh(`mount -o remount,size=$(($(df -k --output=used ${storage} | tail -1) + 4096))k ${storage}`);
+      fill(filler);
+      // Some jobs free space, which the others must not get.
+      using refill = setInterval(() => fill(filler), 5);
       await round.runUntilBlocked();
       await requireNoCopy(round);
-      await site.sh(`rm ${filler}`);
+      clearInterval(refill);
+      await site.sh(`mount -o remount,size=600M ${storage}`);
     },
   },
   host: {
