@@ -291,6 +291,12 @@ export class Pair {
       observe(this.host.libvirtd, this.name),
       observe(this.#site.twin, this.name),
     ]);
+    // Berth states the image below the overlay of a stopped guest, which libvirt leaves to the overlay's header. The
+    // next start shows both chains in the live definitions.
+    if (/stop( (?!start)\S+)* berth-snapshot/.test(this.sequence.steps.slice(0, this.begun).join(" ")))
+      for (const side of [guest, twin])
+        for (const [aspect, value] of Object.entries(side))
+          if (aspect.startsWith("persistent disk")) side[aspect] = value.replace(/ backingStore\(.*(?= target\()/, "");
     const aspects = Object.keys({ ...guest, ...twin }).filter((aspect) => guest[aspect] !== twin[aspect]);
     const events =
       aspects.length === 0
