@@ -88,7 +88,6 @@ export const faults = {
     },
   },
   signer: {
-    isHarmless: true,
     appliesAt: ({ step }) => ["policy", "retire", "forget"].includes(step),
     async strike(round) {
       const { signer } = round.site;
@@ -97,10 +96,13 @@ export const faults = {
       await round.eventually(
         ({ point, job }) =>
           point.moment === "before" &&
+          // A command that has changed nothing yet may be refused instead.
+          !(point.index === 0 && job?.state === "undone") &&
           !(job?.state === "waiting" && /sign/.test(job.reason ?? "")) &&
           "the job does not say that it waits for a signer",
       );
       await signer.start("agent");
+      await round.eventually(({ point, job }) => point.index > 0 && job?.state !== "done" && "the job must complete");
     },
   },
   "ctrl-c": {
