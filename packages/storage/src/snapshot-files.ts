@@ -1,7 +1,7 @@
 /** The file operations of snapshots. As in `image-files.ts`, they run in child processes. */
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ImageFile, rename, snapshotsIn } from "./image-files.ts";
+import { create, type ImageFile, rename, snapshotsIn } from "./image-files.ts";
 import { runTool, ToolError } from "./run-tool.ts";
 
 const slow = { timeoutMs: 10 * 60_000 };
@@ -30,6 +30,16 @@ export async function createDirectory(directory: string): Promise<void> {
 /** Removes a directory, if it exists, with the draft in it. Fails if it has any other file. */
 export async function removeDirectory(directory: string): Promise<void> {
   await shell('[ -d "$1" ] || exit 0; rm -f "$1/draft"; rmdir "$1"; sync "$(dirname "$1")"', directory);
+}
+
+/** Prepares the contents with which {@link overwriteWithDraft} will empty the overlay at `path`. */
+export function draftEmptyOverlay(path: string, base: ImageFile): Promise<void> {
+  return create(`${dirname(path)}/draft`, base);
+}
+
+/** Keeps the file and its identity, also after a failure. `qemu-img create` would remove it when the storage is full. */
+export async function overwriteWithDraft(path: string): Promise<void> {
+  await shell('cp "$(dirname "$1")/draft" "$1"; sync "$1"', path);
 }
 
 /** Moves a file between directories, durably. Fails if the new name is taken. */

@@ -113,7 +113,12 @@ export function revertPorts(subject: SnapshotGuest, name: string, stored: Revert
   return {
     ...subject.ports(),
     save: (intent) => taskOf(() => job.save({ ...stored, ...intent })),
-    createDirectory: ({ aside }) => taskOf(() => snapshotFiles.createDirectory(dirname(aside))),
+    createDirectory: ({ aside, base }) =>
+      taskOf(async () => {
+        await snapshotFiles.createDirectory(dirname(aside));
+        // Full storage must show while the revert can still be undone.
+        if (base !== undefined) await snapshotFiles.draftEmptyOverlay(aside, base);
+      }),
     removeDirectory: ({ aside }) => taskOf(() => snapshotFiles.removeDirectory(dirname(aside))),
     rename: (from, to) => taskOf(() => snapshotFiles.move(from, to)),
     requireExclusive: (path) => taskOf(() => snapshotFiles.requireExclusive(path)),
@@ -121,7 +126,7 @@ export function revertPorts(subject: SnapshotGuest, name: string, stored: Revert
       taskOf(async () => {
         job.signal.throwIfAborted();
         // libvirt 9 cannot revert to an external snapshot.
-        if (base !== undefined) await imageFiles.create(aside, base);
+        if (base !== undefined) await snapshotFiles.overwriteWithDraft(aside);
         else {
           await imageFiles.removeBitmaps(aside);
           await snapshotFiles.applySnapshot(aside, name);
