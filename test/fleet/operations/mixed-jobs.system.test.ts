@@ -25,12 +25,13 @@ async function upgrade(name: string) {
 test("the new command line runs the jobs itself beside an old agent", async () => {
   for (const name of ["h2", "h3"]) await run(`cordon ${name} --anyway`);
   await revertsWith(run, 1);
-  await run("clone db copy");
+  await run("clone db copy --host any");
   await runs("copy");
   expect(await contents("copy")).toBe("01 00");
   await run("attach copy --disk 2M");
   await run("delete copy --disks --yes");
-  expect(await sh("ls")).not.toContain("copy");
+  // That release keeps a disk with which the guest has never run.
+  expect(await sh("echo copy*")).toBe("copy-vdb.qcow2");
 });
 
 test("the only new agent runs a job for a guest on an old host", async () => {

@@ -8,7 +8,7 @@ interface StepTraits {
   readonly isRepeatable?: true;
   /** The step discards the state that the operator saw, so it does not begin after an interruption. */
   readonly isDestructive?: true;
-  /** The guest's hypervisor takes no part in the step, or the guest cannot fail over before it has ended. */
+  /** The guest's hypervisor takes no part in the step, or the guest may need its recovery in order to fail over. */
   readonly runsAnywhere?: true;
 }
 
@@ -28,7 +28,7 @@ const traits = {
   clone: { isReversible: true },
   "create-snapshot": {},
   "revert-snapshot": { isDestructive: true, runsAnywhere: true },
-  "delete-snapshot": {},
+  "delete-snapshot": { runsAnywhere: true },
   "delete-disks": { runsAnywhere: true },
 } satisfies Record<string, StepTraits>;
 

@@ -108,6 +108,12 @@ test.each([
   ["any host if the next owner has an earlier release", {}, { owner: "old" }, "h2"],
   ["its lost host until the guest has failed over", {}, { owner: "h1" }, "h1"],
   ["any host if it keeps the guest from failing over", revert, { owner: "h1" }, "h2"],
+  [
+    "any host if a merge has deleted a recorded image",
+    { steps: [{ kind: "delete-snapshot" as const }] },
+    { owner: "h1" },
+    "h2",
+  ],
   ["the only host that has its files", { boundTo: "h1" }, { owner: "h3" }, "h1"],
 ])("a job is continued by %s", (_title, job, facts, host) => {
   const all = { candidates: ["h2", "h3"], owner: undefined, home: undefined, isRunnerLost: true, ...facts };

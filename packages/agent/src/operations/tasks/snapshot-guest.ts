@@ -104,6 +104,7 @@ export class SnapshotGuest {
     const isActive = await images.isActive();
     const [record, view] = [deps.startCheck.recordOf(guest), deps.ownership.guest(guest)];
     if (record === undefined) return !isActive;
+    if (deps.recorder.aboutToCommit.has(guest) && record.extension?.isCommitting !== true) return false;
     const isConfirmed = view?.record?.isPending === false && isRecordCurrent(view.record.version, record);
     if (isActive && !isConfirmed && view?.isInGossipMode !== true) return false;
     const present = await images.definition();

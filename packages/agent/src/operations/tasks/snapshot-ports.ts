@@ -86,8 +86,14 @@ export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIn
     isCommitting: (overlay) => subject.withImages((images) => images.overlays.isCommitting(overlay)),
     beginCommit: (overlay, isTop) =>
       subject.withImages(async (images) => {
-        await images.overlays.beginCommit(overlay, isTop);
-        deps.recorder.machine.request(guest);
+        deps.recorder.aboutToCommit.add(guest);
+        try {
+          await subject.record();
+          await images.overlays.beginCommit(overlay, isTop);
+        } finally {
+          deps.recorder.aboutToCommit.delete(guest);
+          deps.recorder.machine.request(guest);
+        }
       }),
     awaitCommit(overlay) {
       const onProgress = (fraction: number) => job.onProgress((overlays.indexOf(overlay) + fraction) / overlays.length);

@@ -20,7 +20,7 @@ export interface TaskDependencies
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
-  readonly recorder: Pick<StateRecorder, "machine">;
+  readonly recorder: Pick<StateRecorder, "machine" | "aboutToCommit">;
   readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
 }
 

@@ -33,6 +33,8 @@ interface Dependencies
 }
 
 export class StateRecorder implements Service {
+  /** Guests whose record must allow changed backing images before a block commit begins. */
+  readonly aboutToCommit = new Set<GuestId>();
   readonly tickMs = recorderTickMs;
   readonly machine: Recorder;
   readonly #deps: Dependencies;
@@ -65,7 +67,11 @@ export class StateRecorder implements Service {
       appliedPolicy: (uuid) => applied.get(uuid),
       digest: (text) => hash("sha256", text, "base64"),
       ownAddresses: ownIpAddresses,
-      runningJobs: (guest) => taskOf(async () => (await hypervisors.of(guest)).histories?.jobs(guest)),
+      runningJobs: (guest) =>
+        taskOf(async () => {
+          const jobs = (await hypervisors.of(guest)).histories?.jobs(guest);
+          return this.aboutToCommit.has(guest) ? { backupFiles: [], ...jobs, isCommitting: true } : jobs;
+        }),
       isRenamed: (guest) =>
         dependencies.recordExchange.machine.renames.successorOf(dependencies.records.get(guest)) !== undefined,
       watch: watchPaths,
