@@ -36,7 +36,8 @@ export async function editNewest({ command, job, edit }: PolicyChange, config: B
   const notes: string[] = [];
   const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, hasClaims, notes);
   const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base, config));
-  const { content, names, adds } = await edit(before);
+  const { content, names, adds, warning } = await edit(before);
+  if (warning !== undefined) notes.push(warning);
   const load = await evaluate(content, config);
   const known = new Set(
     before.load?.diagnostics.flatMap(({ severity, message }) => (severity === "error" ? [] : message)),

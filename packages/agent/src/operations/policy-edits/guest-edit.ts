@@ -50,9 +50,12 @@ export async function applyEdit(
     // The definition already has what the build tags describe.
     const meta = [...tags.filter((tag) => !isBuildTag(tag) && !tag.trim().startsWith(creationTagName)), created(name)];
     const existing = [{ name, type, state: isDown ? "down" : "create", meta, xml } as const];
-    return draft.append([name], (appending) =>
+    const edited = await draft.append([name], (appending) =>
       importedPolicy({ existing, environmentHost: edit.hostClass ?? hostClass }, appending),
     );
+    const local = edit.hostClass === undefined ? draft.localHostClass(draft.promiseOf(guest)) : undefined;
+    const warning = `The class ${local} exists only in the bundle of ${guest}, so no host may match ${name}. Choose its hosts with --host.`;
+    return local === undefined ? edited : { ...edited, warning };
   }
   const isVoid =
     edit.kind === "resize"

@@ -12,6 +12,7 @@ export interface EditedPolicy {
   readonly names: readonly string[];
   /** Whether the edit adds these promises. */
   readonly adds?: true;
+  readonly warning?: string;
 }
 
 /** The path of a file inside the pushed policy, which is evaluated in a temporary directory. */
@@ -45,6 +46,18 @@ export class PolicyDraft {
       guest,
       this.guests.map(({ name }) => name),
     );
+  }
+
+  /** Returns a class of the guest's `environment_host` that no other bundle can see. */
+  localHostClass({ hostClass, bundle, position: { file } }: GuestPromise): string | undefined {
+    const text = this.load?.sources.get(file) ?? "";
+    const promises = (text.includes("classes") ? parsePolicy(text, file).ast.blocks : [])
+      .flatMap((block) =>
+        block.kind === "bundle" && block.name.text === bundle.split(":").at(-1) ? block.sections : [],
+      )
+      .flatMap((section) => (section.promiseType.text === "classes" ? section.promises : []))
+      .filter(({ attributes }) => !attributes.some(({ name }) => ["scope", "persistence"].includes(name.text)));
+    return hostClass.split(/\W+/).find((name) => promises.some(({ promiser }) => promiser.text === name));
   }
 
   async append(names: readonly string[], textOf: (appending: Appending | undefined) => string): Promise<EditedPolicy> {
