@@ -218,7 +218,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   releases: {
     description:
       "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",
-    files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-jobs.system.test.ts"],
+    files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-*.system.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package", "unpinned-package"],
     serial: true,
   },
