@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { JobJournal } from "../../src/jobs/job-journal.ts";
 import { JobReplica } from "../../src/jobs/job-replica.ts";
 import { runnerOf } from "../../src/jobs/job-runner.ts";
 import { immediately, type Outcome, run, type Task, unwrap } from "../../src/task.ts";
@@ -118,4 +119,11 @@ test.each([
 ])("a job is continued by %s", (_title, job, facts, host) => {
   const all = { candidates: ["h2", "h3"], owner: undefined, home: undefined, isRunnerLost: true, ...facts };
   expect(runnerOf({ ...clone, ...job }, all)).toBe(host);
+});
+
+test("the only host of a fleet stores a job by itself", () => {
+  const replica = new JobFleet().replica("h1");
+  const send = () => immediately(undefined);
+  now(new JobJournal({ self: "h1", replica, voters: () => ["h1"], peers: () => [], send }).write(clone));
+  expect(replica.entries.get(clone.id)?.job).toEqual(clone);
 });
