@@ -8,7 +8,7 @@ import type { DiskSource } from "./backend.ts";
 import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath, volumeAt } from "./classify.ts";
 import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
 import { readMounts } from "./mounts.ts";
-import { runProbe } from "./probe-process.ts";
+import { probeName, runProbe } from "./probe-process.ts";
 
 export interface PresentPath {
   readonly is: "present";
@@ -228,7 +228,7 @@ export async function newerOverlays(
   if (files.length === 0) return [];
   // A file that has vanished yields zeros, so that the headers stay aligned.
   const script = `for file; do cat -- "$file" /dev/zero | head -c ${headerBytes}; done`;
-  const headers = await runProbe(mount, ["sh", "-c", script, "sh", ...files]);
+  const headers = await runProbe(mount, ["sh", "-c", script, probeName, ...files]);
   return (
     headers &&
     files.filter((_, index) => {

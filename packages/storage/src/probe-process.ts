@@ -7,6 +7,9 @@ import { type ProbeOutput, ProbeShell } from "./probe-shell.ts";
 /** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
 
+/** The `$0` of a probe's script, which tells it from a script that writes images. */
+export const probeName = "berth-probe";
+
 type Command = readonly [string, ...string[]];
 
 const queues = new Map<string, Promise<unknown>>();

@@ -39,9 +39,12 @@ export class ProbeShell {
       const { stdin, stdout, stderr } = this.#child;
       if (!stdin || words.some((word) => word.includes("\0"))) return resolve(undefined);
       this.#onExit = () => resolve(undefined);
-      void Promise.all([this.#read(stdout), this.#read(stderr)]).then(([output, errors]) =>
-        resolve(output.status < failedStatus ? { stdout: output.bytes, stderr: String(errors.bytes) } : undefined),
-      );
+      void Promise.all([this.#read(stdout), this.#read(stderr)]).then(([output, errors]) => {
+        if (output.status < failedStatus) return resolve({ stdout: output.bytes, stderr: String(errors.bytes) });
+        // The children of a killed command may still write, and their output would be taken for the next command's.
+        this.close();
+        resolve(undefined);
+      });
       const [path, end] = [quoted(process.env.PATH ?? "/usr/bin:/bin"), `printf '${this.#marker}%03d' $?`];
       stdin.write(`(export PATH=${path}; exec ${words.map(quoted).join(" ")}) </dev/null; ${end}; ${end} >&2\n`);
     });
@@ -59,10 +62,12 @@ export class ProbeShell {
     return new Promise((resolve) => {
       const onData = (chunk: Buffer) => {
         chunks.push(chunk);
-        tail = (tail + chunk.subarray(-endLength).toString("latin1")).slice(-endLength);
-        if (tail.length < endLength || !tail.startsWith(this.#marker)) return;
+        tail = tail.slice(-endLength) + chunk.toString("latin1");
+        const at = tail.indexOf(this.#marker);
+        if (at < 0 || tail.length < at + endLength) return;
         stream.off("data", onData);
-        resolve({ bytes: Buffer.concat(chunks).subarray(0, -endLength), status: Number(tail.slice(-3)) });
+        const status = Number(tail.slice(at + this.#marker.length, at + endLength));
+        resolve({ bytes: Buffer.concat(chunks).subarray(0, at - tail.length), status });
       };
       stream.on("data", onData);
     });

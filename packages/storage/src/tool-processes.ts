@@ -2,6 +2,7 @@ import { readdirSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import { attempt, readAttribute } from "./kernel-files.ts";
+import { probeName } from "./probe-process.ts";
 
 /** The programs of `image-files.ts` that write. They outlive a killed agent unless systemd ends them. */
 const writers = ["qemu-img", "nice", "sh", "cp"];
@@ -14,7 +15,7 @@ export function toolsWith(...args: readonly string[]): readonly number[] {
     .filter((pid) => {
       if (!(pid > 0 && writers.includes(readAttribute(`/proc/${pid}/comm`) ?? ""))) return false;
       const given = readAttribute(`/proc/${pid}/cmdline`)?.split("\0") ?? [];
-      return args.every((each) => given.includes(each));
+      return !given.includes(probeName) && args.every((each) => given.includes(each));
     });
 }
 
