@@ -30,6 +30,13 @@ export async function sizes({ path, format }: ImageFile) {
   return { bytes, usedBytes: path.startsWith("/dev/") ? bytes : (top?.["actual-size"] ?? bytes) };
 }
 
+/** Returns the images below a qcow2 image, topmost first. */
+export async function backingFiles(path: string): Promise<readonly ImageFile[]> {
+  const text = await qemuImg(["info", "--force-share", "--backing-chain", "--output=json", "-f", "qcow2", path], {});
+  const [, ...below]: { filename: string; format: string }[] = JSON.parse(text);
+  return below.map(({ filename, format }) => ({ path: filename, format }));
+}
+
 /** Returns the size of an uncompressed qcow2 copy. Holes count as data if the file system does not report them. */
 export async function copyBytes({ path, format }: ImageFile): Promise<number> {
   const args = ["measure", "--force-share", "--output=json", "-f", format, "-O", "qcow2", path];

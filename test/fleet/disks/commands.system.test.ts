@@ -11,6 +11,7 @@ const { fleet, sh, run, write, contents, contentsOf, pidOf, runs } = diskSite(
   1,
   [
     { name: "web", devices: diskXml("web.qcow2") },
+    { name: "deep", devices: diskXml("deep.qcow2") + diskXml("deep.raw", "", "vdb") },
     { name: "db", devices: diskXml("db.raw") },
     { name: "pooled", devices: volumeXml("pooled.raw", "<driver type='raw'/>") },
     { name: "vague", devices: volumeXml("vague.raw") },
@@ -19,6 +20,8 @@ const { fleet, sh, run, write, contents, contentsOf, pidOf, runs } = diskSite(
   ],
   `qemu-img create -f qcow2 template.qcow2 4M; qemu-io -c 'write -P 9 3M 1M' template.qcow2
   qemu-img create -f qcow2 -F qcow2 -b $PWD/template.qcow2 web.qcow2; truncate -s 4M db.raw pooled.raw vague.raw
+  qemu-img create -f qcow2 root.qcow2 4M; qemu-img create -f qcow2 -F qcow2 -b $PWD/root.qcow2 deep.qcow2
+  truncate -s 4M deep.raw
   virsh pool-define-as nas dir --target $PWD; virsh pool-start nas
   printf open > key; echo '<secret><uuid>${secret}</uuid></secret>' > secret.xml
   virsh secret-define secret.xml; virsh secret-set-value ${secret} --file key --plain
@@ -133,3 +136,15 @@ test("an encrypted disk grows to the given size, which does not include its head
   await runs("vault");
   expect(await sh("virsh domblkinfo vault vda")).toMatch(/Capacity: +33554432/);
 });
+
+test.each(["start", "stop"])(
+  "after %s and a snapshot, the definition names every image for AppArmor",
+  async (power) => {
+    await run(`${power} deep`);
+    await run("snapshot create deep one");
+    expect(await sh("virsh dumpxml --inactive deep")).toMatch(/deep-vda.one.qcow2.*deep.qcow2.*root.qcow2/s);
+    await run("start deep");
+    await runs("deep");
+    await run("snapshot delete deep one --yes");
+  },
+);

@@ -1,4 +1,5 @@
 /** Puts a guest's disks on overlays, and commits overlays. Each step of an external snapshot is a call of its own. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import {
   backingChain,
@@ -18,6 +19,7 @@ import {
 import type { Connection, Domain } from "node-libvirt";
 import { childAttribute, rootOf } from "./migration/running-disks.ts";
 import { type SnapshotNotes, withNotes } from "./snapshot-notes.ts";
+import { withWholeChain } from "./whole-chain.ts";
 
 interface Overlay {
   readonly target: string;
@@ -47,7 +49,11 @@ export class GuestOverlays {
       const isBelow = overlay && now && sameSource(disk, now) && describeSource(disk) !== overlay.path;
       return isBelow ? onOverlay(disk, overlay) : disk;
     };
-    const xml = writeXml(images === "overlays" ? mapDisks(before, raise) : onBases(before, overlays));
+    const after = images === "overlays" ? mapDisks(before, raise) : onBases(before, overlays);
+    const [whole, isActive] = [new Map<string, XmlElement>(), await this.#libvirt.domains.isActive(this.#domain)];
+    for (const [target, disk] of disksByTarget(after))
+      whole.set(target, await withWholeChain(disk, isActive ? present.get(target) : undefined));
+    const xml = writeXml(mapDisks(after, (disk, target) => whole.get(target) ?? disk));
     if (xml !== writeXml(before)) await this.#libvirt.domains.define(xml);
   }
 
@@ -56,6 +62,8 @@ export class GuestOverlays {
     const xml = writeXml(newElement("domainsnapshot", {}, [snapshotDisks(await this.#definition(), overlays)]));
     const flags = { diskOnly: true, atomic: true, noMetadata: true, reuseExternal: files === "existing" };
     await this.#libvirt.snapshots.create(this.#domain, xml, flags, noDeadline);
+    // libvirt has stated only the top of each chain.
+    if (files === "new") await this.defineOn("overlays", overlays);
   }
 
   /** Defines the current snapshot of a guest that uses the overlays, as libvirt would have. */
