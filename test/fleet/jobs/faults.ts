@@ -1,11 +1,11 @@
 import { appendFileSync } from "node:fs";
 import type { Point } from "./gate.ts";
-import type { Round } from "./round.ts";
+import { asksForRestart, type Round } from "./round.ts";
 import type { SiteOptions } from "./site.ts";
 
 export interface Fault extends SiteOptions {
   /** @default at every point */
-  appliesAt?(point: Point): boolean;
+  appliesAt?(point: Point, command: string): boolean;
   /** The job must complete. */
   readonly isHarmless?: true;
   /** The commands are typed on another host than the guest's. */
@@ -85,6 +85,25 @@ export const faults = {
       await round.site.owner.libvirtd.stopDaemon("SIGKILL");
       await round.runUntilBlocked();
       await round.site.owner.libvirtd.startDaemon();
+    },
+  },
+  // libvirtd dies after QEMU has switched to the overlays, but before it has saved that. `libvirtd` rarely hits this.
+  "lost-switch": {
+    isRemote: true,
+    appliesAt: ({ moment }, command) => command === "snapshot-create-external" && moment === "before",
+    async strike(round) {
+      const { owner } = round.site;
+      await owner.libvirtd.run("sh", "-c", "mkdir /run/saved; cp /run/libvirt/qemu/*.xml /run/saved");
+      for (const { trace, point } of round.trials) trace.runTo({ ...point, moment: "after" });
+      await round.eventually(({ trace }) => !trace.isHeld && "the snapshot was not taken");
+      await owner.daemon("agent").kill();
+      await round.each(({ guest }) => owner.libvirtd.virsh("snapshot-delete", guest, "one", "--metadata"));
+      await owner.libvirtd.stopDaemon("SIGKILL");
+      await owner.libvirtd.run("sh", "-c", "cp /run/saved/* /run/libvirt/qemu");
+      await owner.libvirtd.startDaemon();
+      round.release();
+      await owner.start("agent");
+      await round.eventually((trial) => !asksForRestart(trial) && "the job has not noticed the lost switch");
     },
   },
   signer: {

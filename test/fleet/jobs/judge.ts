@@ -2,12 +2,17 @@
 import type { Observation } from "../../differential/observe.ts";
 import type { Fault } from "./faults.ts";
 import { differences, observe, policiesOf } from "./observe.ts";
-import { hasEnded, mark, type Round, type Trial } from "./round.ts";
+import { asksForRestart, hasEnded, mark, type Round, type Trial } from "./round.ts";
 import type { Site } from "./site.ts";
 
 /** Adds what is wrong to each trial's `problems`. */
 export async function judge(round: Round, fault: Fault): Promise<void> {
   const { site } = round;
+  await round.eventually((trial) => !hasEnded(trial) && !asksForRestart(trial) && "the job has not ended");
+  await round.each(async (trial) => {
+    trial.wasRestarted = asksForRestart(trial);
+    if (trial.wasRestarted) for (const verb of ["stop --yes", "start"]) await site.berth(`${verb} ${trial.guest}`);
+  });
   await round.eventually((trial) => !hasEnded(trial) && "the job has not ended");
   await round.eventually(({ exit }) => exit === undefined && "the command has outlived its job");
   await round.each(async (trial) => {
@@ -32,9 +37,9 @@ export async function judge(round: Round, fault: Fault): Promise<void> {
   const isOf = (file: string, { trace }: Trial) => file.includes(String(trace.id).slice(0, 8));
   for (const file of strays)
     (round.trials.find((trial) => isOf(file, trial)) ?? round.trials[0])?.problems.push(`a job has left ${file}`);
-  for (const { guest, command, process, problems } of round.trials) {
+  for (const { guest, command, process, problems, wasRestarted } of round.trials) {
     if ([guest, `${guest}c`].some((name) => site.processes.overlaps.has(name))) problems.push("it ran on two hosts");
-    const mayRestart = fault.endsGuests || command.stops || command.isStopped || process === "";
+    const mayRestart = fault.endsGuests || wasRestarted || command.stops || command.isStopped || process === "";
     if (!mayRestart && site.processes.of(guest).join() !== process) problems.push("the guest was restarted");
   }
 }

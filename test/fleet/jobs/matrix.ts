@@ -34,7 +34,7 @@ export async function* interruptAll(rehearsals: readonly Rehearsal[], name: Faul
   const fault: Fault = faults[name];
   const all = rehearsals
     .flatMap((rehearsal) => rehearsal.points.map((point) => ({ ...rehearsal, point })))
-    .filter(({ point }) => points.test(pointName(point)) && (fault.appliesAt?.(point) ?? true));
+    .filter(({ point, command }) => points.test(pointName(point)) && (fault.appliesAt?.(point, command.name) ?? true));
   const fleets = Math.ceil(all.length / casesPerFleetMax);
   for (const batch of Map.groupBy(all, (_, index) => index % fleets).values()) {
     const cases = withGuests(batch);
@@ -60,7 +60,7 @@ export async function interrupt(site: Site, cases: readonly Case[], name: FaultN
 
 function resultOf(site: Site, trial: Trial, fault: FaultName): Result {
   const { guest, command, point, struckAt, problems, job, exit, hasWaited = false } = trial;
-  const ending = job?.state === "done" || job?.state === "undone" ? job.state : "continued";
+  const ending = !trial.wasRestarted && (job?.state === "done" || job?.state === "undone") ? job.state : "continued";
   return {
     options: `--command ${command.name} --fault ${fault} --point ${pointName(point)}`,
     outcome: problems.length > 0 ? "wrong" : ending,

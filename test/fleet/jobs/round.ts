@@ -23,6 +23,8 @@ export interface Trial extends Case {
   isMarked?: boolean;
   /** Whether the job ended only after the fault was repaired. */
   hasWaited?: boolean;
+  /** Whether the test has restarted the guest, as the job asked. */
+  wasRestarted?: boolean;
   job?: JobItem | undefined;
   exit?: Exit;
 }
@@ -35,6 +37,10 @@ const retryMs = 6_000;
 const quietMs = 25_000;
 
 export const hasEnded = ({ job }: Trial) => job !== undefined && job.state !== "running" && job.state !== "waiting";
+
+/** Only a restart corrects a libvirtd that is wrong about a guest's images, and only an operator may decide on that. */
+export const asksForRestart = ({ job, guest }: Trial) =>
+  job?.state === "waiting" && job.reason?.includes(`run \`berth stop ${guest}\``) === true;
 
 export class Round {
   readonly site: Site;
