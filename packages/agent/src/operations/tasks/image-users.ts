@@ -134,6 +134,8 @@ async function backingUses(deps: TaskDependencies, uses: readonly Use[]): Promis
     const { path, stamp, status } = found[index] ?? {};
     if (path === undefined || (stamp === undefined && status?.is !== "denied")) continue;
     const chain = await backingChain(path, diskHost(deps.policy.resolveVolume));
+    // The merge of another job may just have deleted the image.
+    if (chain === undefined && (await inspect(deps, [path]))[0]?.status.is === "missing") continue;
     if (chain === undefined) throw refusal(`the image ${path} of ${guest} cannot be read`);
     below.push(...chain.map((each) => ({ guest, source: sourceAt(each) })));
   }
