@@ -13,6 +13,8 @@ export interface BackupHost {
   runs(guest: string): Promise<void>;
   /** The shell command that runs the manual's backup script, and prints its errors if it fails. */
   readonly recipe: string;
+  /** libvirt's profile then keeps QEMU from merging images. */
+  readonly hasAppArmor?: true;
   readonly backupDirectory: string;
   readonly volumeDirectory: string;
   readonly patience: { readonly timeout: number; readonly interval: number };
@@ -114,7 +116,15 @@ export function testBackedUpCommands(host: BackupHost, backupsAfter = /./): void
   // The overlay of the raw disk is a qcow2 file, which the recipe accepts.
   step("an external snapshot", "recipe", snapshot("external"));
   step("a revert to the external snapshot", "recipe", revert("external"));
-  step("the deletion of the external snapshot", "backup-begin", () => berth("snapshot delete shop external --yes"));
+  step("the deletion of the external snapshot", "backup-begin", async () => {
+    const remove = () => berth("snapshot delete shop external --yes");
+    if (!host.hasAppArmor) return remove();
+    await expect(remove()).rejects.toThrow(/AppArmor.*`berth stop shop`/);
+    await berth("stop shop");
+    await remove();
+    await berth("start shop");
+    return runs("shop");
+  });
 
   let clone: ModeledGuest;
   step("clone", "backup-begin", async () => {

@@ -1,11 +1,15 @@
 /** Changes image files in child processes, so that storage which hangs cannot block the agent's own threads. */
+
 import { dirname } from "node:path";
+import { AgentError } from "@berth/runtime/agent-error";
 import { runTool, type ToolOptions } from "./run-tool.ts";
 
 export interface ImageFile {
   readonly path: string;
   readonly format: string;
 }
+
+type OnProgress = (fraction: number) => void;
 
 const slow = { timeoutMs: 10 * 60_000 };
 const copyTimeoutMs = 7 * 86_400_000;
@@ -80,17 +84,45 @@ export async function grow({ path, format }: ImageFile, bytes: number): Promise<
 }
 
 /** The copy is one qcow2 image, which depends on no backing image. */
-export async function copy(
+export function copy(
   { path, format }: ImageFile,
   to: string,
-  onProgress: (fraction: number) => void,
+  onProgress: OnProgress,
   signal: AbortSignal,
 ): Promise<void> {
+  return transfer(["convert", "-p", "-f", format, "-O", "qcow2", path, to], onProgress, signal);
+}
+
+/** Writes a qcow2 overlay's data into its base, and leaves the overlay unchanged. */
+export async function commit(
+  filename: string,
+  base: ImageFile,
+  onProgress: OnProgress,
+  signal: AbortSignal,
+): Promise<void> {
+  // qemu-img follows the header, which may name another image than the guest's definition does.
+  const [named] = await backingFiles(filename);
+  if (named?.path !== base.path || named.format !== base.format)
+    throw new AgentError(
+      "REFUSED",
+      `the overlay does not name ${base.path} as its base; merge it while the guest runs`,
+    );
+  await transfer(["commit", "-p", "-d", "-t", "writeback", "-f", "qcow2", filename], onProgress, signal);
+  await runTool(["sync", base.path], slow);
+}
+
+/** Changes only the name of a qcow2 overlay's base. */
+export async function rebase(path: string, base: ImageFile): Promise<void> {
+  await qemuImg(["rebase", "-u", "-f", "qcow2", "-b", base.path, "-F", base.format, path]);
+  await runTool(["sync", path], slow);
+}
+
+async function transfer(args: readonly string[], onProgress: OnProgress, signal: AbortSignal): Promise<void> {
   const onOutput = (text: string) => {
     for (const [, percent] of text.matchAll(/\(([\d.]+)\/100%/g)) onProgress(Number(percent) / 100);
   };
   // The agent's own priority is above that of the guests.
-  const command = ["nice", "-n", "20", "qemu-img", "convert", "-p", "-f", format, "-O", "qcow2", path, to] as const;
+  const command = ["nice", "-n", "20", "qemu-img", ...args] as const;
   await runTool(command, { timeoutMs: copyTimeoutMs, onOutput, signal }).finally(() => signal.throwIfAborted());
 }
 

@@ -32,6 +32,12 @@ export async function removeDirectory(directory: string): Promise<void> {
   await shell('[ -d "$1" ] || exit 0; rm -f "$1/draft"; rmdir "$1"; sync "$(dirname "$1")"', directory);
 }
 
+/** Removes a file and its directory. Fails if the file is not there. */
+export async function removeWithDirectory(path: string): Promise<void> {
+  await runTool(["unlink", path], slow);
+  await removeDirectory(dirname(path));
+}
+
 /** Prepares the contents with which {@link overwriteWithDraft} will empty the overlay at `path`. */
 export function draftEmptyOverlay(path: string, base: ImageFile): Promise<void> {
   return create(`${dirname(path)}/draft`, base);

@@ -148,3 +148,19 @@ test.each(["start", "stop"])(
     await run("snapshot delete deep one --yes");
   },
 );
+
+test("a stopped guest keeps its data when its snapshots are deleted, the older one first", async () => {
+  for (const byte of [1, 2]) {
+    await run(`snapshot create deep s${byte}`);
+    await write("deep", byte, `${byte}M 1M`);
+  }
+  await run("stop deep");
+  for (const name of ["s1", "s2"]) await run(`snapshot delete deep ${name} --yes`);
+  await run("start deep");
+  await runs("deep");
+  expect([await contents("deep"), await contentsOf("root.qcow2"), await sh("echo deep*")]).toEqual([
+    "00 01 02 00",
+    "00",
+    "deep.qcow2 deep.raw",
+  ]);
+});

@@ -21,6 +21,11 @@ const create = { line: "snapshot create $G one", achieves: { snapshots: "one aft
 const history = [create.line, 2];
 const revert = { ...create, line: "snapshot revert $G one --yes", history };
 const remove = { line: "snapshot delete $G one --yes", history, achieves: { snapshots: "", vda: "1M: 2 2" } };
+const removeOlder = {
+  ...remove,
+  history: [...history, "snapshot create $G two", 3],
+  achieves: { snapshots: "two after nothing (current)", vda: "1M: 3 3 3", "file $G-0.raw": "1M: 2 2" },
+};
 const clone = { line: "clone $G $Gc --host h2|h3", achieves: { "clone power": "running", "clone vda": "1M: 1" } };
 
 export const commands: readonly Command[] = [
@@ -51,13 +56,9 @@ export const commands: readonly Command[] = [
   { name: "snapshot-delete-internal", ...remove, disks: ["qcow2", "qcow2"] },
   { name: "snapshot-delete-internal-stopped", ...remove, disks: ["qcow2", "qcow2"], isStopped: true },
   { name: "snapshot-delete-external", ...remove, disks: ["raw", "qcow2"] },
-  {
-    name: "snapshot-delete-external-older",
-    ...remove,
-    disks: ["raw"],
-    history: [...history, "snapshot create $G two", 3],
-    achieves: { snapshots: "two after nothing (current)", vda: "1M: 3 3 3", "file $G-0.raw": "1M: 2 2" },
-  },
+  { name: "snapshot-delete-external-stopped", ...remove, disks: ["raw", "qcow2"], isStopped: true },
+  { name: "snapshot-delete-external-older", ...removeOlder, disks: ["raw"] },
+  { name: "snapshot-delete-external-older-stopped", ...removeOlder, disks: ["raw"], isStopped: true },
   {
     name: "delete",
     line: "delete $G --disks --yes",

@@ -48,6 +48,7 @@ testBackedUpCommands(
     },
     recipe: `systemctl start backup-guests || {
     journalctl --sync; journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID backup-guests); false; }`,
+    hasAppArmor: true,
     backupDirectory: "/srv/backup",
     volumeDirectory: "/srv/guests",
     patience,
@@ -58,5 +59,7 @@ testBackedUpCommands(
 test("AppArmor has denied no access to a disk or a backup", async () => {
   expect(await sh("cat /proc/$(cat /run/libvirtd.pid)/attr/current")).toBe("libvirtd (enforce)");
   const records = (await sh("journalctl -b -o cat --grep apparmor=")).split("\n");
-  expect(records.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
+  // After a backup, libvirt withdraws the access to all scratch files before QEMU has closed the last of them.
+  const relevant = records.filter((record) => !record.includes('name="/var/tmp/backup.'));
+  expect(relevant.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
 });

@@ -12,10 +12,14 @@ import {
   mapDisks,
   newElement,
   sameSource,
+  withChild,
   withImageOf,
+  withoutChildren,
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { snapshotFiles } from "@berth/storage";
 import type { Connection, Domain } from "node-libvirt";
 import { childAttribute, rootOf } from "./migration/running-disks.ts";
 import { type SnapshotNotes, withNotes } from "./snapshot-notes.ts";
@@ -57,6 +61,26 @@ export class GuestOverlays {
     if (xml !== writeXml(before)) await this.#libvirt.domains.define(xml);
   }
 
+  /** Takes a merged overlay out of the persistent definition, at any depth. */
+  async defineWithout(overlay: Overlay): Promise<void> {
+    const before = await this.#definition({ inactive: true, secure: true });
+    if ([...disksByTarget(before).values()].map(describeSource).includes(overlay.path))
+      return this.defineOn("bases", [overlay]);
+    await this.#libvirt.domains.define(writeXml(mapDisks(before, (disk) => withoutBacking(disk, overlay.path))));
+  }
+
+  /**
+   * Whether the running guest's AppArmor profile forbids a commit. libvirt 9 denies writes to backing images whenever it
+   * generates the profile, and that overrides the permission which it adds for a commit.
+   */
+  async isCommitDenied({ base }: Overlay): Promise<boolean> {
+    const labels = childrenNamed(await this.#definition(), "seclabel");
+    if (!labels.some((label) => label.attributes.get("model") === "apparmor" && childNamed(label, "label")))
+      return false;
+    const rules = readOrUndefined(`/etc/apparmor.d/libvirt/libvirt-${this.#domain.uuid}.files`);
+    return rules?.includes(`deny "${await snapshotFiles.realPath(base)}" w`) === true;
+  }
+
   /** Leaves no metadata, so that no snapshot is listed before it exists. */
   async switchTo(overlays: readonly Overlay[], files: "existing" | "new"): Promise<void> {
     const xml = writeXml(newElement("domainsnapshot", {}, [snapshotDisks(await this.#definition(), overlays)]));
@@ -90,6 +114,7 @@ export class GuestOverlays {
   }
 
   async isCommitting({ target }: Overlay): Promise<boolean> {
+    if (!(await this.#libvirt.domains.isActive(this.#domain))) return false;
     const { found, type } = await this.#libvirt.domains.blockJob(this.#domain, target);
     return found && type.endsWith("commit");
   }
@@ -144,6 +169,13 @@ function onOverlay(disk: XmlElement, { path }: Overlay): XmlElement {
   const labels = childrenNamed(childNamed(disk, "source") ?? disk, "seclabel");
   const image = [newElement("driver", { type: "qcow2" }), newElement("source", { file: path }, labels), below];
   return withImageOf(disk, newElement("disk", { type: "file" }, image));
+}
+
+function withoutBacking(image: XmlElement, path: string): XmlElement {
+  const [below, next] = backingChain(image);
+  if (below === undefined) return image;
+  if (describeSource(below) !== path) return withChild(image, withoutBacking(below, path));
+  return next === undefined ? withoutChildren(image, "backingStore") : withChild(image, next);
 }
 
 function onBases(definition: XmlElement, overlays: readonly Overlay[]): XmlElement {

@@ -13,7 +13,7 @@ import type { StoredRecord } from "../state-record.ts";
 import { attempt, run, sleep, type Task, type TaskQueues } from "../task.ts";
 import { uuidIn } from "../written-disks.ts";
 import { type Content, describe } from "./describe.ts";
-import { isOnSameMount } from "./describe-images.ts";
+import { isOnSameMount, type RunningJobs } from "./describe-images.ts";
 import type { HistoryKeeper } from "./history-keeper.ts";
 import type { RecordWriter, RecordWriterPorts } from "./record-writer.ts";
 
@@ -23,6 +23,7 @@ export interface HomePorts extends RecordWriterPorts, PolicyPorts {
   /** Whether policy promises the guest's UUID under another name. */
   isRenamed(guest: GuestId): boolean;
   endStop(guest: GuestId): void;
+  runningJobs(guest: GuestId): Task<RunningJobs | undefined>;
   /** Calls `changed` whenever one of the paths changes. Throws if it cannot. @returns a function that ends the watch */
   watch(paths: readonly string[], changed: () => void): () => void;
 }
@@ -184,7 +185,8 @@ export class HomeRecorder {
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
     const history = yield* this.#deps.history.read(name);
-    const { content } = yield* describe(ports, guest, { inactive, active: inactive }, { images: "at home" });
+    const jobs = yield* ports.runningJobs(guest);
+    const { content } = yield* describe(ports, guest, { inactive, active: inactive, jobs }, { images: "at home" });
     return extended(content, { ...history, off });
   }
 

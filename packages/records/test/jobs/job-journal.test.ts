@@ -123,7 +123,7 @@ test.each([
 
 test("the only host of a fleet stores a job by itself", () => {
   const replica = new JobFleet().replica("h1");
-  const send = () => immediately(undefined);
+  const send = () => immediately(() => undefined);
   now(new JobJournal({ self: "h1", replica, voters: () => ["h1"], peers: () => [], send }).write(clone));
   expect(replica.entries.get(clone.id)?.job).toEqual(clone);
 });

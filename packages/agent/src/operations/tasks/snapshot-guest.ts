@@ -11,7 +11,7 @@ import { snapshotFiles } from "@berth/storage";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { filePorts } from "./job-files.ts";
-import { pathOf } from "./snapshot-integrity.ts";
+import { chainsOf } from "./snapshot-integrity.ts";
 import { type InterruptedTask, isAtHome, openImages, recordAtHome, refusal } from "./task-context.ts";
 
 type SnapshotJob = Omit<InterruptedTask, "intent">;
@@ -56,7 +56,6 @@ export class SnapshotGuest {
 
   ports(): OverlayPorts {
     const { deps, guest, jobId, signal } = this.job;
-    const chainOf = ({ source, backing }: WrittenDisk) => [source.place, ...backing].map((each) => pathOf(deps, each));
     return {
       ...filePorts(deps),
       guestWord: guestWord(guest),
@@ -64,11 +63,7 @@ export class SnapshotGuest {
       record: () => taskOf(() => this.record()),
       checkCancelled: () => signal.throwIfAborted(),
       warn: (text) => this.job.warn(text),
-      chains: () =>
-        this.withImages(
-          async (images) =>
-            new Map(writtenDisks(await images.definition()).map((disk) => [disk.target, chainOf(disk)])),
-        ),
+      chains: () => this.withImages((images) => chainsOf({ deps, images })),
       createOverlay: ({ path, base, baseFormat }) =>
         taskOf(() => snapshotFiles.createOverlay(path, { path: base, format: baseFormat }, jobDirectory(path, jobId))),
       removeDraft: ({ path }) => taskOf(() => snapshotFiles.removeDirectory(jobDirectory(path, jobId))),

@@ -2,8 +2,10 @@
  * Checks snapshots against their images. libvirt lists a snapshot before its data is written, during its deletion, and
  * after its image was replaced. It ends a running guest before it notices any of that.
  */
+import { writtenDisks } from "@berth/domain-xml";
 import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { shellWord } from "@berth/model";
+import type { Chains } from "@berth/records/jobs/storage/snapshot-ports";
 import { backingChain, diskHost, imageFiles } from "@berth/storage";
 import { inspect, refusal, type TaskGuest } from "./task-context.ts";
 
@@ -20,6 +22,20 @@ const flushMs = 10_000;
 /** Resolves an image that libvirt names as a pool's volume. */
 export function pathOf({ policy }: Subject["deps"], image: string): string {
   return image.startsWith("/") ? image : (policy.resolveVolume?.(image)?.place ?? image);
+}
+
+/** Returns each disk's images, topmost first. The definition of a stopped guest may leave some to their headers. */
+export async function chainsOf({ deps, images }: Pick<Subject, "deps" | "images">): Promise<Chains> {
+  const [isActive, chains] = [await images.isActive(), new Map<string, readonly string[]>()];
+  const overlays = isActive ? [] : (await images.snapshots()).flatMap((each) => each.overlays.map(({ path }) => path));
+  for (const { target, source, backing } of writtenDisks(await images.definition())) {
+    const stated = [source.place, ...backing].map((each) => pathOf(deps, each));
+    const lowest = stated.at(-1) ?? "";
+    const below = overlays.includes(lowest) ? await backingChain(lowest, diskHost()) : [];
+    if (below === undefined) throw refusal(`${lowest} cannot be read`);
+    chains.set(target, [...stated, ...below]);
+  }
+  return chains;
 }
 
 /** Lists the guest's snapshots, with the path of each image that libvirt names as a pool's volume. */

@@ -5,16 +5,14 @@ import { describeSource, disksByTarget, isEncrypted } from "@berth/domain-xml";
 import type { GuestImages } from "@berth/drivers/libvirt/guest-images";
 import type { ExternalPorts } from "@berth/records/jobs/storage/external-snapshot";
 import type { InternalPorts } from "@berth/records/jobs/storage/internal-snapshot";
-import type { MergeIntent, MergePorts } from "@berth/records/jobs/storage/snapshot-merge";
 import type { GuestProcess, RevertIntent, RevertPorts } from "@berth/records/jobs/storage/snapshot-revert";
-import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { imageFiles, snapshotFiles } from "@berth/storage";
 import { taskOf } from "../../core/tasks.ts";
 import { thaw, withFrozenFileSystems } from "./freeze.ts";
 import type { SnapshotGuest } from "./snapshot-guest.ts";
 import { findSnapshot, pathOf, SnapshotCheck, sealOf } from "./snapshot-integrity.ts";
-import type { MergeDetails, RevertDetails } from "./snapshot-intents.ts";
+import type { RevertDetails } from "./snapshot-intents.ts";
 import { inspect, recordAtHome, refusal } from "./task-context.ts";
 
 export function internalPorts(subject: SnapshotGuest, name: string): InternalPorts {
@@ -62,51 +60,6 @@ export function externalPorts(subject: SnapshotGuest, name: string): ExternalPor
         if (listed.some((each) => each.name === name)) return;
         const parent = listed.find(({ isCurrent }) => isCurrent)?.name;
         await images.overlays.describe({ name, parent, notes: await sealOf({ deps, images }, overlays) }, overlays);
-      }),
-  };
-}
-
-export function mergePorts(subject: SnapshotGuest, name: string, stored: MergeIntent & MergeDetails): MergePorts {
-  const { job } = subject;
-  const { deps, guest } = job;
-  const { overlays, notes, children } = stored;
-  return {
-    ...subject.ports(),
-    save: (intent) => taskOf(() => job.save({ ...stored, ...intent })),
-    mark: (isMerging) =>
-      subject.withImages(async (images) => {
-        if ((await findSnapshot({ deps, images }, name)) !== undefined)
-          await images.annotate(name, isMerging ? { ...notes, isMerging } : notes);
-      }),
-    isRecorded(path) {
-      const record = deps.records.get(guest);
-      const disks = record === undefined ? [] : [...record.disks, ...disksOf(record.xml)];
-      return disks.some(({ source, backing }) => [source.place, ...backing].includes(path));
-    },
-    isCommitting: (overlay) => subject.withImages((images) => images.overlays.isCommitting(overlay)),
-    beginCommit: (overlay, isTop) =>
-      subject.withImages(async (images) => {
-        deps.recorder.aboutToCommit.add(guest);
-        try {
-          await subject.record();
-          await images.overlays.beginCommit(overlay, isTop);
-        } finally {
-          deps.recorder.aboutToCommit.delete(guest);
-          deps.recorder.machine.request(guest);
-        }
-      }),
-    awaitCommit(overlay) {
-      const onProgress = (fraction: number) => job.onProgress((overlays.indexOf(overlay) + fraction) / overlays.length);
-      return subject.withImages((images) => images.overlays.awaitCommit(overlay, onProgress, job.signal));
-    },
-    pivot: (overlay) => subject.withImages((images) => images.overlays.pivot(overlay)),
-    forget: () =>
-      subject.withImages(async (images) => {
-        await forget(images, name);
-        for (const each of children) {
-          const child = await findSnapshot({ deps, images }, each);
-          if (child !== undefined) await images.annotate(each, await sealOf({ deps, images }, child.overlays));
-        }
       }),
   };
 }
@@ -195,7 +148,7 @@ async function processOf(subject: SnapshotGuest, stored: RevertIntent & RevertDe
   return isFirstHost || (claim !== undefined && claim.epoch >= epoch && claim.owner !== host) ? "ended" : "unknown";
 }
 
-async function forget(images: GuestImages, name: string): Promise<void> {
+export async function forget(images: GuestImages, name: string): Promise<void> {
   const isListed = (await images.snapshots()).some((each) => each.name === name);
   if (isListed) await images.deleteSnapshot(name, { metadataOnly: true });
 }

@@ -3,9 +3,10 @@ import { settleInternal } from "@berth/records/jobs/storage/internal-snapshot";
 import { recoverMerge } from "@berth/records/jobs/storage/snapshot-merge";
 import { recoverRevert } from "@berth/records/jobs/storage/snapshot-revert";
 import { filesIntent, readIntent } from "./job-files.ts";
+import { mergePorts } from "./merge-ports.ts";
 import { SnapshotGuest } from "./snapshot-guest.ts";
 import { externalIntent, mergeIntent, revertIntent } from "./snapshot-intents.ts";
-import { externalPorts, internalPorts, mergePorts, revertPorts } from "./snapshot-ports.ts";
+import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
 import type { TaskRecoveries } from "./task-context.ts";
 
 export const snapshotRecoveries: TaskRecoveries = {

@@ -25,9 +25,10 @@ import { imageDirectory } from "./disk-tasks.ts";
 import { requireSpace } from "./free-space.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { describeFiles, hasLocalFile } from "./job-files.ts";
+import { deniedCommit, mergePorts } from "./merge-ports.ts";
 import { jobDirectory, SnapshotGuest } from "./snapshot-guest.ts";
-import { findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
-import { externalPorts, internalPorts, mergePorts, revertPorts } from "./snapshot-ports.ts";
+import { chainsOf, findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
+import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
 import { freePath, inspect, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
@@ -215,10 +216,14 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
   const { guest, isActive } = subject;
   const snapshot = await find(subject, name);
   const { overlays } = snapshot;
-  if (overlays.length > 0 && !isActive)
-    throw refusal(
-      `the images of ${name} can be merged only while ${guest} runs; run \`berth start ${guestWord(guest)}\` first`,
-    );
+  for (const overlay of overlays) {
+    if (isActive && (await subject.images.overlays.isCommitDenied(overlay))) throw deniedCommit(guest, overlay.base);
+    const disk = subject.disks.find(({ target }) => target === overlay.target);
+    if (!isActive && ((disk && hasEncryptedImage(disk.element)) || !(await snapshotFiles.isChangeable(overlay.base))))
+      throw refusal(
+        `the images of ${name} can be merged only while ${guest} runs; run \`berth start ${guestWord(guest)}\` first`,
+      );
+  }
   await refuseOtherUsers(
     subject,
     overlays.flatMap(({ path, base }) => [path, base]),
@@ -252,12 +257,10 @@ async function planErasure(subject: TaskGuest, { name, internalDisks }: GuestSna
 
 /** The merge overwrites the images of an external snapshot, which then hold the data of the next snapshot. */
 async function planMerge(subject: TaskGuest, snapshot: GuestSnapshot) {
-  const { deps, guest, disks } = subject;
-  const overlays = await describeOverlays(subject, snapshot.overlays);
+  const { guest } = subject;
+  const [overlays, chains] = [await describeOverlays(subject, snapshot.overlays), await chainsOf(subject)];
   for (const { target, path, base, seen } of overlays) {
-    const chain = disks
-      .flatMap((disk) => (disk.target === target ? [disk.element, ...backingChain(disk.element)] : []))
-      .map((image) => pathOf(deps, describeSource(image)));
+    const chain = chains.get(target) ?? [];
     // An overlay that is gone was merged by an interrupted deletion.
     const isMergeable = chain.includes(path) ? chain[chain.indexOf(path) + 1] === base : seen === undefined;
     if (!isMergeable || !base.startsWith("/"))

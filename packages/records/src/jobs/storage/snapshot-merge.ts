@@ -1,6 +1,9 @@
 /**
  * Deletes an external snapshot by committing each overlay into its base. A commit can be repeated, because the overlay
  * hides whatever it has copied. libvirt's own deletion cannot continue once it has finished one of several disks.
+ *
+ * QEMU merges for a running guest, and qemu-img for a stopped one. qemu-img works on the overlay in a directory of the
+ * job, so that no host can start the guest meanwhile, even on storage without locks.
  */
 import { Refusal } from "../../refusal.ts";
 import { attempt, type Task } from "../../task.ts";
@@ -12,7 +15,7 @@ export interface MergeIntent {
   readonly overlays: readonly JobOverlay[];
   /** A base may have changed, so the snapshot is lost. */
   readonly hasBegun: boolean;
-  /** The overlays that libvirt may have deleted after a complete commit. */
+  /** The overlays that may have been deleted after a complete commit. */
   readonly released: readonly string[];
 }
 
@@ -28,6 +31,15 @@ export interface MergePorts extends OverlayPorts {
   awaitCommit(overlay: JobOverlay): Task<"ready" | "ended">;
   /** Switches the guest to the base, and waits until libvirt has deleted the overlay. */
   pivot(overlay: JobOverlay): Task;
+  /** Moves the overlay into the job's directory. Fails if a process has it open. */
+  setAside(overlay: JobOverlay): Task;
+  /** Ends the tools of an interrupted run, and returns an overlay that was set aside to its path. */
+  putBack(overlay: JobOverlay): Task;
+  /** Commits the overlay that is set aside, durably, and leaves it unchanged. */
+  commitAside(overlay: JobOverlay): Task;
+  /** Fails unless the overlay is still set aside. @param above the next image of the chain, which is put on the base */
+  removeAside(overlay: JobOverlay, above: string | undefined): Task;
+  defineWithout(overlay: JobOverlay): Task;
   /** Deletes the snapshot's metadata, if there is any, and seals the snapshots whose data is now in its images. */
   forget(): Task;
 }
@@ -55,6 +67,7 @@ export function* recoverMerge(ports: MergePorts, intent: MergeIntent): Task<Reco
     return "undone";
   }
   yield* requireStorage(ports, intent.overlays);
+  for (const overlay of intent.overlays) yield* ports.putBack(overlay);
   if ((yield* ports.locate()) !== "running") yield* replaceDeleted(ports, intent);
   yield* finish(ports, intent);
   return "done";
@@ -76,13 +89,14 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
   const release = (path: string) => ports.save({ ...intent, released: [...released.add(path)] });
   for (const overlay of intent.overlays) {
     const { path, base } = overlay;
-    // The definition of a stopped guest may omit backing images.
-    if (!isRunning && ports.isRecorded(path))
-      throw new Refusal(`the merge continues when the guest runs; run \`berth start ${ports.guestWord}\``);
     const depth = yield* depthOf(ports, overlay);
     if (depth < 0) continue;
     // A failover during this commit must not need an overlay that an earlier one has deleted.
     yield* ports.record();
+    if (!isRunning) {
+      yield* mergeStopped(ports, overlay, () => release(path));
+      continue;
+    }
     // The commit of a lower image ends without a pivot.
     if (depth > 0) yield* release(path);
     if (!(yield* ports.isCommitting(overlay))) yield* ports.beginCommit(overlay, depth === 0);
@@ -104,14 +118,32 @@ function* finish(ports: MergePorts, intent: MergeIntent): Task {
   }
 }
 
+function* mergeStopped(ports: MergePorts, overlay: JobOverlay, release: () => Task): Task {
+  const chain = (yield* ports.chains()).get(overlay.target) ?? [];
+  try {
+    yield* ports.setAside(overlay);
+    if ((yield* ports.locate()) !== "stopped") throw new Refusal("the guest has been started meanwhile");
+    yield* ports.commitAside(overlay);
+    yield* release();
+    yield* ports.removeAside(overlay, chain[chain.indexOf(overlay.path) - 1]);
+  } catch (error) {
+    // The guest can start while the job waits.
+    yield* ports.putBack(overlay);
+    throw error;
+  }
+  yield* ports.defineWithout(overlay);
+}
+
 /** Negative if the disk does not use the overlay. */
 function* depthOf(ports: MergePorts, { target, path }: JobOverlay): Task<number> {
   return ((yield* ports.chains()).get(target) ?? []).indexOf(path);
 }
 
 function* isUntouched(ports: MergePorts, intent: MergeIntent, before: string): Task<boolean> {
-  for (const overlay of intent.overlays)
+  for (const overlay of intent.overlays) {
+    if ((yield* versionAt(ports, overlay.path)) === undefined) return false;
     if ((yield* ports.isCommitting(overlay)) || (yield* depthOf(ports, overlay)) < 0) return false;
+  }
   return before === (yield* baseTimes(ports, intent));
 }
 

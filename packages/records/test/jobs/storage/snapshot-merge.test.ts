@@ -6,13 +6,13 @@ import {
   mergeSnapshot,
   recoverMerge,
 } from "../../../src/jobs/storage/snapshot-merge.ts";
-import type { JobOverlay, Recovered } from "../../../src/jobs/storage/snapshot-ports.ts";
+import type { GuestPlace, JobOverlay, Recovered } from "../../../src/jobs/storage/snapshot-ports.ts";
 import { drive, effect, finish, interruptEverywhere, OverlayWorld, overlays, port } from "./snapshot-world.ts";
 
 /** The overlay of the disk `a` is its top image. That of `b` is below a later one. */
-function merging() {
+function merging(place: GuestPlace = "running") {
   const intent: MergeIntent = { overlays, hasBegun: false, released: [] };
-  const world = Object.assign(new OverlayWorld(), { intent, fault: "" });
+  const world = Object.assign(new OverlayWorld(), { intent, place, fault: "" });
   for (const path of ["/vm/a.s", "/vm/b.s"]) world.files.set(path, { blocks: { 1: 7 }, modifiedMs: 0 });
   world.files.set("/vm/top", { blocks: {}, modifiedMs: 0 });
   world.written[1] = 7;
@@ -26,6 +26,7 @@ function merging() {
     if (world.fault !== "not deleted") world.files.delete(path);
     assert(commits.delete(path));
   };
+  const move = (from: string, to: string) => world.files.set(to, world.image(from)).delete(from);
   const ports: MergePorts = {
     ...world.overlayPorts,
     save: effect((saved) => Object.assign(world, { intent: saved })),
@@ -47,6 +48,20 @@ function merging() {
       return "ended";
     }),
     pivot: port(complete),
+    setAside: effect(({ path }) => move(path, `${path}.aside`)),
+    putBack: effect(({ path }) => world.files.has(`${path}.aside`) && move(`${path}.aside`, path)),
+    commitAside: effect(({ path, base }) => {
+      assert(world.place === "stopped" && !world.canStart());
+      assert.equal(world.recorded.snapshot, "merging");
+      world.write(base, world.image(`${path}.aside`).blocks);
+    }),
+    removeAside: effect(({ target, path }, above) => {
+      assert.equal(above, target === "b" ? "/vm/top" : undefined);
+      assert(world.files.delete(`${path}.aside`));
+    }),
+    defineWithout: effect(({ target, path }) => {
+      world.live[target] = world.next[target] = world.next[target]?.filter((each) => each !== path) ?? [];
+    }),
     forget: effect(() => Object.assign(world, { snapshot: undefined })),
   };
   return {
@@ -77,8 +92,26 @@ function afterFault(fault: string, message: string) {
   return scenario;
 }
 
-test("a merge that has begun is finished, and one that has not leaves the snapshot intact", () => {
-  expect(interruptEverywhere(merging)).toEqual(["done", "undone"]);
+test.each(["running", "stopped"] as const)(
+  "a merge of a %s guest is finished, or leaves the snapshot intact",
+  (place) => {
+    expect(interruptEverywhere(() => merging(place))).toEqual(["done", "undone"]);
+  },
+);
+
+test("a merge that QEMU could not finish ends once the guest is stopped", () => {
+  const { world, recover, check } = afterFault("full", "free space");
+  world.place = "stopped";
+  check(finish(recover()));
+  expect(world.snapshot).toBeUndefined();
+});
+
+test("qemu-img changes nothing below a guest that has started before its overlay was set aside", () => {
+  const { world, run, recover, check } = merging("stopped");
+  const start = () => void (world.files.has("/vm/a.s.aside") && Object.assign(world, { place: "running" }));
+  expect(() => finish(run(), start)).toThrow("started meanwhile");
+  finish(recover());
+  check("undone");
 });
 
 test.each([
@@ -92,7 +125,6 @@ test.each([
 });
 
 test.each([
-  [{ place: "stopped" }, "`berth start db`"],
   [{ place: "elsewhere" }, "`berth start db`"],
   [{ isMounted: false }, "not mounted"],
 ])("a merge waits with %o", (change, message) => {
