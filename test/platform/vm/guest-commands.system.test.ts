@@ -59,7 +59,9 @@ testBackedUpCommands(
 test("AppArmor has denied no access to a disk or a backup", async () => {
   expect(await sh("cat /proc/$(cat /run/libvirtd.pid)/attr/current")).toBe("libvirtd (enforce)");
   const records = (await sh("journalctl -b -o cat --grep apparmor=")).split("\n");
-  // After a backup, libvirt withdraws the access to all scratch files before QEMU has closed the last of them.
-  const relevant = records.filter((record) => !record.includes('name="/var/tmp/backup.'));
+  // After a backup job, libvirt withdraws the access to all its files before QEMU has reopened the last ones read-only.
+  // The steps above have compared their contents.
+  const afterBackup = /name="(\/var\/tmp\/backup\.|\/srv\/backup\/vd|[^"]*\/copy[^"]*\.berth-).* denied_mask="r"/;
+  const relevant = records.filter((record) => !afterBackup.test(record));
   expect(relevant.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
 });
