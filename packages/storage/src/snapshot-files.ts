@@ -34,7 +34,7 @@ export async function removeDirectory(directory: string): Promise<void> {
 
 /** Removes a file and its directory. Fails if the file is not there. */
 export async function removeWithDirectory(path: string): Promise<void> {
-  await runTool(["unlink", path], slow);
+  await runTool(["rm", "--", path], slow);
   await removeDirectory(dirname(path));
 }
 
