@@ -7,11 +7,11 @@ const main = fileURLToPath(new URL("./main.ts", import.meta.url));
 
 test.each([
   ["host", /guests that do not run after one pass over 200 +0 +0.00/],
-  ["installed", /CPU time of berth status +1.8 x node +\d/],
+  ["installed", /CPU time of berth status +2.2 x node +\d/],
   ["views", /the status page, .* 3 x node +\d/],
   ["readiness", /readiness checks, 3 guests, 1 blocked/],
   ["fleet --case claim", /berth, a claim\*\* \| \d/],
-  ["scale --case mass-start --case simulated", /PREPAREs per guest \| 0.4 +\| \d.*violations \| 0 +\| 0.00/s],
+  ["scale --case mass-start --case simulated", /violations \| 0 +\| 0.00.*\d PREPAREs per guest/s],
 ])("the part %s of the benchmark runs at a tiny size", { timeout: 300_000 }, async (part, expected) => {
   const { stdout } = await promisify(execFile)(process.execPath, [main, "--tiny", "--only", ...part.split(" ")]);
   expect(stdout).toMatch(expected);

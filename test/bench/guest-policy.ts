@@ -1,17 +1,34 @@
 import { hash } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { importedPolicy } from "@berth/agent/converge/imported-policy";
 import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
+import { ordinaryClock } from "../support/fleet/ordinary-guest.ts";
+
+const template = readFileSync(
+  new URL("../../packages/domain-xml/test/fixtures/qemu/classic.inactive.xml", import.meta.url),
+  "utf8",
+);
+
+/** virt-install adds these to every q35 guest, and they are more than half of its definition. */
+const rootPorts = Array.from(
+  { length: 14 },
+  (_, index) => `    <controller type='pci' index='${index + 1}' model='pcie-root-port'>
+      <model name='pcie-root-port'/>
+      <target chassis='${index + 1}' port='0x${(16 + index).toString(16)}'/>
+      <address type='pci' domain='0x0000' bus='0x00' slot='0x1${index >> 3}' function='0x${index % 8}'/>
+    </controller>
+`,
+).join("");
 
 export function guestPolicy(directory: string, guests: number): string {
-  return fleetPolicy(
-    benchGuests(directory, guests).map(({ name, xml }) => ({
-      name,
-      type: "test",
-      state: "running",
-      resources: { env_spec: xml },
-    })),
-  );
+  if (guests === 0) return fleetPolicy([]);
+  const existing = benchGuests(directory, guests).map((guest) => ({
+    ...guest,
+    type: "test",
+    state: "create" as const,
+  }));
+  return importedPolicy({ existing, environmentHost: "any" });
 }
 
 /** Creates a disk for each guest, so that records and readiness checks have a file to inspect. */
@@ -21,9 +38,13 @@ export function benchGuests(directory: string, guests: number) {
     const name = `guest-${index}`;
     const image = join(directory, "images", `${name}.img`);
     if (!existsSync(image)) writeFileSync(image, "");
-    const uuid = uuidOf(name);
-    const disk = `<disk type='file' device='disk'><driver type='raw'/><source file='${image}'/><target dev='vda'/></disk>`;
-    const xml = `<domain type='test'><name>${name}</name><uuid>${uuid}</uuid><memory unit='KiB'>65536</memory><vcpu>1</vcpu><os><type arch='i686'>hvm</type></os><devices>${disk}</devices></domain>`;
+    // The test driver has one machine type, and its hosts have neither the kernel nor the bridge.
+    const xml = importedGuest(name)
+      .xml.replace("<domain type='qemu'>", "<domain type='test'>")
+      .replace(/<type arch.*<\/cmdline>/s, "<type arch='i686'>hvm</type>")
+      .replace(/<source file='[^']*/, `<source file='${image}`)
+      .replace("<interface type='bridge'>", "<interface type='user'>")
+      .replace(/ *<(?:source bridge|emulator).*\n/g, "");
     return { name, xml };
   });
 }
@@ -31,4 +52,22 @@ export function benchGuests(directory: string, guests: number) {
 /** Looks random, so that the policy compresses no better than a real one. */
 export function uuidOf(name: string): string {
   return hash("md5", name).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
+/** A guest as `berth import` finds it. */
+export function importedGuest(name: string) {
+  const xml = template
+    .replace(/<name>[^<]*/, `<name>${name}`)
+    .replace(/<uuid>[^<]*/, `<uuid>${uuidOf(name)}`)
+    .replace(/<source file='[^']*/g, `$&.${name}`)
+    .replace(
+      /<mac address='[^']*/g,
+      (old) =>
+        `<mac address='52${hash("md5", name + old)
+          .slice(0, 10)
+          .replace(/../g, ":$&")}`,
+    )
+    .replace("<clock offset='utc'/>", ordinaryClock)
+    .replace("  </devices>", `${rootPorts}$&`);
+  return { name, type: "kvm", state: "create", xml } as const;
 }

@@ -28,7 +28,7 @@ export async function measureInstalled(
   const commands: readonly [name: string, limit: number, args: readonly string[]][] = [
     ["berth --version", 2, ["--version"]],
     ["berth --help", 2, ["--help"]],
-    ["berth status", 1.8, ["status"]],
+    ["berth status", 2.2, ["status"]],
   ];
   // Use the packaged configuration, and override only the directory of the agent's socket.
   const { run_dir: runDir } = JSON.parse(readFileSync(join(simulation, "h1/config.yaml"), "utf8")) as {

@@ -6,6 +6,7 @@ import { overlapMs, type RunRecord } from "../support/fleet/run-record.ts";
 import { median } from "./fleet-figures.ts";
 import { markdown } from "./markdown.ts";
 import { configurePacemaker, installPacemaker } from "./pacemaker-guests.ts";
+import { cpuSecondsOf } from "./usage.ts";
 
 const target = { guests: 50, ratio: 0.6 };
 const withinMs = 900_000;
@@ -16,7 +17,7 @@ export async function benchMassFailover(count: number, rounds: number): Promise<
   const guests = Array.from({ length: count }, (_, index) => `vm${index + 1}`);
   const [ours, theirs]: [number[][], number[][]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
-    ours.push(await withBerth(guests, (round + 0.5) / rounds));
+    ours.push((await withBerth(guests, (round + 0.5) / rounds)).startsMs);
     process.stderr.write(`round ${round + 1}, Berth: ${seconds(Math.max(...(ours[round] ?? [])))} s\n`);
     theirs.push(await withPacemaker(guests));
     process.stderr.write(`round ${round + 1}, Pacemaker: ${seconds(Math.max(...(theirs[round] ?? [])))} s\n`);
@@ -43,7 +44,7 @@ function seconds(ms: number): string {
 }
 
 /** @param phase where in the lease's renewal period the power is cut, from 0 to 1 */
-async function withBerth(guests: readonly string[], phase: number): Promise<number[]> {
+export async function withBerth(guests: readonly string[], phase: number) {
   await using fleet = await Fleet.start({
     profile: "lan",
     guests: guests.map((name) => ({ name, host: "web" })),
@@ -56,7 +57,10 @@ async function withBerth(guests: readonly string[], phase: number): Promise<numb
   await fleet.calm(guests, withinMs);
   const { renewMs } = fleet.profile;
   await fleet.pass(((1 + phase) * renewMs - (Date.now() % renewMs)) % renewMs);
-  return await startsAfter(fleet, await fleet.host("h1").powerCut());
+  const survivors = fleet.hosts.slice(1);
+  const before = cpuSecondsOf(survivors);
+  const startsMs = await startsAfter(fleet, await fleet.host("h1").powerCut());
+  return { startsMs, cpuSeconds: cpuSecondsOf(survivors) - before };
 }
 
 async function withPacemaker(guests: readonly string[]): Promise<number[]> {

@@ -28,11 +28,20 @@ export class ProcessFleet {
     this.#directory = directory;
   }
 
-  /** @param running how many guests already run, spread evenly, and are adopted once they are promised */
-  static async start(directory: string, peers: number, hasRecords = true, running = 0): Promise<ProcessFleet> {
+  /**
+   * @param running how many guests already run, spread evenly, and are adopted once they are promised
+   * @param onFirst how many of them the first host has instead of its share
+   */
+  static async start(
+    directory: string,
+    peers: number,
+    hasRecords = true,
+    running = 0,
+    onFirst?: number,
+  ): Promise<ProcessFleet> {
     const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")));
     try {
-      await fleet.#boot(peers + 1, hasRecords, running);
+      await fleet.#boot(peers + 1, hasRecords, running, onFirst);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
@@ -40,7 +49,12 @@ export class ProcessFleet {
     return fleet;
   }
 
-  async #boot(count: number, hasRecords: boolean, running: number): Promise<void> {
+  async #boot(
+    count: number,
+    hasRecords: boolean,
+    running: number,
+    onFirst = Math.ceil(running / count),
+  ): Promise<void> {
     const guests = benchGuests(this.#directory, running);
     const plans = Array.from({ length: count }, (_, index) => {
       const host = `h${index + 1}`;
@@ -54,7 +68,9 @@ export class ProcessFleet {
         runFolder: this.#runDirectory,
         policy: guestPolicy(this.#directory, 0),
         deadMan: index === 0,
-        running: guests.flatMap(({ xml }, number) => (number % count === index ? xml : [])),
+        running: guests.flatMap(({ xml }, number) =>
+          (number < onFirst ? 0 : 1 + (number % (count - 1))) === index ? xml : [],
+        ),
         hasRecords,
       };
       this.hosts.push(await ProcessHost.boot(init));
@@ -78,6 +94,14 @@ export class ProcessFleet {
   async berth(...words: readonly string[]): Promise<void> {
     await promisify(execFile)(launcher, [...words, "--config", join(this.#directory, "h1/config.yaml")], {
       maxBuffer: 1 << 26,
+    });
+  }
+
+  /** Like {@link berth}, but with a terminal, at which commands also preview their effect. */
+  async berthAtTerminal(line: string): Promise<void> {
+    const command = `${launcher} ${line} --config ${join(this.#directory, "h1/config.yaml")}`;
+    await promisify(execFile)("script", ["-qec", command, "/dev/null"]).catch(({ stdout }) => {
+      throw new Error(`berth ${line}: ${stdout}`);
     });
   }
 

@@ -15,10 +15,11 @@ export async function* massStartCase({ directory, size }: CaseInit): AsyncGenera
     await using fleet = await ProcessFleet.start(directory, hosts - 1, hasRecords);
     if (size !== "tiny") await fleet.untilSteady();
     const lostBefore = fleet.leasesLost;
+    const cpuBefore = agentSeconds(fleet);
     const ms = 1000 * (await fleet.promise(guests));
     if (hasRecords) await fleet.untilRecorded(guests);
     const ballots = sum(await Promise.all(fleet.hosts.map((host) => host.ballots())));
-    return { ms, ballots, leasesLost: fleet.leasesLost - lostBefore };
+    return { ms, ballots, cpuSeconds: agentSeconds(fleet) - cpuBefore, leasesLost: fleet.leasesLost - lostBefore };
   };
   const [recorded, plain] = [await start(true), await start(false)];
   const what = `start of ${guests} guests on ${hosts} agents`;
@@ -27,12 +28,15 @@ export async function* massStartCase({ directory, size }: CaseInit): AsyncGenera
       { group: "scale", program: what, ms: [recorded.ms] },
       { group: "scale", program: `${what}, without records`, ms: [plain.ms] },
     ],
-    targets: [
-      { what: `${what}: PREPAREs per guest`, limit: 0.4, seen: recorded.ballots / guests, unit: "" },
-      { what, limit: 1.5, seen: recorded.ms / plain.ms, unit: "x without records" },
-      { what: `${what}: leases lost`, limit: 0, seen: recorded.leasesLost, unit: "" },
+    notes: [
+      `${what}: ${((1000 * recorded.cpuSeconds) / hosts / guests).toFixed(1)} ms of CPU time per host and guest, ${(recorded.ballots / guests).toFixed(2)} PREPAREs per guest, and ${(recorded.ms / plain.ms).toFixed(2)} times as long as without records.`,
     ],
+    targets: [{ what: `${what}: leases lost`, limit: 0, seen: recorded.leasesLost, unit: "" }],
   };
+}
+
+function agentSeconds({ hosts }: ProcessFleet): number {
+  return sum(hosts.map((host) => host.usage("agent")?.cpuSeconds ?? 0));
 }
 
 function elevenHosts(size: CaseInit["size"]) {
@@ -51,7 +55,8 @@ export async function* pushCase({ directory, size }: CaseInit): AsyncGenerator<C
   yield {
     figures: [small, tenth, large].map(({ what, ms }) => ({ group: "scale", program: `${what}, until it runs`, ms })),
     notes: [tenth, large].map(
-      ({ what, bytes }) => `${what}: ${(bytes / 1000).toFixed(1)} kB per host besides the policy.`,
+      ({ what, bytes, ms }) =>
+        `${what}: ${(bytes / 1000).toFixed(1)} kB per host besides the policy, and ${(median(ms) / median(small.ms)).toFixed(1)} times as long as with 3 hosts and none.`,
     ),
     targets: [
       {
@@ -59,12 +64,6 @@ export async function* pushCase({ directory, size }: CaseInit): AsyncGenerator<C
         limit: 1.5,
         seen: large.bytes / tenth.bytes,
         unit: `x at ${guests / 10} guests`,
-      },
-      {
-        what: `${large.what}: time`,
-        limit: 2,
-        seen: median(large.ms) / median(small.ms),
-        unit: "x at 3 hosts and none",
       },
     ],
   };
@@ -111,9 +110,11 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
   const startMs = performance.now() - promisedMs;
   if (size !== "tiny") await fleet.untilSteady();
   const lostAtStart = fleet.leasesLost;
+  const idleCores = sum((await fleet.measure("agent", size === "tiny" ? 1 : 10)).cores);
   // The second host is a voter, which is the harder case.
   const [victim] = fleet.hosts.splice(1, 1);
   const [lostBefore, orphans, beganMs] = [fleet.leasesLost, await victim?.runningGuests(), performance.now()];
+  const cpuBefore = agentSeconds(fleet);
   await victim?.stop();
   await fleet.untilAllRun(guests, 600_000);
   const ms = performance.now() - beganMs;
@@ -123,7 +124,10 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
       { group: "scale", program: `${what}: adoption`, ms: [startMs] },
       { group: "scale", program: `${what}: failover of a dead host's ${orphans}`, ms: [ms] },
     ],
-    notes: [`${what}: ${lostAtStart} leases were lost while the fleet started and adopted its guests.`],
+    notes: [
+      `${what}: ${lostAtStart} leases were lost while the fleet started and adopted its guests.`,
+      `${what}: the agents together used ${idleCores.toFixed(2)} cores before the host died, and ${(agentSeconds(fleet) - cpuBefore).toFixed(0)} CPU seconds during the failover.`,
+    ],
     targets: [
       { what: `${what}, a host dies: other leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
     ],

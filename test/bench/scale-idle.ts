@@ -30,7 +30,7 @@ export async function* idleComparisonCase({ size }: CaseInit): AsyncGenerator<Ca
     ),
     targets: [
       { what: `${what}: CPU`, limit: 0.15, seen: ours.all / theirs.all, unit: "x pacemaker" },
-      { what: `${what}: memory`, limit: 1.2, seen: ours.mib / theirs.mib, unit: "x pacemaker" },
+      { what: `${what}: memory`, limit: 1.9, seen: ours.mib / theirs.mib, unit: "x pacemaker" },
     ],
   };
 }

@@ -1,36 +1,19 @@
 /** Pushes what `berth import` writes on a hundred hosts. No agent here matches their classes, so no guest starts. */
-import { hash } from "node:crypto";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/converge/imported-policy";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import type { CaseInit, CaseResult } from "./case-types.ts";
-import { uuidOf } from "./guest-policy.ts";
+import { importedGuest } from "./guest-policy.ts";
 import { ProcessFleet } from "./process-fleet.ts";
 import { bySize } from "./size.ts";
-
-const template = readFileSync(
-  new URL("../../packages/domain-xml/test/fixtures/qemu/classic.inactive.xml", import.meta.url),
-  "utf8",
-);
-
-/** virt-install adds these to every q35 guest, and they are more than half of its definition. */
-const rootPorts = Array.from(
-  { length: 14 },
-  (_, index) => `    <controller type='pci' index='${index + 1}' model='pcie-root-port'>
-      <model name='pcie-root-port'/>
-      <target chassis='${index + 1}' port='0x${(16 + index).toString(16)}'/>
-      <address type='pci' domain='0x0000' bus='0x00' slot='0x1${index >> 3}' function='0x${index % 8}'/>
-    </controller>
-`,
-).join("");
 
 export async function* largePolicyCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
   const hosts = bySize(size, 1, 20, 100);
   const site = mkdtempSync(join(directory, "site-"));
   const names = Array.from({ length: hosts }, (_, index) => `hv${index}`);
   for (const host of names) {
-    const existing = Array.from({ length: 100 }, (_, index) => guestNamed(`${host}_vm${index}`));
+    const existing = Array.from({ length: 100 }, (_, index) => importedGuest(`${host}_vm${index}`));
     writeFileSync(join(site, `${host}.cf`), importedPolicy({ existing, environmentHost: host, bundle: host }));
   }
   const list = (suffix: string) => `{ ${names.map((name) => `"${name}${suffix}"`).join(", ")} }`;
@@ -52,20 +35,4 @@ export async function* largePolicyCase({ directory, size }: CaseInit): AsyncGene
     ],
     targets: [{ what: `${what}: leases lost`, limit: 0, seen: fleet.leasesLost, unit: "" }],
   };
-}
-
-function guestNamed(name: string) {
-  const xml = template
-    .replace(/<name>[^<]*/, `<name>${name}`)
-    .replace(/<uuid>[^<]*/, `<uuid>${uuidOf(name)}`)
-    .replace(/<source file='[^']*/g, `$&.${name}`)
-    .replace(
-      /<mac address='[^']*/g,
-      (old) =>
-        `<mac address='52${hash("md5", name + old)
-          .slice(0, 10)
-          .replace(/../g, ":$&")}`,
-    )
-    .replace("  </devices>", `${rootPorts}$&`);
-  return { name, type: "kvm", state: "create", xml } as const;
 }

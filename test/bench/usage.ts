@@ -1,6 +1,8 @@
 /** What the kernel reports about the resources of processes. See proc(5). */
+
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { sum } from "./plateau.ts";
 
 export interface ProcessTimes {
@@ -66,4 +68,14 @@ export function receivedBytes(pids: readonly number[]): number {
   const lines = execFileSync("ss", ["-tinpHO"], { encoding: "utf8", maxBuffer: 1 << 26 }).split("\n");
   const own = lines.filter((line) => pids.includes(Number(/pid=(\d+)/.exec(line)?.[1])));
   return sum(own.map((line) => Number(/bytes_received:(\d+)/.exec(line)?.[1] ?? 0)));
+}
+
+export function peakMib(pid: number): number {
+  return Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
+}
+
+/** The CPU time of everything that has run on these hosts, including their guests. */
+export function cpuSecondsOf(hosts: readonly FleetHost[]): number {
+  const processes = hosts.flatMap(({ libvirtd }) => processesIn(libvirtd.outsidePath("/proc")));
+  return sum(processes.map(({ ownSeconds, childSeconds }) => ownSeconds + childSeconds));
 }

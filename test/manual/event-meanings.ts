@@ -40,6 +40,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     MOVED: "The guest migrated to this host.",
     MOVE_BOOTS: "The guest moves by a restart.",
     MOVE_CANCELLED: "The migration was canceled.",
+    MOVE_CLEANUP_FAILED: "The guest has moved, but its former host could not clean up.",
     MOVE_FAILED: "The guest could not move.",
     PINNED: "The claim is pinned, so the guest needs no lease.",
     RELEASED: "This host gave up its claim.",

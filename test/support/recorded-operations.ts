@@ -21,7 +21,12 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
         stateDir,
       },
       agent: { remoteOrders: true },
-      network: { sendNotice: () => ({ kind: "queued" }), broadcastNotice: () => {}, onNotice: () => () => {} },
+      network: {
+        sendNotice: () => ({ kind: "queued" }),
+        broadcastNotice: () => {},
+        members: () => [],
+        onNotice: () => () => {},
+      },
       ownership: { standing: () => ({}) },
       hypervisors: { of: async () => ({}) },
       startCheck: { accept: () => {} },

@@ -2,6 +2,8 @@ export interface GuestWiring {
   readonly macs: readonly string[];
   /** The host's bridges and macvtap devices that the guest is connected to. */
   readonly devices: readonly string[];
+  /** The bridge of each interface that is on one of the host's own bridges, and not on one that libvirt manages. */
+  readonly hostBridges?: readonly string[];
   readonly isAgentConnected: boolean;
 }
 

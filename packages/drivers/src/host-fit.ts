@@ -1,6 +1,14 @@
 import type { DiskHost } from "@berth/storage";
 import type { Obstacle } from "./migration-driver.ts";
 
+/** How a guest uses a path. */
+export interface PathUse {
+  readonly as?: "file" | "device" | "directory" | "program";
+  readonly isWritten?: boolean;
+  /** QEMU opens the path itself, as the user that libvirt is configured with. */
+  readonly isOpenedByQemu?: boolean;
+}
+
 /** What a host must have to start a guest. Requirements are plain data, so equal ones are checked only once. */
 export type Requirement =
   /** @property unless another path whose presence makes `path` unnecessary */
@@ -10,8 +18,15 @@ export type Requirement =
       readonly path: string;
       readonly disk?: string;
       readonly unless?: string;
+      readonly use?: PathUse;
     }
-  | { readonly kind: "volume"; readonly what: string; readonly volume: string; readonly disk?: string }
+  | {
+      readonly kind: "volume";
+      readonly what: string;
+      readonly volume: string;
+      readonly disk?: string;
+      readonly use?: PathUse;
+    }
   | { readonly kind: "seed-tool" }
   | { readonly kind: "address"; readonly address: string }
   | { readonly kind: "port"; readonly address: string | undefined; readonly port: number }
@@ -21,7 +36,7 @@ export type Requirement =
   /** @property list such as `0-3,^1` */
   | { readonly kind: "pinning"; readonly to: "cpu" | "node"; readonly list: string }
   | { readonly kind: "network"; readonly name: string }
-  | { readonly kind: "network-device"; readonly name: string }
+  | { readonly kind: "network-device"; readonly name: string; readonly isBridge?: true }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }
   | { readonly kind: "host-device"; readonly bus: "pci" | "mdev" | "usb"; readonly id: string }
   /** `xml` is a minimal device element that specifies only the model. */
@@ -35,6 +50,8 @@ export type Requirement =
       readonly offers?: readonly (readonly [string, string, string])[];
       /** The `<cpu>` element, if libvirt would compare it with the host's CPU. */
       readonly cpu?: string;
+      /** Set if `cpu` is that of a running guest, which needs each feature from the hypervisor. */
+      readonly isRunning?: true;
     };
 
 export interface Shortfall extends Obstacle {

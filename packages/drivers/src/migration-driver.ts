@@ -80,6 +80,8 @@ export interface OutgoingMigration {
 
 export interface IncomingMigration {
   readonly cookie: string;
+  /** The hypervisor's ID of the guest's run on this host. */
+  readonly run?: number;
   /** Resolves when the incoming copy is complete. The guest stays paused unless `run` is set, as post-copy requires. */
   finish(cookie: string, run: boolean): Promise<string>;
 }

@@ -75,6 +75,13 @@ export const hostProcedures = {
     [withoutFlags(domainCapabilitiesRequest)],
     text,
   ),
+  /** Compares the `<cpu>` with the physical CPU, whatever the hypervisor can provide of it. */
+  compareCpu: procedure(
+    "CONNECT_COMPARE_CPU",
+    158,
+    [text, flags({ failIncompatible: 1 })],
+    enumeration(["incompatible", "identical", "superset"], "incompatible"),
+  ),
   /** With `failIncompatible`, an error names the features of the `<cpu>` that the hypervisor lacks. */
   compareHypervisorCpu: procedure(
     "CONNECT_COMPARE_HYPERVISOR_CPU",

@@ -15,6 +15,7 @@ export interface PresentPath {
   readonly inode: string;
   readonly birthNs: bigint;
   readonly mode: number;
+  readonly uid?: number;
   readonly bytes: number;
   readonly usedBytes: number;
   readonly modifiedNs: bigint;
@@ -104,7 +105,7 @@ async function statBatch(
   take: () => readonly string[],
   followLinks: boolean,
 ): Promise<[string, PathStatus][]> {
-  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z\\n\\0";
+  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z %u\\n\\0";
   const output = await runProbe(mount, () => ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...take()]);
   const paths = take();
   if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
@@ -117,13 +118,14 @@ async function statBatch(
 }
 
 function parseStat(fields: string): PresentPath {
-  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = ""] = fields.split(" ");
+  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = "", uid] = fields.split(" ");
   const nanoseconds = (seconds: string) => BigInt(seconds.replace(/(?!^-\d)\D/g, ""));
   return {
     is: "present",
     inode,
     birthNs: nanoseconds(birth),
     mode: Number.parseInt(mode, 16),
+    uid: Number(uid),
     bytes: Number(bytes),
     usedBytes: 512 * Number(blocks),
     modifiedNs: nanoseconds(modified),

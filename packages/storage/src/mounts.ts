@@ -13,6 +13,7 @@ export interface Mount {
   readonly source: string;
   /** The mount option, such as `nolock`, that makes file locks local to this host. */
   readonly localLocks?: string;
+  readonly isReadOnly?: true;
 }
 
 export interface ResolvedPath {
@@ -26,11 +27,12 @@ export interface ResolvedPath {
 export function parseMounts(mountinfo: string): readonly Mount[] {
   return mountinfo.split("\n").flatMap((line) => {
     const [left = "", right = ""] = line.split(" - ");
-    const [id = "", , , root, point] = left.split(" ").map(unescapeOctal);
+    const [id = "", , , root, point, ownOptions = ""] = left.split(" ").map(unescapeOctal);
     const [type, source, options = ""] = right.split(" ").map(unescapeOctal);
     if (root === undefined || point === undefined || type === undefined || source === undefined) return [];
     const localLocks = /\b(?:nolock|nobrl|localflocks|local_lock=(?:all|posix))\b/.exec(options)?.[0];
-    return [{ id, root, point, type, source, ...(localLocks !== undefined && { localLocks }) }];
+    const isReadOnly = [ownOptions, options].some((list) => /^ro\b/.test(list));
+    return [{ id, root, point, type, source, ...(localLocks && { localLocks }), ...(isReadOnly && { isReadOnly }) }];
   });
 }
 

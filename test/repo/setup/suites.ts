@@ -205,7 +205,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "systemd-host", "released-package"],
   },
   placement: {
-    description: "holds, crashes and memory shortage on real hosts",
+    description: "holds, crashes, memory shortage, broken hosts, and each verdict beside a real start and migration",
     files: ["test/fleet/placement/*.system.test.ts"],
     needs: ["libvirt", "gcc"],
   },

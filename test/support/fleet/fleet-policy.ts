@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { withOrdinaryParts } from "./ordinary-guest.ts";
 import { tickingGuestXml } from "./ticking-guest.ts";
 
 /** With `locked`, QEMU's image locks work across hosts. With `unlocked`, no lock can mask a second copy. */
@@ -38,9 +39,9 @@ export function fleetGuestXml(
   storage: string,
 ): string {
   const init = { name, uuid: uuidOf(name) };
-  if (disk === undefined) return edit(tickingGuestXml({ ...init, devices }));
-  return edit(
-    tickingGuestXml({ ...init, devices: `${diskXml(diskPath(name, storage), disk)}${devices}`, writes: true }),
+  if (disk === undefined) return withOrdinaryParts(edit(tickingGuestXml({ ...init, devices })));
+  return withOrdinaryParts(
+    edit(tickingGuestXml({ ...init, devices: `${diskXml(diskPath(name, storage), disk)}${devices}`, writes: true })),
   );
 }
 

@@ -139,6 +139,12 @@ export const routes: readonly Route[] = [
   }),
   // Not for observers: guest definitions may contain passwords.
   get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
+  get(
+    "/v1/rollout",
+    "admin",
+    "the part of the snapshot that shows each host's policy",
+    ({ self, members, peers, rollout }) => encodeSnapshot({ self, members, peers, ...(rollout && { rollout }) }),
+  ),
   get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
     encodePlacementSnapshot(books?.() ?? { hosts: [], guests: [] }),
   ),

@@ -1,5 +1,5 @@
 import type { EventEmitter } from "node:events";
-import type { Action, DurableRecord, GuestId, LogEvent, OperatorCommand, StartObstacle } from "@berth/claims";
+import type { Action, DurableRecord, GuestId, HostId, LogEvent, OperatorCommand, StartObstacle } from "@berth/claims";
 import type { GuestSignal } from "@berth/drivers/guest-probes";
 import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
@@ -42,6 +42,8 @@ export interface HostEvents {
   "internal-command": [OperatorCommand];
   /** All guests that this host could not start because their storage does not respond. */
   "store-obstacles": [readonly StartObstacle[]];
+  /** A guest did not start on this host, or did not reach another. The protocol has not seen the result yet. */
+  "attempt-failed": [guest: GuestId, host: HostId, why: string];
   "policy-changed": [changed?: readonly GuestId[] | undefined];
   "promised-guests-changed": [];
 }

@@ -47,6 +47,7 @@ import type { StandbyLink } from "../standby/standby-link.ts";
 import { AgentWatch } from "../status/health/agent-watch.ts";
 import { DeadManMonitor } from "../status/health/dead-man-monitor.ts";
 import { DiskSpaceMonitor } from "../status/health/disk-space-monitor.ts";
+import { DrawbackMonitor } from "../status/health/drawback-monitor.ts";
 import { GuestHealth } from "../status/health/guest-health.ts";
 import { GuestNetworks } from "../status/health/guest-networks.ts";
 import { HealthMonitor } from "../status/health/health-monitor.ts";
@@ -129,6 +130,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.replication,
     services.guestNetworks,
     services.guestNetworks.replicated,
+    services.drawbacks,
+    operations.storedOrders,
     services.agentWatch,
     new ReplicaRejoin(services),
     new StandbyBriefing(services),
@@ -240,7 +243,8 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     rollbacks: new RollbackDetector(base),
   };
   const ports = new PortMonitor({ ...base, ...monitors });
-  const deps = { ...base, ...monitors, ports, health: new HealthMonitor({ ...base, ...monitors }) };
+  const drawbacks = new DrawbackMonitor({ ...base, ...monitors });
+  const deps = { ...base, ...monitors, ports, drawbacks, health: new HealthMonitor({ ...base, ...monitors }) };
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
 }
 
@@ -277,6 +281,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("hypervisors-reachable", () => reconciler.request());
   events.on("promised-guests-changed", () => guests.updateCapacity());
   events.on("policy-changed", () => reconciler.onPolicyChanged());
+  events.on("attempt-failed", (guest, host, why) => services.drawbacks.onFailure(guest, host, why));
   events.on("store-obstacles", (obstacles) => readiness.onStoreObstacles(obstacles));
   for (const event of [
     "promised-guests-changed",

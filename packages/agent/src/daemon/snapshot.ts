@@ -51,6 +51,8 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     replication: services.replication.reports(),
     journals: new Map(peerStatus.eventFeed.received),
     failingReceivers: services.notifier.failing,
+    drawbacks: services.drawbacks.drawbacks,
+    storedOrders: services.operations.storedOrders.waiting,
     recordOf: (guest) => services.startCheck.recordOf(guest),
     protectionOf: (guest) => services.fencing.describe(guest),
     books: () => ownership.placement(),

@@ -48,6 +48,8 @@ export interface ActionDependencies {
   /** Resolves with a description of how the host was fenced off from the guest's disks. */
   readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
   readonly laneSlots?: Readonly<Record<LaneName, number>>;
+  /** How many guests may start at once while the CPUs are idle. @default the slots of the lane */
+  readonly startsMax?: number;
   readonly loop?: Pick<LoopBackpressure, "whenResponsive">;
 }
 
@@ -72,10 +74,11 @@ export class ActionExecutor {
   readonly #loop: Pick<LoopBackpressure, "whenResponsive">;
   readonly #inProgress = new Map<Action, number>();
   readonly #forcedStops = new Map<string, Promise<void>>();
+  #starts = 0;
 
   constructor(deps: ActionDependencies) {
     this.#deps = deps;
-    this.#lanes = new ActionLimiter(deps.laneSlots ?? laneSlots);
+    this.#lanes = new ActionLimiter(deps.laneSlots ?? laneSlots, deps.startsMax);
     this.#loop = deps.loop ?? new LoopBackpressure();
   }
 
@@ -148,8 +151,10 @@ export class ActionExecutor {
     const { guest } = action;
     const base = { domain: guest, reason: action.why, ...liveTag };
     switch (action.kind) {
-      case "start-paused":
-        return this.#runWithDeadline(action, "calm", (hypervisor) => this.#startPaused(action, hypervisor));
+      case "start-paused": {
+        const rank = this.#starts++;
+        return this.#runWithDeadline(action, "calm", (hypervisor) => this.#startPaused(action, hypervisor, rank));
+      }
       case "resume": {
         const kind = this.#deps.stateOf(guest) === "pm-suspended" ? "wake-domain" : "resume-domain";
         return this.#runWithDeadline(action, "urgent", (hypervisor) => {
@@ -177,13 +182,17 @@ export class ActionExecutor {
    * Starts a guest paused. A crashed guest is destroyed first, because libvirt may still hold its process. The start is
    * skipped if the action was already reported as failed, since the protocol may have reassigned the guest.
    */
-  async #startPaused(action: Extract<Action, { kind: "start-paused" }>, hypervisor: Hypervisor): Promise<void> {
+  async #startPaused(
+    action: Extract<Action, { kind: "start-paused" }>,
+    hypervisor: Hypervisor,
+    rank: number,
+  ): Promise<void> {
     const base = { domain: action.guest, reason: action.why, ...liveTag };
     if (this.#deps.stateOf(action.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
     if (action.restores === true) await requireSave(action.guest, hypervisor);
     const step: Step = { kind: "start-domain", paused: true, discardSave: action.restores !== true, ...base };
     await this.#deps.prepare(action.guest, action.requires, () =>
-      this.#lanes.launch(() => {
+      this.#lanes.launch(rank, () => {
         this.#requireInProgress(action);
         return this.#deps.ownStart(action.guest, () =>
           hypervisor.perform(step, undefined, () => this.#requireEntitled(action)),

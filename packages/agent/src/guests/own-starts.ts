@@ -28,10 +28,13 @@ export class OwnStarts {
   /** Runs `work` with the guest on the list. Errors from the file system and from `work` propagate. */
   async during<Result>(guest: GuestId, work: () => Promise<Result>): Promise<Result> {
     this.#count(guest, 1);
+    // libvirt may run a slow hook of the site before Berth's, which trusts only a fresh list.
+    const refresh = setInterval(() => this.#tryWrite(), 1_000).unref();
     try {
       this.#write();
       return await work();
     } finally {
+      clearInterval(refresh);
       this.#count(guest, -1);
       this.#tryWrite();
     }

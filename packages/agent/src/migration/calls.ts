@@ -179,6 +179,8 @@ export const moveCalls = {
       history: text.optional(),
       /** The policy text that is in force in `definition`, and the definition that it produced. */
       policy: z.object({ stated: text, applied: text }).optional(),
+      /** Set while changes wait for a restart: the definition that the guest runs with, and the rejected changes. */
+      pending: z.object({ definition: text, tried: z.record(text, text) }).optional(),
     }),
     z.object({ ticket: text, cookie: text, door: endpoint, direct: directEndpoint.optional() }),
   ],

@@ -18,7 +18,7 @@ import type { MigrationList } from "./migration-list.ts";
 import type { MigrationRpc } from "./migration-rpc.ts";
 
 export interface MigrationDependencies
-  extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
+  extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "events" | "policy" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh" | "request">;

@@ -5,6 +5,9 @@ import { Rpc } from "../core/rpc.ts";
 import { type Call, moveCalls } from "./calls.ts";
 import { lastingPeerDowns } from "./link/lost-peers.ts";
 
+/** How long a paused guest waits for its destination. */
+export const pausedMaxMs = 15_000;
+
 /** `prepare` starts a process, and the guest is paused during `finish`. Unlisted calls are served from memory. */
 const timeoutsMs: Partial<Record<Call, number>> = {
   plan: 50_000,
@@ -19,7 +22,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   exportGuest: 20_000,
   guestDetails: 20_000,
   hostHas: 15_000,
-  finish: 15_000,
+  finish: pausedMaxMs,
   forgetCheckpoints: 30_000,
   defineCheckpoint: 30_000,
 };

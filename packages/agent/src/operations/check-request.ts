@@ -22,6 +22,8 @@ export interface Plan extends Effect {
   readonly fleet: string;
   readonly asSeenBy: HostId;
   readonly host: HostId;
+  /** The host is unreachable, and executes the command when it returns. */
+  readonly stored?: true;
 }
 
 /** Marks a request from another host. `remoteOrders` is whether this host's configuration accepts remote commands. */

@@ -3,11 +3,13 @@
 import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { NoticeHandlers, Service } from "../core/service.ts";
 import { type AuditEntry, appendAuditAsync } from "../membership/audit-trail.ts";
+import { holdAgainst } from "../membership/holds.ts";
 import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
@@ -15,17 +17,19 @@ import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { awaitStored } from "./await-stored.ts";
 import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
+import { guestsOwnedBy } from "./guest-checks.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
 import type { MaintenanceCheck } from "./maintenance-check.ts";
 import { RemoteCommands } from "./remote-commands.ts";
-import { remoteFailure } from "./remote-failure.ts";
+import { orderToStore, remoteFailure, storedDrainFailure } from "./remote-failure.ts";
 import { stepEvent } from "./step-event.ts";
+import { type StoredOrder, StoredOrders } from "./stored-orders.ts";
 import { runWorkflow, type WorkflowPort } from "./workflows.ts";
 
 export interface OperationsDependencies extends GuestPowerDependencies {
   readonly home: Pick<FleetHome, "self" | "stateDir">;
   readonly agent: Pick<AgentConfig, "remoteOrders">;
-  readonly network: NoticeChannel;
+  readonly network: NoticeChannel & Pick<PeerNetwork, "members">;
   readonly protocol: { handle(event: HostEvent): void; stored(): Promise<boolean> };
   readonly startCheck: Pick<StartCheck, "accept">;
   readonly maintenance?: Pick<MaintenanceCheck, "onRequest">;
@@ -46,6 +50,7 @@ export const anonymous = "a user of the local socket";
 export class Operations implements Service {
   readonly handlers: NoticeHandlers;
   readonly remoteCommands: RemoteCommands;
+  readonly storedOrders: StoredOrders;
   /** Whether this host is being drained. Restored from the store when the agent starts. */
   draining = false;
   readonly #deps: OperationsDependencies;
@@ -78,6 +83,10 @@ export class Operations implements Service {
       nowMs: () => performance.now(),
     });
     this.handlers = this.remoteCommands.handlers;
+    this.storedOrders = new StoredOrders(deps, {
+      deliver: (order) => (order.host === home.self ? this.#obey(order) : this.#sendToOlderRelease(order)),
+      isDraining: () => this.draining,
+    });
     moves.rpc.register({
       start: (from, request) => this.#receive({ command: { ...request, kind: "move" } }, from),
       cancel: (from, request) => this.#receive({ command: { ...request, kind: "cancel-move" } }, from),
@@ -95,10 +104,7 @@ export class Operations implements Service {
     if (workflow !== undefined) return workflow;
     const plan = this.#check(request, self);
     if (request.dry_run === true || (plan.unchanged === true && plan.steps.length === 0)) return plan;
-    if (plan.host !== self) {
-      await this.#forward(request, plan);
-      return plan;
-    }
+    if (plan.host !== self) return this.#forward(request, plan);
     // Not awaited: a failing disk must not block recovery, nor may the state change between validation and fencing.
     this.#recordInBackground(auditEntry(request, self));
     this.#run(request, plan, self);
@@ -115,6 +121,7 @@ export class Operations implements Service {
     if (command.kind === "drain" || command.kind === "undrain") this.draining = command.kind === "drain";
     protocol.handle({ kind: "operator", command });
     if (command.kind === "undrain") moves.departures.requests.cancelDrain();
+    this.storedOrders.onExecuted(command.kind);
   }
 
   audit(act: string, operator = anonymous): void {
@@ -178,7 +185,8 @@ export class Operations implements Service {
     }
   }
 
-  async #forward(request: OperationRequest, { host, steps, reboots }: Plan): Promise<void> {
+  async #forward(request: OperationRequest, plan: Plan): Promise<Plan> {
+    const { host, steps, reboots } = plan;
     const { home, moves } = this.#deps;
     const { migration } = operationOf(request.command);
     const entry = auditEntry(request, home.self);
@@ -189,8 +197,43 @@ export class Operations implements Service {
     for (const step of reboots === undefined ? steps : [reboots]) {
       const command = step as RemoteCommand;
       const outcome = await this.remoteCommands.send(host, command, entry.operator);
-      if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot(), command.kind);
+      if (outcome.kind === "taken") continue;
+      const snapshot = this.#source.snapshot();
+      const failure = remoteFailure(host, outcome, snapshot, command.kind);
+      if (outcome.kind !== "not-reached") throw failure;
+      const kind = orderToStore(request.command, host, snapshot, failure);
+      this.storedOrders.add({ host, command: kind, operator: entry.operator });
+      this.#recordInBackground({ ...entry, act: `store for ${host}: ${kind}` });
+      if (kind === "drain") throw storedDrainFailure(host, failure);
+      return { ...plan, stored: true };
     }
+    return plan;
+  }
+
+  /** Takes effect before it returns its promise, so that a host which has just booted claims no guest first. */
+  async #obey({ command: kind, operator, from, host }: StoredOrder): Promise<boolean> {
+    const { agent, protocol } = this.#deps;
+    const snapshot = this.#source.snapshot();
+    if (agent.remoteOrders && holdAgainst({ kind }, host, snapshot.claims) !== undefined) return false;
+    if (agent.remoteOrders && kind === "drain" && !this.draining) {
+      // Nobody has seen a plan, so the drain restarts no guest.
+      const terms = { live: guestsOwnedBy(host, snapshot).map(({ guest }) => guest), down: [] };
+      protocol.handle({ kind: "operator", command: { kind: "drain-terms", terms } });
+    }
+    const refusal = await this.#receiveAudited({ command: { kind }, operator }, from);
+    if (refusal === undefined)
+      this.#recordInBackground({ operator, act: kind, reason: `requested on ${from} while this host was unreachable` });
+    return true;
+  }
+
+  /** An older release would restart its guests for a drain, so it gets one only when it has none. */
+  async #sendToOlderRelease({ host, command: kind, operator, from }: StoredOrder): Promise<boolean> {
+    const { home, network } = this.#deps;
+    const peer = from === home.self ? network.members().find(({ member }) => member.hostId === host) : undefined;
+    if (peer?.state !== "up" || peer.features.includes("stored-orders")) return false;
+    if (kind === "drain" && guestsOwnedBy(host, this.#source.snapshot()).length > 0) return false;
+    const outcome = await this.remoteCommands.send(host, { kind }, operator);
+    return outcome.kind !== "not-reached" && outcome.kind !== "unanswered";
   }
 
   #record(entry: Entry): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * Only the owner of a claim can release it, so a command is sent to the owner's agent over the members' authenticated
- * stream, and executed as if it had been entered there. A command is never retried or queued: if no response arrives in
+ * stream, and executed as if it had been entered there. A command that was sent is never retried: if no response arrives in
  * time it may have been accepted, and the sender is told so. Both hosts audit the operator and the origin before
  * anything happens.
  */

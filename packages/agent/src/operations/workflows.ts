@@ -36,8 +36,9 @@ async function runDrain(port: WorkflowPort, command: CommandOf<"drain">, request
   const plan = await port.check({ ...request, command });
   if (plan.unchanged) return plan;
   const { host: from, guests = [] } = plan;
-  // An unreachable host cannot plan. Forwarding the drain then fails, with the reason.
-  const leaving = new Set(requireHost(from, await port.snapshot()).isReachable ? guests : []);
+  // An unreachable host cannot plan. Its drain is then stored.
+  const { isReachable } = requireHost(from, await port.snapshot());
+  const leaving = new Set(isReachable ? guests : []);
   // Confirmed moves are not planned again, so a live migration never turns into a restart.
   const kept = (confirmed ?? []).filter((move) => move.from === from && leaving.delete(move.guest));
   const wanted = [...leaving].map((guest) => ({ guest, from }));
@@ -57,7 +58,10 @@ async function runDrain(port: WorkflowPort, command: CommandOf<"drain">, request
     // The migrations go first because they carry the drain's terms, without which the drain would restart the guests.
     await startMoves(port, moves, { tuning, drain: true, anyway, bootAfter, operator: request.operator });
     // Skip the checks this time: the migrating guests already count against their destinations' memory.
-    await port.operate({ ...request, command: { kind: "drain", allow_stranded: true, skip_held: true } });
+    await port.operate({
+      ...request,
+      command: { kind: "drain", allow_stranded: isReachable || anyway, skip_held: true },
+    });
   }
   return { ...plan, moves };
 }

@@ -14,6 +14,7 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 export interface EvaluationHooks {
   readonly onProgress?: () => void;
   readonly onCommand?: () => void;
+  readonly onLargeFile?: () => void;
 }
 
 export function evaluateFiles(
@@ -34,7 +35,7 @@ interface EvaluationContext {
 }
 
 function evaluateFile(file: string, { init, facts, world, hooks }: EvaluationContext): PolicyLoad {
-  const hooked = withHook(world, hooks.onCommand);
+  const hooked = withHooks(world, hooks);
   const read = readPolicyFile(hooked, file);
   if (!read.ok) return unreadable(file, read.error);
   return evaluatePolicy({
@@ -66,14 +67,14 @@ const fastHashBytesMax = 8 * 1024 * 1024;
 /** Largest text that can be parsed within a few milliseconds. Parsing a file cannot be interrupted. */
 const fastParseCharsMax = 128 * 1024;
 
-function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): PolicyWorld {
+function withHooks(world: PolicyWorld, { onCommand, onLargeFile }: EvaluationHooks): PolicyWorld {
   const { runCommand, digest } = world;
   if (onCommand === undefined || runCommand === undefined || digest === undefined) return world;
   return {
     ...world,
     readFile: (...args) => {
       const read = world.readFile(...args);
-      if (read.ok && read.text.length > fastParseCharsMax) onCommand();
+      if (read.ok && read.text.length > fastParseCharsMax) onLargeFile?.();
       return read;
     },
     runCommand: (...args) => {
@@ -95,6 +96,7 @@ export function failedLoad(diagnostic: Diagnostic): PolicyLoad {
     reports: [],
     notHandled: [],
     asksHypervisors: false,
+    readsMinute: false,
     classes: new Set(),
     variables: new Map(),
     diagnostics: [diagnostic],
@@ -129,6 +131,7 @@ function mergeLoads(loads: readonly PolicyLoad[]): PolicyLoad {
     reports: loads.flatMap(({ reports }) => reports),
     notHandled: loads.flatMap(({ notHandled }) => notHandled),
     asksHypervisors: loads.some(({ asksHypervisors }) => asksHypervisors),
+    readsMinute: loads.some(({ readsMinute }) => readsMinute),
     classes: new Set(loads.flatMap(({ classes }) => [...classes])),
     variables: new Map(loads.flatMap(({ variables }) => [...variables])),
     diagnostics: [...loads.flatMap(({ diagnostics }) => diagnostics), ...contradictions],

@@ -11,6 +11,7 @@ import type { EvaluationInputs } from "./policy-memo.ts";
 
 /** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
 const mainThreadMaxMs = 250;
+const ownThreadMaxMs = 20_000;
 /** Time limit for evaluation in the worker, including commands. @default 5 minutes */
 const workerMaxMs = 5 * 60_000;
 /** Heap limit of the worker. @default 512 MiB: 10,000 guests take a fifth of it */
@@ -19,15 +20,16 @@ const workerMaxMib = 512;
 /** Aborts an evaluation on the main thread so that a worker can redo it. */
 export class EvaluationTooSlow extends Error {}
 
-export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad): PolicyLoad {
-  const began = performance.now();
+/** @param isOwnThread whether this thread has no other work, so that only what may hang needs a worker */
+export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad, isOwnThread = false): PolicyLoad {
+  const endMs = performance.now() + (isOwnThread ? ownThreadMaxMs : mainThreadMaxMs);
+  const giveUp = () => {
+    throw new EvaluationTooSlow();
+  };
   return evaluate({
-    onProgress: () => {
-      if (performance.now() - began > mainThreadMaxMs) throw new EvaluationTooSlow();
-    },
-    onCommand: () => {
-      throw new EvaluationTooSlow();
-    },
+    onProgress: () => performance.now() > endMs && giveUp(),
+    onCommand: giveUp,
+    ...(!isOwnThread && { onLargeFile: giveUp }),
   });
 }
 
@@ -62,7 +64,7 @@ export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): 
   const { Worker } = await import("node:worker_threads");
   const worker = new Worker(new URL(file, import.meta.url), {
     workerData: request,
-    resourceLimits: { maxOldGenerationSizeMb: workerMaxMib },
+    resourceLimits: { maxOldGenerationSizeMb: workerMaxMib, maxYoungGenerationSizeMb: 6 },
   });
   const { promise, resolve, reject } = Promise.withResolvers<WorkerResponse | "too-long">();
   const timer = setTimeout(() => resolve("too-long"), workerMaxMs);

@@ -1,4 +1,4 @@
-import type { Action, GossipEntry, HostId, HostView, PlacementSnapshot } from "@berth/claims";
+import type { Action, Drawback, GossipEntry, HostId, HostView, PlacementSnapshot } from "@berth/claims";
 import type { GuestType, Observation } from "@berth/model";
 import type { HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
@@ -70,6 +70,9 @@ export interface AgentSnapshot extends SnapshotReports {
   /** Recent events from the event logs of other hosts, oldest first. The last events of unreachable hosts are kept. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   readonly failingReceivers?: readonly ReceiverItem[];
+  readonly drawbacks?: readonly Drawback[];
+  /** The commands that wait for an unreachable host. */
+  readonly storedOrders?: Report<"stored-orders">["orders"];
   /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;
   /** Records contain secrets, so they are not in this snapshot's JSON. */
@@ -79,3 +82,6 @@ export interface AgentSnapshot extends SnapshotReports {
   /** Space on the disk that holds Berth's state. `problem` is set, with a remedy, if space is low. */
   readonly stateDisk?: { readonly freeBytes: number; readonly totalBytes: number; readonly problem?: string };
 }
+
+/** What a command needs in order to follow a push. Unlike the whole snapshot, it does not grow with the guests. */
+export type RolloutSnapshot = Pick<AgentSnapshot, "self" | "members" | "peers" | "rollout">;

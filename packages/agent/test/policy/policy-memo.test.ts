@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { readHostFacts } from "../../src/core/host-facts/host-facts.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 import { VersionDaemon } from "../drivers/version-daemon.ts";
@@ -91,4 +92,20 @@ test("keeps a hypervisor's classes while its daemon is restarting", async () => 
   expect((await loadPolicy({ files: [file], config }, new PolicyMemo())).reports).toEqual(["not there"]);
   const known = new PolicyMemo({ hypervisors: ["test"] });
   expect((await loadPolicy({ files: [file], config }, known)).reports).toEqual([]);
+});
+
+test.each([
+  ["reports: \"<timer name='rtc'/> update now\";", false],
+  ['reports: Monday|Hr03:: "x";', false],
+  ['reports: Min05_10:: "x";', true],
+  ['vars: "m" string => "M"; reports: "x" if => "$(m)in05";', true],
+  ['reports: "x" if => classmatch("Q.");', true],
+  ['reports: "$(sys.date)";', true],
+  ['vars: "t" int => now();', true],
+])("the policy %s is evaluated again in the next minute: %s", async (body, isRepeated) => {
+  const files = [write("p.cf", policy(body))];
+  const { localTime } = readHostFacts(directory, { hypervisors: [] });
+  const at = (minute: number) =>
+    loadPolicy({ files, config: defaultConfig, facts: { localTime: { ...localTime, minute } } }, memo);
+  expect((await at(1)) !== (await at(2))).toBe(isRepeated);
 });

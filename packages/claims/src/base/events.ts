@@ -193,6 +193,8 @@ export type HostEvent =
   | { readonly kind: "marking-replica"; readonly guest: GuestId }
   /** A record that names other disks than the last one is being written. The guest must not migrate meanwhile. */
   | { readonly kind: "recording-disks"; readonly guest: GuestId }
+  /** The drawbacks of all hosts. Replaces the previous list. */
+  | { readonly kind: "drawbacks"; readonly drawbacks: readonly Drawback[] }
   /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";
@@ -248,6 +250,15 @@ export type HostEvent =
   /** All connected peers, sent about every two seconds. Replaces the previous list. */
   | { readonly kind: "peers-heard"; readonly peers: readonly ReachablePeer[] }
   | { readonly kind: "operator"; readonly command: OperatorCommand };
+
+/** A reason to prefer another host for a guest, such as a start that has failed there. */
+export interface Drawback {
+  readonly guest: GuestId;
+  readonly host: HostId;
+  readonly why: string;
+  /** Placement prefers the host with the lowest sum. */
+  readonly weight: number;
+}
 
 export interface StartObstacle {
   readonly guest: GuestId;

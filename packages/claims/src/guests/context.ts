@@ -1,4 +1,4 @@
-import type { StartObstacle } from "../base/events.ts";
+import type { Drawback, StartObstacle } from "../base/events.ts";
 import type { Membership } from "../base/membership.ts";
 import type { DrainTerms } from "../base/move-state.ts";
 import type { Outbox } from "../base/outbox.ts";
@@ -105,6 +105,7 @@ export interface LocalState {
   readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
   /** The hosts that have reported their obstacles in this agent run, even if they have none. */
   readonly readinessFrom: Set<HostId>;
+  drawbacks: Map<GuestId, readonly Drawback[]>;
   /** The guests whose state records name a disk that is neither shared nor replicated. */
   readonly localGuests: Set<GuestId>;
   /** The guests for which this host advertises a pin of its own, and whether any promise asks for one. */

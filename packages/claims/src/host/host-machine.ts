@@ -12,6 +12,7 @@ import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { GuestAdvert } from "../formats/messages.ts";
 import { decodeSubject } from "../formats/orders.ts";
+import { onDrawbacks } from "../guests/claiming/drawbacks.ts";
 import { buildPlacementSnapshot } from "../guests/claiming/placement-input.ts";
 import { onReadiness, onRecordsHeld } from "../guests/claiming/readiness.ts";
 import { beginDrain, endDrain, offerTerms, setCordon } from "../guests/leaving/drain-terms.ts";
@@ -148,6 +149,9 @@ export class HostMachine implements Host {
         return;
       case "records-held":
         onRecordsHeld(guests.context, event);
+        return;
+      case "drawbacks":
+        onDrawbacks(guests.context, event.drawbacks);
         return;
       case "readiness":
         onReadiness(guests.context, event);

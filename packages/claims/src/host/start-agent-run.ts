@@ -175,6 +175,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     hypervisorUp: hypervisor,
     obstacles: new Map(),
     readinessFrom: new Set(),
+    drawbacks: new Map(),
     localGuests: new Set(),
     pinned: new Set(),
     wantsPins: false,

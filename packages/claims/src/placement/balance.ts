@@ -7,7 +7,7 @@
 import type { GuestId, HostId } from "../base/types.ts";
 import { betterHost, rulesBrokenBy } from "./broken-rules.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { affinity, conditions, guestOrder } from "./placement-rules.ts";
+import { conditions, guestOrder, suitability } from "./placement-rules.ts";
 import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
 
 /** A host sheds guests while its promised memory is more than ten percentage points above the fleet's mean. */
@@ -114,12 +114,12 @@ function bestMove(from: HostLoad, hostLoads: readonly HostLoad[], { level }: Mea
   return found;
 }
 
-/** The destination may run the guest, violates no more affinity rules, and ends up no fuller than the source is. */
+/** The destination may run the guest, suits it no less, and ends up no fuller than the source is. */
 function isNoWorse(guest: PlacementGuest, from: HostLoad, to: HostLoad): boolean {
   if (!conditions.every(({ holds }) => holds(to, guest)) || to.fullness(guest.memoryKib) > from.fullness())
     return false;
   from.remove(guest);
-  const suffers = affinity
+  const suffers = suitability
     .map(({ cost }) => cost(guest))
     .some((costOf) => costOf !== undefined && costOf(to) > costOf(from));
   from.add(guest);

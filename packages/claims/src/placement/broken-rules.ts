@@ -1,6 +1,6 @@
 import type { GuestId, HostId } from "../base/types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { affinity, conditions } from "./placement-rules.ts";
+import { conditions, suitability } from "./placement-rules.ts";
 import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 
 export interface BrokenRule {
@@ -33,7 +33,7 @@ export function betterHost(
 ): HostLoad | undefined {
   from.remove(guest);
   let best = hostLoads.filter((to) => to === from || conditions.every(({ holds }) => holds(to, guest)));
-  for (const costOf of affinity.flatMap(({ cost }) => cost(guest) ?? [])) {
+  for (const costOf of suitability.flatMap(({ cost }) => cost(guest) ?? [])) {
     const lowest = Math.min(...best.map(costOf));
     best = best.filter((to) => costOf(to) === lowest);
   }

@@ -88,6 +88,20 @@ export const affinity: readonly Preference[] = [
   },
 ];
 
+const fewestDrawbacks: Preference = {
+  name: "drawbacks",
+  cost: ({ drawbacks }) =>
+    drawbacks && (({ of }) => drawbacks.reduce((sum, { host, weight }) => sum + (host === of.host ? weight : 0), 0)),
+  why: ({ drawbacks = [] }) =>
+    joinTruncated(
+      drawbacks.map(({ host, why }) => `on ${host}: ${why}`),
+      "; ",
+    ),
+};
+
+/** A move that nobody needs must not make a guest's host worse in any of these respects. */
+export const suitability: readonly Preference[] = [fewestDrawbacks, ...affinity];
+
 /** Ranks the hosts that meet all conditions; earlier entries take precedence. */
 export const preferences: readonly Preference[] = [
   {
@@ -98,7 +112,7 @@ export const preferences: readonly Preference[] = [
         Number(of.isHeld),
     why: () => "the other hosts are held",
   },
-  ...affinity,
+  ...suitability,
   {
     name: "home",
     cost: ({ home }) => (home === undefined ? undefined : ({ of }) => Number(versionHost(of.host) !== home)),

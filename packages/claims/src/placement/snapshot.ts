@@ -3,7 +3,7 @@
  * snapshot. The agent's API serves it, so the field names are fixed; `wishes` holds the affinity rules.
  */
 
-import type { StartObstacle } from "../base/events.ts";
+import type { Drawback, StartObstacle } from "../base/events.ts";
 import type { AffinityRules, GuestId, HostId } from "../base/types.ts";
 import { isReadyTo } from "./obstacles.ts";
 
@@ -39,6 +39,7 @@ export interface PlacementGuest {
   readonly home?: HostId;
   /** Why the guest cannot start, by host. */
   readonly obstacles?: Readonly<Record<HostId, Omit<StartObstacle, "guest">>>;
+  readonly drawbacks?: readonly Drawback[];
   /** The guest is neither moved for balance nor stopped for another guest. */
   readonly isPinned?: boolean;
 }

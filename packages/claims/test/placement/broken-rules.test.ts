@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { balance, brokenRules, type PlacementGuest, type PlacementHost } from "../../src/index.ts";
+import { balance, brokenRules, type PlacementGuest, type PlacementHost, planLoss } from "../../src/index.ts";
 
 const host = (name: string, more = {}): PlacementHost => ({
   host: name,
@@ -36,4 +36,25 @@ test("a preference is not repaired at the cost of `apart`", () => {
 
 test.each([{ freeKib: 0 }, { closed: "is cordoned" }, { isHeld: true }])("no guest moves to a host with %o", (more) => {
   expect(balance({ hosts: [host("h1"), host("h2", more)], guests: pair })).toEqual([]);
+});
+
+const failedOn = (each: PlacementGuest, weights: Record<string, number>) => ({
+  ...each,
+  drawbacks: Object.entries(weights).map(([on, weight]) => ({ guest: each.guest, host: on, weight, why: "it failed" })),
+});
+
+test.each([
+  [{}, "h2"],
+  [{ h2: 1 }, "h3"],
+  [{ h2: 1, h3: 2 }, "h2"],
+])("after the failures %o, a guest that prefers h2 goes to %s", (weights, expected) => {
+  const guests = [failedOn(guest("a", "h1", { prefer: ["h2"] }), weights)];
+  expect(planLoss({ hosts: ["h1", "h2", "h3"].map((name) => host(name)), guests }, ["h1"]).get("a")?.host).toBe(
+    expected,
+  );
+});
+
+test("a drawback keeps balance from a host, but no failover", () => {
+  const snapshot = { hosts: [host("h1"), host("h2")], guests: pair.map((each) => failedOn(each, { h2: 9 })) };
+  expect([balance(snapshot), planLoss(snapshot, ["h1"]).get("a")?.host]).toEqual([[], "h2"]);
 });

@@ -25,12 +25,13 @@ export function define(command: Command, session: Session): void {
       if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
       else {
         const isCordoned = (await client.list("hosts")).items.some(({ name, cordoned }) => name === host && cordoned);
-        await send();
-        session.note(
-          isCordoned
-            ? `${host} is not drained, but still cordoned: \`berth uncordon ${host}\` lets it accept guests again.`
-            : `${host} accepts guests again. Those that moved away stay where they are.`,
-        );
+        if ((await send()).stored) session.note(`${host} is unreachable. Its stored drain is withdrawn.`);
+        else
+          session.note(
+            isCordoned
+              ? `${host} is not drained, but still cordoned: \`berth uncordon ${host}\` lets it accept guests again.`
+              : `${host} accepts guests again. Those that moved away stay where they are.`,
+          );
       }
       const outcome = unchanged ? "unchanged" : "done";
       const details = { operator: unchanged ? null : remoteOperator };

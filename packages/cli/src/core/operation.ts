@@ -12,7 +12,7 @@ export interface Prepared {
   /** The operator's name for `-o json` if another host executes the command; otherwise null. */
   readonly remoteOperator: string | null;
   /** @param command replaces the prepared command */
-  send(command?: AgentCommand): Promise<void>;
+  send(command?: AgentCommand): Promise<Plan>;
 }
 
 const unknownToOldAgents: readonly AgentCommand["kind"][] = [
@@ -48,10 +48,10 @@ export async function prepare(
   return {
     plan,
     remoteOperator: plan.host === plan.asSeenBy ? null : operator,
-    async send(final = command) {
-      if (current === undefined) await operateOldAgent(client, { ...request, command: final });
-      else await client.operate({ ...request, command: final });
-    },
+    send: (final = command) =>
+      current === undefined
+        ? operateOldAgent(client, { ...request, command: final })
+        : client.operate({ ...request, command: final }),
   };
 }
 

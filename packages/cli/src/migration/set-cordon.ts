@@ -20,9 +20,15 @@ export async function setCordon(
   const command = kind === "cordon" ? { kind, allow_stranded: anyway } : { kind };
   const { plan, send } = await prepare(client, { command, host: named, operator });
   const { host, asSeenBy, unchanged, guests = [] } = plan;
+  const isStored = !unchanged && (await send()).stored === true;
   if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
+  else if (isStored)
+    session.note(
+      kind === "cordon"
+        ? `${host} is unreachable. The cordon is stored and applies when it returns, unless its remote_orders is false.`
+        : `${host} is unreachable. Its stored cordon is withdrawn.`,
+    );
   else {
-    await send();
     session.note(
       kind === "cordon"
         ? `${host} is cordoned: it keeps its guests and accepts no new ones until \`berth uncordon ${host}\`.`
@@ -31,6 +37,6 @@ export async function setCordon(
     if (guests.length > 0) session.note(`warning: no failover host is left for ${abbreviateList(guests)}.`, "yellow");
   }
   const details = { operator: unchanged || host === asSeenBy ? null : operator };
-  const outcome = unchanged ? "unchanged" : "done";
+  const outcome = unchanged ? "unchanged" : isStored ? "asked" : "done";
   await printOutcomes([{ act: kind, target: `host/${host}`, outcome, details }], options, session, asSeenBy);
 }

@@ -2,6 +2,7 @@ import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import { ownFiles } from "@berth/agent/policy/rollout/policy-bundle";
 import { newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
 import type { PromiseChange } from "@berth/agent/policy/rollout/promise-changes";
+import type { WantedGuest } from "@berth/agent/status/views/push-capacity";
 import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";
@@ -18,6 +19,8 @@ export interface Candidate extends PolicyContent {
   readonly first?: string | undefined;
   readonly isWithdrawn?: boolean;
   readonly undone?: readonly PromiseChange[] | undefined;
+  /** Set if a guest command has changed nothing else, and has described its effect itself. */
+  readonly guests?: readonly WantedGuest[] | undefined;
 }
 
 const effectView: ListView<PushEffect> = {
@@ -52,7 +55,7 @@ export async function showPush(candidate: Candidate, options: PreviewOptions, se
 export async function confirmPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   if (session.terminal.prompter === undefined) return;
   // A push must remain possible while the agent is down, because the new policy may be the fix.
-  const lines = await preview(candidate, options, session).then(
+  const lines = await briefPreview(candidate, options, session).then(
     ({ effects, warnings }) => [
       ...effects.map(
         ({ kind, name, host, effect, reason }) => `${effect} ${kind} ${name} on ${host ?? "any host"}: ${reason}`,
@@ -63,6 +66,15 @@ export async function confirmPush(candidate: Candidate, options: PreviewOptions,
   );
   if (candidate.entry === null) lines.push(ownFilesCaveat);
   if (lines.length > 0 || candidate.isWithdrawn === true) await confirmOrProceed(lines, options, session);
+}
+
+/** Spares a guest command the evaluation of two policies for every host. */
+async function briefPreview(candidate: Candidate, options: PreviewOptions, session: Session) {
+  const { warningsForGuests } = await import("@berth/agent/status/views/push-capacity");
+  const warnings =
+    candidate.guests && warningsForGuests(await (await connect(options, session)).books(), candidate.guests);
+  if (warnings === undefined) return preview(candidate, options, session);
+  return { effects: [], warnings: warnings.map((text) => `warning: ${text}.`) };
 }
 
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {

@@ -56,7 +56,7 @@ export async function statesOf(
   limit: { readonly deadlineMs?: number } = {},
 ): Promise<{ readonly rows: readonly HostRollout[]; readonly newest: Newest | undefined; readonly self: string }> {
   const { rolloutStates } = await import("@berth/agent/policy/rollout/rollout-states");
-  const { self, members, peers, rollout } = await (await connect(options, session, limit)).snapshot();
+  const { self, members, peers, rollout } = await (await connect(options, session, limit)).rollout();
   if (rollout === undefined) {
     throw new CliError("NOT_FOUND", `the agent of ${self} is an older release that does not support pushed policy`, {
       remedy: "Restart it: systemctl restart berth-agent",

@@ -64,7 +64,7 @@ export async function findSigner(options: SignOptions, session: Session): Promis
 export async function catchUp(options: SignOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const poll = async (): Promise<Progress> => {
-    const left = whyOutdated(stateDir, await (await connect(options, session)).snapshot());
+    const left = whyOutdated(stateDir, await (await connect(options, session)).rollout());
     return left === undefined ? { done: true } : { done: false, left };
   };
   await waitUntil(
@@ -84,7 +84,7 @@ export async function sign(
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
   const signer = await findSigner(options, session);
-  await requireDeliverable(wanted, signer, stateDir, async () => (await connect(options, session)).snapshot());
+  await requireDeliverable(wanted, signer, stateDir, async () => (await connect(options, session)).rollout());
   const isRemote = signer !== undefined;
   // A script that pushes its own files replaces whatever is the newest, as it always has.
   const isUnconditional = session.terminal.prompter === undefined && !isRemote;

@@ -20,6 +20,7 @@ export interface DefinitionXmlReaderDependencies {
   readonly last: () => LastPoll;
   /** Whether libvirt events report definition changes. Without events nothing is cached. */
   readonly receivesEvents: () => boolean;
+  readonly whenUnlocked: (domain: string) => Promise<void>;
 }
 
 interface XmlSource<Handle> {
@@ -50,13 +51,13 @@ export class DefinitionXmlReader {
   }
 
   ofDomains(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlResults> {
-    const { last, reads } = this.#deps;
+    const { last, reads, whenUnlocked } = this.#deps;
     const { domains, domainHandles } = last();
     return this.#collect(names, view, options, {
       handles: domainHandles,
-      lookUp: (name) => reads.domains.lookupByName(name),
+      lookUp: (name) => whenUnlocked(name).then(() => reads.domains.lookupByName(name)),
       fingerprint: (name) => fingerprintOf(domains.get(name)),
-      read: (domain) => this.#readDomain(domain, view),
+      read: (domain) => whenUnlocked(domain.name).then(() => this.#readDomain(domain, view)),
       isRedacted: ({ uuid }) => this.#redacted.has(`${uuid} ${view}`),
     });
   }

@@ -14,9 +14,9 @@ import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
-import { listActivatedVolumes } from "./logical-pools.ts";
 import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 import { defineDomain } from "./older-libvirt.ts";
+import { refreshPoolsOf } from "./pool-refresh.ts";
 import { writeSeed } from "./seed-image.ts";
 
 /** Timeout for destroying a guest. A frozen QEMU takes 10 s, and a slow host up to 80 s. */
@@ -107,7 +107,7 @@ export class DomainExecutor {
   async #start(domain: Domain, paused: boolean, discardSave: boolean, mayBegin: () => void): Promise<void> {
     const { domains } = this.#connection;
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
-    await listActivatedVolumes(this.#connection, definition);
+    await refreshPoolsOf(this.#connection, definition);
     await this.#refuseUnfinishedCopy(definition);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);

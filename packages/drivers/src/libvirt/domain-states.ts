@@ -57,3 +57,13 @@ async function queryState(
     throw error;
   }
 }
+
+/** Locks only these domains, and omits those that no longer exist. Needs a driver with bulk statistics. */
+export async function readStatesOf(
+  { domains }: Connection,
+  named: readonly Pick<Domain, "name" | "uuid">[],
+): Promise<readonly DomainWithState[]> {
+  const handles = named.map(({ name, uuid }) => ({ name, uuid, id: -1 }));
+  // libvirt takes an empty list for all domains.
+  return handles.length === 0 ? [] : domains.stats(handles, { state: true });
+}

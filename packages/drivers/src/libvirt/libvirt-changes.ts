@@ -1,4 +1,4 @@
-import type { Step } from "@berth/planner";
+import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Connection, connect } from "node-libvirt";
 import { DefinitionNormalizer } from "./definition-normalizer.ts";
@@ -22,6 +22,8 @@ export class LibvirtChanges {
   readonly #stops: DomainStops;
   #executors: Promise<Executors> | undefined;
   #liveConnection: Promise<Connection> | undefined;
+  readonly #startConnections = new Set<Connection>();
+  #isClosed = false;
 
   constructor(deps: { readonly stops: DomainStops }, init: { readonly uri: string }) {
     this.#stops = deps.stops;
@@ -45,13 +47,29 @@ export class LibvirtChanges {
     if (isLiveStep(step)) await this.#performLive(step);
     else if ("network" in step) await performNetworkStep(connection, step);
     else if (step.kind === "create-volume" || step.kind === "grow-volume") await volumes.perform(step);
+    else if (step.kind === "start-domain" && this.#uri.startsWith("qemu")) await this.#start(step, mayBegin);
     else await domains.perform(step, signal, mayBegin);
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     const executors = await this.#executors?.catch(() => undefined);
     const liveConnection = await this.#liveConnection?.catch(() => undefined);
-    await Promise.all([executors?.connection.close(), liveConnection?.close()]);
+    await Promise.all([executors?.connection, liveConnection, ...this.#startConnections].map((each) => each?.close()));
+  }
+
+  /** libvirtd serves five calls of a connection at a time, so each start has a connection of its own. */
+  async #start(step: DomainStep, mayBegin?: () => void): Promise<void> {
+    await using connection = await connect(this.#uri).catch((error: unknown) => {
+      throw unreachable(this.#uri, error);
+    });
+    if (this.#isClosed) throw new AgentError("HYPERVISOR_LOST", "the connection to libvirt was closed");
+    this.#startConnections.add(connection);
+    try {
+      await new DomainExecutor({ connection, stops: this.#stops }).perform(step, undefined, mayBegin);
+    } finally {
+      this.#startConnections.delete(connection);
+    }
   }
 
   /** A hung guest blocks its connection, so live changes use a separate one, which is dropped if a guest hangs. */

@@ -36,6 +36,9 @@ export class LibvirtGuestProbes implements GuestProbes {
     return {
       macs: nics.flatMap((nic) => childAttribute(nic, "mac", "address")?.toLowerCase() ?? []),
       devices: [...new Set(devices)],
+      hostBridges: plugged
+        .filter(({ attributes }) => attributes.get("type") === "bridge")
+        .flatMap((nic) => childAttribute(nic, "source", "bridge") ?? []),
       isAgentConnected: devicesOf(root, "channel").some(
         (channel) =>
           childAttribute(channel, "target", "name") === "org.qemu.guest_agent.0" &&

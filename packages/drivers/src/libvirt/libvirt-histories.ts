@@ -32,11 +32,13 @@ const none: PackedHistory = { packed: "", revertsTo: [] };
 export class LibvirtHistories implements GuestHistories {
   readonly #reads: Connection;
   readonly #writes: () => Promise<Connection>;
+  readonly #whenUnlocked: (guest: string) => Promise<void>;
   readonly #cache = new Map<string, { readonly names: string; readonly history: Promise<PackedHistory> }>();
   readonly #watchers = new Map<string, FSWatcher>();
 
   /** @param writes opens a read-write connection, on which libvirt also reveals display passwords */
-  constructor(reads: Connection, writes: () => Promise<Connection>) {
+  constructor(reads: Connection, writes: () => Promise<Connection>, whenUnlocked = async (_guest: string) => {}) {
+    this.#whenUnlocked = whenUnlocked;
     this.#reads = reads;
     this.#writes = writes;
     void reads.closed.then(() => {
@@ -45,6 +47,7 @@ export class LibvirtHistories implements GuestHistories {
   }
 
   async read(guest: string): Promise<PackedHistory | undefined> {
+    await this.#whenUnlocked(guest);
     try {
       const listed = await list(this.#reads, await this.#reads.domains.lookupByName(guest));
       const names = JSON.stringify(

@@ -1,15 +1,18 @@
 import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { readUtf8 } from "@berth/runtime/state/read-file";
-import { locatePath, type PathStatus, statPaths } from "@berth/storage";
+import { locatePath, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
+import { cpuObstacle } from "./cpu-comparison.ts";
 import { addressShortfall, hugePageShortfall, pinningShortfall, portShortfall } from "./kernel-resources.ts";
 import { isDaemonError, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
 import { childAttribute, rootOf } from "./migration/running-disks.ts";
 import { processRequirements } from "./process-requirements.ts";
 import { diskRequirements, hostRequirements } from "./requirements.ts";
+import { lacksValue, lacksValueFile } from "./secret-value.ts";
 import { seedToolShortfall } from "./seed-image.ts";
+import { type PathFacts, searchedDirectories, whyUnusable } from "./unusable-paths.ts";
 
 type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
 
@@ -20,13 +23,9 @@ export function libvirtHostFit(uri: string): HostFit {
   return {
     requirementsOf(xml, hasRunHere) {
       const parse = parseXml(xml);
-      return parse.ok
-        ? [
-            ...diskRequirements(parse.root),
-            ...hostRequirements(parse.root),
-            ...(hasRunHere ? [] : processRequirements(parse.root)),
-          ]
-        : [];
+      if (!parse.ok) return [];
+      const always = [...diskRequirements(parse.root), ...hostRequirements(parse.root)];
+      return hasRunHere ? always.map(withoutUse) : [...always, ...processRequirements(parse.root)];
     },
     async shortfalls(requirements, context) {
       try {
@@ -38,6 +37,13 @@ export function libvirtHostFit(uri: string): HostFit {
       }
     },
   };
+}
+
+/** A hook may change permissions or mounts during the start. */
+function withoutUse(requirement: Requirement): Requirement {
+  if (!("use" in requirement)) return requirement;
+  const { use: _use, ...rest } = requirement;
+  return rest;
 }
 
 export async function findShortfalls(
@@ -52,19 +58,26 @@ export async function findShortfalls(
   };
   const files = requirements.filter((each) => each.kind === "path" || each.kind === "volume");
   const paths = files.flatMap((each) => [pathOf(each) ?? [], (each.kind === "path" && each.unless) || []].flat());
+  const directories = files.flatMap((each) => searchedDirectories(pathOf(each) ?? "/", each.use, context.disks));
   const probe = new HostProbe(connection, context.promisedNetworks);
   const others = new Set(requirements.filter((each) => each.kind !== "path" && each.kind !== "volume"));
-  const [statuses, results] = await Promise.all([
-    statPaths(paths, context.disks),
+  const [statuses, qemuUid, results] = await Promise.all([
+    statPaths([...paths, ...directories], context.disks),
+    directories.length === 0 ? undefined : qemuUidOf(connection),
     Promise.all([...others].map(async (each) => [each, await probe.check(each)] as const)),
   ]);
   const found = new Map<Requirement, Shortfall>();
   for (const file of files) {
-    const shortfall = fileShortfall(file, pathOf(file), statuses);
+    const shortfall = fileShortfall(file, pathOf(file), { statuses, qemuUid, disks: context.disks });
     if (shortfall !== undefined && !isHidden(pathOf(file), context)) found.set(file, shortfall);
   }
   for (const [requirement, shortfall] of results) if (shortfall !== undefined) found.set(requirement, shortfall);
   return found;
+}
+
+async function qemuUidOf({ host }: Connection): Promise<number | undefined> {
+  const uid = /<baselabel type='\w+'>\+(\d+):/.exec(await host.capabilities())?.[1];
+  return uid === undefined ? undefined : Number(uid);
 }
 
 /** Under systemd's `PrivateTmp` the agent does not see the /tmp and /var/tmp that QEMU sees. */
@@ -76,11 +89,12 @@ function isHidden(path: string | null | undefined, { disks }: FitContext): boole
 function fileShortfall(
   file: Of<"path" | "volume">,
   path: string | null | undefined,
-  statuses: ReadonlyMap<string, PathStatus>,
+  facts: PathFacts,
 ): Shortfall | undefined {
+  const { statuses } = facts;
   if (file.kind === "volume" && path === undefined) {
     const why = `pool ${file.volume.split("/")[0]} is missing or inactive, or lacks ${file.volume}`;
-    return { why, remedy: "define and start the pool on both hosts", lacksPool: true };
+    return { why, remedy: "define, start and refresh the pool on both hosts", lacksPool: true };
   }
   if (file.kind === "path" && file.unless !== undefined && statuses.get(file.unless)?.is !== "missing")
     return undefined;
@@ -96,7 +110,7 @@ function fileShortfall(
       why: `${file.what} ${path} is inactive`,
       remedy: "keep volumes that guests only read active on all hosts",
     };
-  if (status?.is !== "missing") return undefined;
+  if (status?.is !== "missing") return file.use && whyUnusable(file.what, path ?? "", file.use, facts);
   const detail = status.why === undefined ? "" : ` (${status.why})`;
   return { why: `${file.what} ${path} is missing${detail}`, remedy: "provide it at the same path on both hosts" };
 }
@@ -129,7 +143,7 @@ class HostProbe {
         case "network":
           return this.#network(requirement.name);
         case "network-device":
-          return networkDevice(requirement.name);
+          return networkDevice(requirement.name, requirement.isBridge);
         case "secret":
           return this.#secret(requirement);
         case "host-device":
@@ -187,8 +201,16 @@ class HostProbe {
 
   async #secret({ uuid, usage }: Of<"secret">): Promise<Shortfall | undefined> {
     const secrets = await this.#once("secrets", () => this.#libvirt.secrets.list());
-    if (secrets.some((secret) => secret.uuid === uuid || secret.usageId === usage)) return undefined;
-    return { why: `libvirt has no secret ${uuid ?? usage}`, remedy: "define it on both hosts (`virsh secret-define`)" };
+    const secret = secrets.find((each) => each.uuid === uuid || each.usageId === usage);
+    if (secret === undefined)
+      return {
+        why: `libvirt has no secret ${uuid ?? usage}`,
+        remedy: "define it on both hosts (`virsh secret-define`)",
+      };
+    const hidden = await this.#once("private secrets", () => this.#libvirt.secrets.list({ private: true }));
+    const isPrivate = hidden.some((each) => each.uuid === secret.uuid);
+    if (!(isPrivate ? lacksValueFile(secret) : await lacksValue(this.#libvirt, secret))) return undefined;
+    return { why: `secret ${uuid ?? usage} has no value`, remedy: "set it on both hosts (`virsh secret-set-value`)" };
   }
 
   /**
@@ -214,7 +236,8 @@ class HostProbe {
     }
   }
 
-  async #machine({ machine, needsEfi, cpu, offers = [] }: Of<"machine">): Promise<Shortfall | undefined> {
+  async #machine(requirement: Of<"machine">): Promise<Shortfall | undefined> {
+    const { machine, needsEfi, cpu, offers = [] } = requirement;
     const { host } = this.#libvirt;
     let offered: XmlElement;
     try {
@@ -232,15 +255,9 @@ class HostProbe {
     if (needsEfi && omits(childNamed(offered, "os"), "firmware", "efi"))
       return { why: "no UEFI firmware is installed", remedy: "install it (OVMF) on both hosts" };
     if (cpu === undefined || isUsableModel(offered, rootOf(cpu))) return undefined;
-    try {
-      await host.compareHypervisorCpu(machine, cpu, { failIncompatible: true });
-      return undefined;
-    } catch (error) {
-      if (!isDaemonError(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED"))
-        throw error;
-      const remedy = "give the guest a CPU model that both hosts have (`virsh hypervisor-cpu-baseline`)";
-      return { why: error.message, remedy };
-    }
+    const why = await cpuObstacle(host, requirement);
+    const remedy = "give the guest a CPU model that both hosts have (`virsh hypervisor-cpu-baseline`)";
+    return why === undefined ? undefined : { why, remedy };
   }
 }
 
@@ -259,9 +276,10 @@ function isUsableModel(offered: XmlElement, cpu: XmlElement): boolean {
     .some((model) => textOf(model) === name && attributeOf(model, "usable") === "yes");
 }
 
-function networkDevice(name: string): Shortfall | undefined {
-  if (existsSync(`/sys/class/net/${encodeURIComponent(name)}`)) return undefined;
-  return { why: `there is no network device ${name}`, remedy: "give it the same name on both hosts" };
+function networkDevice(name: string, isBridge = false): Shortfall | undefined {
+  const [directory, remedy] = [`/sys/class/net/${encodeURIComponent(name)}`, "give it the same name on both hosts"];
+  if (!existsSync(directory)) return { why: `there is no network device ${name}`, remedy };
+  return isBridge && !existsSync(`${directory}/bridge`) ? { why: `${name} is not a Linux bridge`, remedy } : undefined;
 }
 
 function hostDevice({ bus, id }: Of<"host-device">): Shortfall | undefined {

@@ -16,15 +16,17 @@ import type {
   XmlView,
 } from "../hypervisor.ts";
 import { DefinitionXmlReader } from "./definition-xml-reader.ts";
+import { readDomainStates, readStatesOf } from "./domain-states.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { GuestClocks } from "./guest-clocks.ts";
 import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
+import { Launches } from "./launches.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 import { LibvirtGuestProbes } from "./libvirt-guest-probes.ts";
 import { LibvirtHistories } from "./libvirt-histories.ts";
-import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
+import { observeConnection, observeDomain, observeNetworks, observeStates, withSizes } from "./libvirt-observation.ts";
 import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-executor.ts";
 import { XmlCache } from "./xml-cache.ts";
@@ -79,12 +81,18 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #reads: Connection;
   readonly #cache = new XmlCache(passesUntilRefresh);
   readonly #stops = new DomainStops();
+  readonly #launches = new Launches();
+  /** The domains that an event or a step has changed since the last full poll, each with its entry once it is read. */
+  readonly #changed = new Map<string, { entry?: Promise<ObservedDomain | undefined> }>();
   readonly #changes: LibvirtChanges;
   readonly #halts: HaltedGuests;
   readonly #clocks: GuestClocks;
   readonly #xmlReader: DefinitionXmlReader;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
+  /** Whether a full poll has begun, and whether one has ended. */
+  #isPolled = false;
+  #hasPolled = false;
   #receivesEvents = false;
   #observed = new Map<string, ObservedDomain>();
   /** Networks from the last full poll. Undefined if the next poll must be a full one. */
@@ -101,7 +109,11 @@ class LibvirtHypervisor implements Hypervisor {
     this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
     if (this.uri.startsWith("qemu")) this.guestProbes = new LibvirtGuestProbes(this.#reads, () => connect(this.uri));
     if (this.uri.startsWith("qemu"))
-      this.histories = new LibvirtHistories(this.#reads, async () => (await this.#changes.open()).connection);
+      this.histories = new LibvirtHistories(
+        this.#reads,
+        async () => (await this.#changes.open()).connection,
+        (guest) => this.#launches.whenEnded(guest),
+      );
     this.#xmlReader = new DefinitionXmlReader({
       reads: this.#reads,
       changes: this.#changes,
@@ -112,6 +124,7 @@ class LibvirtHypervisor implements Hypervisor {
         networkHandles: this.#networkHandles,
       }),
       receivesEvents: () => this.#receivesEvents,
+      whenUnlocked: (name) => this.#launches.whenEnded(name),
     });
     void this.#reads.closed.then(() => {
       this.#alive = false;
@@ -142,17 +155,24 @@ class LibvirtHypervisor implements Hypervisor {
   }
 
   observe(options: PollOptions = {}): Promise<Observation> {
-    const poll = () => this.#poll(options);
-    return /^qemu(?:\+unix)?:\/\/\/system$/.test(this.uri) ? withUntrackedGuests(poll) : poll();
+    const poll = () => this.#launches.track(this.#poll(options));
+    if (!/^qemu(?:\+unix)?:\/\/\/system$/.test(this.uri)) return poll();
+    return withUntrackedGuests(poll, undefined, (domain) => this.#launches.isRemembered(domain));
   }
 
   #poll(options: PollOptions): Promise<Observation> {
     return this.#translated(async () => {
       this.#cache.beginPoll();
+      const beside = options.sizes === true ? undefined : await this.#observeBesideLaunches();
+      if (beside !== undefined) return beside;
       const brief = options.brief === true ? await this.#observeBriefly() : undefined;
       if (brief !== undefined) return brief;
       this.#cache.beginPass();
+      this.#isPolled = true;
+      const changed = [...this.#changed];
       const found = await observeConnection(this.#reads, this.#halts);
+      for (const [name, change] of changed) if (this.#changed.get(name) === change) this.#changed.delete(name);
+      this.#hasPolled = true;
       this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
       this.#domainHandles = found.domainHandles;
       this.#networkHandles = found.networkHandles;
@@ -166,12 +186,43 @@ class LibvirtHypervisor implements Hypervisor {
   /** Polls only the states. Returns undefined if a full poll is due or a new domain has appeared. */
   async #observeBriefly(): Promise<Observation | undefined> {
     if (this.#networks === undefined) return undefined;
-    const found = await observeStates(this.#reads, this.#observed, this.#halts);
+    const found = await observeStates(await readDomainStates(this.#reads), this.#observed, this.#halts);
     // A step may have made a full poll due meanwhile.
     if (found === undefined || this.#networks === undefined) return undefined;
     this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
     this.#domainHandles = found.handles;
     return { domains: found.domains, networks: this.#networks };
+  }
+
+  /** Polls the domains that are not starting. Returns undefined if none is starting, or if one has been renamed. */
+  async #observeBesideLaunches(): Promise<Observation | undefined> {
+    const starting = new Map(this.#launches.domains.map((domain) => [domain.name, domain]));
+    if (starting.size === 0) return undefined;
+    const names = [...new Set([...this.#observed.keys(), ...this.#changed.keys()])].filter(
+      (name) => !starting.has(name),
+    );
+    const known = (await Promise.all(names.map((name) => this.#entryOf(name)))).flatMap((entry) => entry ?? []);
+    const [states, { networks, networkHandles }] = await Promise.all([
+      readStatesOf(this.#reads, known),
+      observeNetworks(this.#reads),
+    ]);
+    const found = await observeStates(states, new Map(known.map((domain) => [domain.name, domain])), this.#halts);
+    if (found === undefined) return undefined;
+    const domains = [...found.domains, ...starting.values()];
+    this.#observed = new Map(domains.map((domain) => [domain.name, domain]));
+    this.#domainHandles = found.handles;
+    this.#networkHandles = networkHandles;
+    return { domains, networks };
+  }
+
+  async #entryOf(name: string): Promise<ObservedDomain | undefined> {
+    const change = this.#changed.get(name);
+    if (change === undefined) return this.#observed.get(name);
+    change.entry ??= observeDomain(this.#reads, name).catch((error: unknown) => {
+      this.#changed.set(name, {});
+      throw error;
+    });
+    return change.entry;
   }
 
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults> {
@@ -242,11 +293,10 @@ class LibvirtHypervisor implements Hypervisor {
 
   perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
     return this.#translated(async () => {
-      try {
-        await this.#changes.perform(step, signal, mayBegin);
-      } finally {
-        this.#invalidate(step);
-      }
+      const perform = () => this.#changes.perform(step, signal, mayBegin).finally(() => this.#invalidate(step));
+      const isLaunch = step.kind === "start-domain" && step.paused && this.#hasPolled && this.uri.startsWith("qemu");
+      const before = isLaunch ? await observeDomain(this.#reads, step.domain) : undefined;
+      await (before?.state === "shutoff" ? this.#launches.run(before, perform) : perform());
     });
   }
 
@@ -280,6 +330,7 @@ class LibvirtHypervisor implements Hypervisor {
 
   #onEvent({ domain, event }: DomainLifecycleEvent): void {
     this.#cache.invalidate(domain.uuid);
+    if (event !== "suspended" && event !== "resumed") this.#noteChange(domain.name);
     if (event === "stopped") this.#stops.stopped(domain.uuid);
     if (event === "stopped" || event === "resumed") this.#halts.forget(domain.uuid);
     if (event === "unknown") return;
@@ -289,8 +340,14 @@ class LibvirtHypervisor implements Hypervisor {
   /** Invalidates cached data after a step without waiting for its event. Most steps also require a full poll. */
   #invalidate(step: Step): void {
     if (!statesOnly.has(step.kind)) this.#networks = undefined;
+    if (!statesOnly.has(step.kind) && "domain" in step) this.#noteChange(step.domain);
     const handle = "network" in step ? this.#networkHandles.get(step.network) : this.#domainHandles.get(step.domain);
     if (handle !== undefined) this.#cache.invalidate(handle.uuid);
+  }
+
+  /** A connection that never polls, such as the one for suspends, would never clear the list. */
+  #noteChange(name: string): void {
+    if (this.#isPolled) this.#changed.set(name, {});
   }
 
   async #translated<Result>(action: () => Promise<Result>): Promise<Result> {

@@ -2,7 +2,7 @@ import type { DomainCause, ObservedDomain, ObservedNetwork } from "@berth/model"
 import type { Connection, Domain, Network } from "node-libvirt";
 import { type DomainWithState, readDomainStates } from "./domain-states.ts";
 import type { HaltedGuests } from "./halted-guests.ts";
-import { isDaemonError } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
 
 export interface LibvirtObservation {
   readonly domains: readonly ObservedDomain[];
@@ -16,51 +16,73 @@ const unknownSize = { current: 0, maximum: 0 };
 
 /** Takes a constant number of calls: one for the states, and one filtered list for each flag. */
 export async function observeConnection(connection: Connection, halts: HaltedGuests): Promise<LibvirtObservation> {
-  const { domains, networks } = connection;
-  const [stats, persistent, autostart, managedSave, allNetworks, activeNetworks, persistentNetworks, autoNetworks] =
-    await Promise.all([
-      readDomainStates(connection),
-      domains.list({ persistent: true }),
-      domains.list({ autostart: true }),
-      domains.list({ managedSave: true }),
-      networks.list(),
-      networks.list({ active: true }),
-      networks.list({ persistent: true }),
-      networks.list({ autostart: true }),
-    ]);
+  const { domains } = connection;
+  const [stats, persistent, autostart, managedSave, found] = await Promise.all([
+    readDomainStates(connection),
+    domains.list({ persistent: true }),
+    domains.list({ autostart: true }),
+    domains.list({ managedSave: true }),
+    observeNetworks(connection),
+  ]);
   const flags = {
     persistent: uuids(persistent),
     autostart: uuids(autostart),
     managedSave: uuids(managedSave),
     halted: await halts.among(stats),
   };
-  const networkFlags = {
-    active: uuids(activeNetworks),
-    persistent: uuids(persistentNetworks),
-    autostart: uuids(autoNetworks),
-  };
   return {
+    ...found,
     domains: stats.map((entry) => observedDomain(entry, flags)),
-    networks: allNetworks.map(({ name, uuid }) => ({
+    domainHandles: new Map(stats.map(({ domain }) => [domain.name, domain])),
+    uuids: uuids([...stats.map(({ domain }) => domain), ...found.networks]),
+  };
+}
+
+export async function observeNetworks({
+  networks,
+}: Connection): Promise<Pick<LibvirtObservation, "networks" | "networkHandles">> {
+  const [all, active, persistent, autostart] = await Promise.all([
+    networks.list(),
+    networks.list({ active: true }).then(uuids),
+    networks.list({ persistent: true }).then(uuids),
+    networks.list({ autostart: true }).then(uuids),
+  ]);
+  return {
+    networks: all.map(({ name, uuid }) => ({
       name,
       uuid,
-      active: networkFlags.active.has(uuid),
-      persistent: networkFlags.persistent.has(uuid),
-      autostart: networkFlags.autostart.has(uuid),
+      active: active.has(uuid),
+      persistent: persistent.has(uuid),
+      autostart: autostart.has(uuid),
     })),
-    domainHandles: new Map(stats.map(({ domain }) => [domain.name, domain])),
-    networkHandles: new Map(allNetworks.map((network) => [network.name, network])),
-    uuids: new Set([...stats.map(({ domain }) => domain.uuid), ...allNetworks.map(({ uuid }) => uuid)]),
+    networkHandles: new Map(all.map((network) => [network.name, network])),
   };
+}
+
+/** Locks no other domain. Returns undefined if libvirt has no domain of this name. */
+export async function observeDomain({ domains }: Connection, name: string): Promise<ObservedDomain | undefined> {
+  try {
+    const domain = await domains.lookupByName(name);
+    const setOf = (isSet: boolean) => uuids(isSet ? [domain] : []);
+    const [state, persistent, autostart, managedSave] = await Promise.all([
+      domains.state(domain),
+      domains.isPersistent(domain).then(setOf),
+      domains.autostart(domain).then(setOf),
+      domains.hasManagedSave(domain).then(setOf),
+    ]);
+    return observedDomain({ domain, state }, { persistent, autostart, managedSave, halted: new Set() });
+  } catch (error) {
+    if (isLibvirtCode(error, "VIR_ERR_NO_DOMAIN")) return undefined;
+    throw error;
+  }
 }
 
 /** Takes all fields but the state from `earlier`. Returns undefined if a domain has appeared since then. */
 export async function observeStates(
-  connection: Connection,
+  stats: readonly DomainWithState[],
   earlier: ReadonlyMap<string, ObservedDomain>,
   halts: HaltedGuests,
 ): Promise<{ readonly domains: readonly ObservedDomain[]; readonly handles: ReadonlyMap<string, Domain> } | undefined> {
-  const stats = await readDomainStates(connection);
   const halted = await halts.among(stats);
   const observed: ObservedDomain[] = [];
   for (const { domain, state } of stats) {

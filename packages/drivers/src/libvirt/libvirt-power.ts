@@ -3,7 +3,9 @@
  * deadline and returns failure as a value, because libvirt may hang exactly when it is needed. Kills do not use
  * libvirt.
  */
+
 import type { CallOutcome, GuestId } from "@berth/claims";
+import { settledWithin } from "@berth/runtime/process/settled-within";
 import {
   type CallOptions,
   type Connection,
@@ -73,6 +75,7 @@ class PooledLibvirtPower implements LibvirtPower {
   readonly #releaseMethods = new Map<string, Promise<ReleaseMethod>>();
   /** The last poll failed here. A new connection counts as up, since no poll may come until a lease expires. */
   #failed: Connection | undefined;
+  #isPolling = false;
 
   constructor(deps: { readonly polls: ConnectionKeeper; readonly calls: readonly PooledConnection[] }) {
     this.#polls = deps.polls;
@@ -84,14 +87,29 @@ class PooledLibvirtPower implements LibvirtPower {
     return polls !== undefined && polls !== this.#failed && this.#leastBusy() !== undefined;
   }
 
+  /**
+   * A poll waits for the lock of every starting domain, and keeps one of libvirtd's workers even if it is abandoned. No
+   * other poll is sent meanwhile, so that workers remain for suspends.
+   */
   async activeDomains(): Promise<readonly DomainReading[] | undefined> {
     const connection = this.#usable(this.#polls);
-    if (connection === undefined) return undefined;
+    if (connection === undefined || this.#isPolling) return undefined;
+    this.#isPolling = true;
+    const poll = this.#poll(connection).finally(() => {
+      this.#isPolling = false;
+    });
+    await settledWithin(pollDeadlineMs, poll);
+    if (!this.#isPolling) return poll;
+    this.#failed = connection;
+    return undefined;
+  }
+
+  async #poll(connection: Connection): Promise<readonly DomainReading[] | undefined> {
     try {
       const stats = await connection.domains.allStats(
         { state: true },
         { active: true, noWait: true },
-        { deadlineMs: pollDeadlineMs },
+        { deadlineMs: callDeadlineMs },
       );
       this.#failed = undefined;
       this.#handles.clear();

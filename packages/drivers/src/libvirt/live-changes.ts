@@ -2,6 +2,8 @@ import { childNamed, elementsOf, pairChildren, parseCpuList, parseXml, writeXml 
 import type { DomainStep, Step } from "@berth/planner";
 import type { Connection, Domain } from "node-libvirt";
 import { isDaemonError } from "./libvirt-failure.ts";
+import { rootOf } from "./migration/running-disks.ts";
+import { refreshPoolsOf } from "./pool-refresh.ts";
 
 /** Timeout of a call that involves the guest's process. The process responds in milliseconds unless it hangs. */
 const guestDeadlineMs = 10_000;
@@ -37,9 +39,10 @@ const calls: { readonly [Kind in LiveKind]: LiveCall<Kind> } = {
     const set = of === "cpu" ? domains.setSchedulerParameters : domains.setMemoryParameters;
     return set(domain, new Map(Object.entries(limits)), live, deadline);
   },
-  "change-device": (connection, domain, { how, xml }) => {
+  "change-device": async (connection, domain, { how, xml }) => {
     const { domains } = connection;
     if (how === "detach") return domains.detachDevice(domain, xml, live, deadline);
+    await refreshPoolsOf(connection, rootOf(xml));
     return how === "update" ? domains.updateDevice(domain, xml, live, deadline) : attach(connection, domain, xml);
   },
   "set-iothreads": async ({ domains }, domain, { add, remove }) => {

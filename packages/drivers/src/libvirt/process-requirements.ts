@@ -79,7 +79,7 @@ function fileRequirements(device: XmlElement): Requirement[] {
   const created = createdFiles(device).filter((file) => !ownDirectory.test(file));
   return [
     ...opened.flatMap((file) => pathRequirement(`the ${device.name} device's file`, file)),
-    ...created.flatMap((file) => pathRequirement("directory", dirname(file))),
+    ...created.flatMap((file) => pathRequirement("directory", dirname(file), { use: { as: "directory" } })),
     ...(type === "pipe" && path ? [{ kind: "path", what: "pipe", path, unless: `${path}.in` } as const] : []),
   ];
 }

@@ -14,9 +14,11 @@ import {
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import type { Requirement } from "../host-fit.ts";
+import type { PathUse, Requirement } from "../host-fit.ts";
 import { childAttribute, devicesOf } from "./migration/running-disks.ts";
 import { withoutAdditions } from "./older-libvirt.ts";
+
+const pathTypes: Readonly<Record<string, PathUse["as"]>> = { file: "file", block: "device", dir: "directory" };
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
   return devicesOf(domain, "disk").flatMap((disk) => {
@@ -28,12 +30,20 @@ export function diskRequirements(domain: XmlElement): Requirement[] {
     return chainOf(disk).flatMap((image, depth): Requirement[] => {
       const source = readDisk(image);
       const what = depth > 0 ? "backing image" : isMedium ? "medium" : "disk";
-      if (source?.type === "volume") return [{ kind: "volume", what, volume: source.place, ...owner }];
-      const isPath = source !== undefined && ["file", "block", "dir"].includes(source.type);
+      const isTransient = childNamed(disk, "transient") !== undefined;
+      const use = { isWritten: isWritten && depth === 0 && !isTransient, isOpenedByQemu: hasDefaultUser(domain) };
+      if (source?.type === "volume") return [{ kind: "volume", what, volume: source.place, use, ...owner }];
+      const as = pathTypes[source?.type ?? ""];
       // The path of a passed file descriptor is only a label.
-      return isPath && !childAttribute(image, "source", "fdgroup") ? pathRequirement(what, source.place, owner) : [];
+      if (as === undefined || childAttribute(image, "source", "fdgroup")) return [];
+      return pathRequirement(what, source?.place, { use: { as, ...use }, ...owner });
     });
   });
+}
+
+/** Whether the definition leaves it to libvirt's configuration which user QEMU runs as. */
+function hasDefaultUser(domain: XmlElement): boolean {
+  return childrenNamed(domain, "seclabel").every((label) => attributeOf(label, "type") === "dynamic");
 }
 
 export function hostRequirements(domain: XmlElement): Requirement[] {
@@ -41,6 +51,7 @@ export function hostRequirements(domain: XmlElement): Requirement[] {
     const element = descend(domain, ...path);
     return element && textOf(element);
   };
+  const image = { use: { as: "file", isOpenedByQemu: hasDefaultUser(domain) } } as const;
   const shares = devicesOf(domain, "filesystem").filter((each) => (attributeOf(each, "type") ?? "mount") === "mount");
   return [
     ...devicesOf(domain, "interface").flatMap(interfaceRequirements),
@@ -48,10 +59,12 @@ export function hostRequirements(domain: XmlElement): Requirement[] {
     ...devicesOf(domain, "hostdev").flatMap(hostDeviceRequirements),
     ...modelRequirements(withoutAdditions(domain)),
     ...(cloudSeedOf(domain) === undefined ? [] : [{ kind: "seed-tool" } as const]),
-    ...shares.flatMap((share) => pathRequirement("shared directory", childAttribute(share, "source", "dir"))),
-    ...pathRequirement("emulator", text("devices", "emulator")),
-    ...pathRequirement("firmware", text("os", "loader")),
-    ...["kernel", "initrd", "dtb"].flatMap((name) => pathRequirement(name, text("os", name))),
+    ...shares.flatMap((share) =>
+      pathRequirement("shared directory", childAttribute(share, "source", "dir"), { use: { as: "directory" } }),
+    ),
+    ...pathRequirement("emulator", text("devices", "emulator"), { use: { as: "program" } }),
+    ...pathRequirement("firmware", text("os", "loader"), image),
+    ...["kernel", "initrd", "dtb"].flatMap((name) => pathRequirement(name, text("os", name), image)),
     {
       kind: "machine",
       machine: machineOf(domain),
@@ -111,8 +124,12 @@ function chainOf(image: XmlElement): XmlElement[] {
   return below === undefined ? [image] : [image, ...chainOf(below)];
 }
 
-export function pathRequirement(what: string, path: string | undefined, owner: { disk?: string } = {}): Requirement[] {
-  return path?.startsWith("/") ? [{ kind: "path", what, path, ...owner }] : [];
+export function pathRequirement(
+  what: string,
+  path: string | undefined,
+  details: { disk?: string; use?: PathUse } = {},
+): Requirement[] {
+  return path?.startsWith("/") ? [{ kind: "path", what, path, ...details }] : [];
 }
 
 function interfaceRequirements(nic: XmlElement): Requirement[] {
@@ -123,7 +140,9 @@ function interfaceRequirements(nic: XmlElement): Requirement[] {
   if (type === "hostdev") return pciRequirement(nic);
   if (type === "vdpa") return pathRequirement("vDPA device", childAttribute(nic, "source", "dev"));
   const name = type === "direct" ? childAttribute(nic, "source", "dev") : childAttribute(nic, "source", "bridge");
-  return name === undefined ? [] : [{ kind: "network-device", name }];
+  // An Open vSwitch bridge is no bridge to the kernel.
+  const isBridge = type === "bridge" && childNamed(nic, "virtualport") === undefined;
+  return name === undefined ? [] : [{ kind: "network-device", name, ...(isBridge && { isBridge }) }];
 }
 
 function secretsIn(element: XmlElement): Requirement[] {
@@ -169,10 +188,10 @@ function hex(number: string, digits: number): string {
 }
 
 /** An emulated CPU is the same everywhere, and the host's own model always matches, so neither is compared. */
-function comparedCpu(domain: XmlElement): { cpu?: string } {
+export function comparedCpu(domain: XmlElement): { cpu?: string; isRunning?: true } {
   const cpu = childNamed(domain, "cpu");
   if (cpu === undefined || attributeOf(domain, "type") !== "kvm" || attributeOf(cpu, "check") === "none") return {};
   if ((attributeOf(cpu, "mode") ?? "custom") !== "custom" || childNamed(cpu, "model") === undefined) return {};
   const children = ["model", "vendor", "feature"].flatMap((name) => childrenNamed(cpu, name));
-  return { cpu: writeXml({ ...cpu, children }) };
+  return { cpu: writeXml({ ...cpu, children }), ...(domain.attributes.has("id") && { isRunning: true }) };
 }

@@ -4,15 +4,18 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { guestProcess, isAlive } from "./guest-process.ts";
 
+/** @param isStarting whether an entry describes a domain as it was before a start that is in progress */
 export async function withUntrackedGuests(
   poll: () => Promise<Observation>,
   pidDirectory = "/run/libvirt/qemu",
+  isStarting: (domain: ObservedDomain) => boolean = () => false,
 ): Promise<Observation> {
   const first = await poll();
   const files = filesIn(pidDirectory);
   const suspects = new Map(
-    first.domains.flatMap(({ name, uuid, state }) => {
-      if (state !== "shutoff" || !files.has(`${name}.pid`)) return [];
+    first.domains.flatMap((domain) => {
+      const { name, uuid, state } = domain;
+      if (state !== "shutoff" || isStarting(domain) || !files.has(`${name}.pid`)) return [];
       const process = guestProcess({ guest: name, uuid }, { pidDirectory });
       return process === undefined ? [] : [[uuid, process] as const];
     }),
@@ -22,7 +25,7 @@ export async function withUntrackedGuests(
   const second = await poll();
   const domains = second.domains.map((domain): ObservedDomain => {
     const process = suspects.get(domain.uuid);
-    if (domain.state !== "shutoff" || process === undefined || !isAlive(process)) return domain;
+    if (domain.state !== "shutoff" || isStarting(domain) || process === undefined || !isAlive(process)) return domain;
     const { cause: _cause, ...rest } = domain;
     const unknownReason = `libvirt reports it as shut off, but its QEMU process ${process.pid} is alive; shut the guest down from inside, or end that process`;
     return { ...rest, state: "unknown", unknownReason };

@@ -154,6 +154,37 @@ export const hostReports = {
     snapshot: "guestNetworks",
     shape: { guests: z.array(guestNetwork).max(16 * count) },
   },
+  /** What placement should know beyond readiness. */
+  drawbacks: {
+    shape: {
+      version: z.literal(1),
+      /** The sender's recent failed starts, and its failed migrations to other hosts. `weight` counts them. */
+      failures: z.array(z.object({ guest: guestId, host: hostId, why: text, weight: counter })).max(count),
+      /** The network devices with an uplink that the sender's guests are connected to. */
+      uses: z.array(z.object({ guest: guestId, device: id })).max(count),
+      /** The devices of any host's `uses` that have no working uplink on the sender. */
+      unlinked: z.array(z.object({ device: id, why: text })).max(count),
+    },
+  },
+  /** Commands for hosts that were unreachable. Of two for the same host and subject, the higher `serial` counts. */
+  "stored-orders": {
+    isMembersOnly: true,
+    shape: {
+      version: z.literal(1),
+      orders: z
+        .array(
+          z.object({
+            host: hostId,
+            command: z.enum(["cordon", "uncordon", "drain", "undrain"]),
+            operator: text,
+            from: hostId,
+            serial: counter,
+            isDone: z.boolean(),
+          }),
+        )
+        .max(16 * count),
+    },
+  },
   "local-states": {
     isStrict: true,
     isMembersOnly: true,

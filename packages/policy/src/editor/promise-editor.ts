@@ -172,8 +172,10 @@ export class PromiseEditor {
   }
 
   #offset({ file, line, column }: SourcePosition): number {
-    const lines = (this.#sources.get(file) ?? "").split("\n", line - 1);
-    return lines.reduce((sum, text) => sum + text.length + 1, column - 1);
+    const text = this.#sources.get(file) ?? "";
+    let start = 0;
+    for (let passed = 1; passed < line; passed += 1) start = text.indexOf("\n", start) + 1;
+    return start + column - 1;
   }
 }
 

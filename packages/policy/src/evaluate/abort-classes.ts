@@ -12,7 +12,7 @@ export function activateAbortClasses(state: EvaluationState): void {
   const control = state.bodies.get("agent default:control");
   if (control === undefined) return;
   state.aborts = { run: matcherOf("abortclasses", state), bundle: matcherOf("abortbundleclasses", state) };
-  const name = [...state.classes.all()].map(state.aborts.run).find((each) => each !== undefined);
+  const name = [...state.classes.searched()].map(state.aborts.run).find((each) => each !== undefined);
   if (name !== undefined) abortRun(name, control.position, state);
 }
 

@@ -117,7 +117,7 @@ function expressionHolds(text: string, state: EvaluationState, report: Reporter)
 
 function patternHolds(source: string, state: EvaluationState, report: Reporter): boolean {
   const compiled = compilePattern(source);
-  if (compiled.ok) return [...state.classes.all()].some((name) => compiled.pattern.matchesWhole(name) === true);
+  if (compiled.ok) return [...state.classes.searched()].some((name) => compiled.pattern.matchesWhole(name) === true);
   report(`the pattern ${JSON.stringify(source)} of a class cannot be read: ${compiled.error}`);
   return false;
 }

@@ -115,7 +115,7 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     allowCommands: state.allowCommands,
     holds: (expression, position) => classHolds(expression, context, position),
     classNames: () => [
-      ...state.classes.all(),
+      ...state.classes.searched(),
       ...context.classes.names().map((name) => qualifiedName(name, context.bundle.namespace).replace(/^default:/, "")),
     ],
     variable: (name) => resolveName(name, byName),

@@ -10,6 +10,7 @@ export class ClassTable {
   readonly #soft = new Map<string, readonly string[]>();
   #folded: Map<string, string> | undefined;
   #asksHypervisors = false;
+  #asksMinute = false;
 
   constructor(hard: Iterable<string>) {
     this.#hard = new Set(hard);
@@ -19,11 +20,17 @@ export class ClassTable {
   isSet(name: string, namespace: string, scope: ClassScope): boolean {
     const holds = this.#isSet(name, namespace, scope);
     if (!holds && hypervisorClass.test(name)) this.#asksHypervisors = true;
+    this.#asksMinute ||= minuteClass.test(name);
     return holds;
   }
 
   get asksHypervisors(): boolean {
     return this.#asksHypervisors;
+  }
+
+  /** Whether a class that changes within the hour was tested or listed. */
+  get asksMinute(): boolean {
+    return this.#asksMinute;
   }
 
   #isSet(name: string, namespace: string, scope: ClassScope): boolean {
@@ -49,8 +56,15 @@ export class ClassTable {
 
   /** Returns the `meta` tags of a class, or `undefined` if the class is not defined. */
   tagsOf(name: string, namespace: string, scope: ClassScope): readonly string[] | undefined {
+    this.#asksMinute ||= minuteClass.test(name);
     if (this.#hard.has(name)) return hardTags;
     return scope.tagsOf(name) ?? this.#soft.get(keyOf(name, namespace));
+  }
+
+  /** Like {@link all}, for a pattern that affects the result and may match a time class. */
+  searched(): ReadonlySet<string> {
+    this.#asksMinute = true;
+    return this.all();
   }
 
   all(): ReadonlySet<string> {
@@ -70,6 +84,9 @@ export class ClassTable {
 
 const hostTypes = guestTypes.filter((type) => !isCloudType(type));
 const hypervisorClass = new RegExp(`^(?:default:)?(?:libvirt_|hypervisor_|(?:${hostTypes.join("|")})_host$)`);
+
+/** In some time zones, the hours of GMT begin within a local hour. */
+const minuteClass = /^(?:default:)?(?:GMT_|Min\d|(?:Hr\d+_)?Q[1-4]$)/;
 
 const hardTags: readonly string[] = ["source=agent", "hardclass"];
 

@@ -70,6 +70,8 @@ export interface Evaluation {
   readonly notHandled: readonly NotHandledPromises[];
   /** Whether the policy tested a class that depends on querying the hypervisors, such as `kvm_host` or `libvirt_9`. */
   readonly asksHypervisors: boolean;
+  /** Whether the policy read the time more exactly than to the hour. */
+  readonly readsMinute: boolean;
   /** All classes defined at the end of the evaluation, except bundle-scoped classes. */
   readonly classes: ReadonlySet<string>;
   /** Formatted value of each variable, keyed by `namespace:bundle.name`. */
@@ -116,6 +118,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     reports: sink.reports,
     notHandled,
     asksHypervisors: state.classes.asksHypervisors,
+    readsMinute: state.readsClock || state.classes.asksMinute || state.variables.readsClock,
     classes: state.classes.all(),
     variables: new PrintedVariables(state.variables.all()),
     diagnostics: [...withQuietInputs(state.findings.all(), loaded.files)],

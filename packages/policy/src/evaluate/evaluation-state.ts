@@ -25,6 +25,8 @@ export interface EvaluationInit {
 }
 
 export class EvaluationState {
+  /** Whether a function has read the time from {@link facts}. */
+  readsClock = false;
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   allowCommands: boolean;
@@ -56,7 +58,12 @@ export class EvaluationState {
   readonly #speculativeBudget = new EvaluationBudget(evaluationLimits.speculativeSteps);
 
   constructor({ facts, world, classes, allowCommands, places, mayBePart }: EvaluationInit) {
-    this.facts = facts;
+    this.facts = new Proxy(facts, {
+      get: (target, name: keyof HostFacts) => {
+        this.readsClock ||= name === "epochSeconds" || name === "localTime" || name === "gmtTime";
+        return target[name];
+      },
+    });
     this.world = world;
     this.classes = classes;
     this.allowCommands = allowCommands;

@@ -2,14 +2,23 @@ import { jsonAt } from "./json-value.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { specialScopes, type VariableName } from "./variable-name.ts";
 
+const clockVariables = new Set(["date", "cdate", "systime", "sysday", "uptime"].map((name) => `default:sys.${name}`));
+
 /** A classic array has one value per index path. Further indices select from an element that is a data container. */
 export class VariableTable {
   readonly #scopes = new Map<string, Map<string, Variable>>();
+  #readsClock = false;
+
+  /** Whether a variable that holds the time was read. */
+  get readsClock(): boolean {
+    return this.#readsClock;
+  }
 
   /** Looks up a name as used in `scope`, a qualified bundle such as `default:main`. */
   find(name: VariableName, scope: string): PolicyValue | undefined {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (variable === undefined) return undefined;
+    this.#readsClock ||= clockVariables.has(variable.name);
     return name.indices.length === 0 ? variable.value : elementOf(variable, name.indices);
   }
 
@@ -57,6 +66,7 @@ export class VariableTable {
   }
 
   *all(): Iterable<[string, PolicyValue]> {
+    this.#readsClock = true;
     for (const variables of this.#scopes.values()) {
       for (const variable of variables.values()) {
         if (variable.value !== undefined) yield [variable.name, variable.value];

@@ -63,6 +63,7 @@ export const agentFileShape = {
   remote_orders: z.boolean().optional(),
   moves: moves.optional(),
   weight: z.number().positive().max(1000).optional(),
+  parallel_starts: z.int().min(1).max(64).optional(),
   standby: z.boolean().optional(),
   restart_grace: z.number().min(0).max(3_600).optional(),
   shutdown_grace: z.number().min(0).max(43_200).optional(),
@@ -116,6 +117,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     storageFailoverSeconds: content.storage_failover_after,
     balance: content.balance,
     memoryOvercommit: content.memory_overcommit,
+    parallelStarts: content.parallel_starts,
   };
   return Object.fromEntries(Object.entries(set).filter(([, value]) => value !== undefined)) as PartialAgentConfig;
 }

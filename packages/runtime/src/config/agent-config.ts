@@ -50,6 +50,8 @@ export interface AgentConfig {
   readonly weight: number;
   /** Factor by which the memory assigned to guests may exceed this host's memory. @default 1: no overcommit */
   readonly memoryOvercommit: number;
+  /** How many guests start at once, at most. @default 12, which leaves 8 of libvirtd's 20 workers for suspends and polls */
+  readonly parallelStarts: number;
   /**
    * For this long after its boot, a host does not take over guests from owners that it has not reached yet.
    * @default 240, because servers take minutes to boot
@@ -116,6 +118,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     signForMembers: false,
     weight: 1,
     memoryOvercommit: 1,
+    parallelStarts: 12,
     powerUpWaitSeconds: 240,
     storageFailoverSeconds: 90,
     restartGraceSeconds: 60,

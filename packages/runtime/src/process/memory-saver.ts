@@ -40,7 +40,7 @@ export class MemorySaver {
 
 function setModeInV8(isOn: boolean): void {
   if (!process.execArgv.includes("--memory-saver-mode")) return;
-  setFlagsFromString(`--${isOn ? "" : "no-"}memory-saver-mode --heap-growing-percent=${isOn ? 30 : 150}`);
+  setFlagsFromString(`--${isOn ? "" : "no-"}memory-saver-mode --heap-growing-percent=${isOn ? 30 : 40}`);
 }
 
 /** Size of the old generation after the last forced collection; initially that of an agent without guests. */

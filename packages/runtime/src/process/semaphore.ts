@@ -1,7 +1,7 @@
 export class Semaphore {
   #permits: number;
   #used = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting: { readonly rank: number; readonly admit: () => void }[] = [];
 
   constructor(permits: number) {
     this.#permits = permits;
@@ -13,9 +13,13 @@ export class Semaphore {
     this.#admit();
   }
 
-  async run<Result>(task: () => Promise<Result>): Promise<Result> {
+  /** @param rank a waiting task of a lower rank goes first */
+  async run<Result>(task: () => Promise<Result>, rank = 0): Promise<Result> {
     if (this.#used < this.#permits) this.#used += 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else {
+      const place = this.#waiting.findLastIndex((other) => other.rank <= rank) + 1;
+      await new Promise<void>((admit) => this.#waiting.splice(place, 0, { rank, admit }));
+    }
     try {
       return await task();
     } finally {
@@ -26,6 +30,6 @@ export class Semaphore {
 
   /** A permit passes directly to the next waiter, so a later task cannot overtake it. */
   #admit(): void {
-    for (; this.#used < this.#permits && this.#waiting.length > 0; this.#used += 1) this.#waiting.shift()?.();
+    for (; this.#used < this.#permits && this.#waiting.length > 0; this.#used += 1) this.#waiting.shift()?.admit();
   }
 }

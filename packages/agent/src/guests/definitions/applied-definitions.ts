@@ -13,6 +13,9 @@ interface CachedDefinition {
   readonly isShared: boolean;
 }
 
+/** The files to which this process has written pending changes. Other instances may have cached them before that. */
+const pendingFiles = new Set<string>();
+
 /**
  * Stores, per guest and network, the definition that policy last applied and the hypervisor's normalized form of it.
  * There is one file per UUID, readable only by its owner because definitions contain display passwords. Files are not
@@ -40,6 +43,7 @@ export class AppliedDefinitions {
 
   /** Caches the record that {@link unchanged} will need. @returns whether a file was read */
   readAhead(uuid: string, stated: string): boolean {
+    if (pendingFiles.size > 0 && pendingFiles.has(this.#fileOf(uuid))) this.#cache.delete(uuid);
     if (this.#cache.has(uuid)) return false;
     const record = this.get(uuid);
     if (record?.stated === stated && record.running === undefined) this.#cache.set(uuid, { record, isShared: false });
@@ -66,6 +70,7 @@ export class AppliedDefinitions {
   put(uuid: string, applied: AppliedDefinition): void {
     const file = this.#fileOf(uuid);
     this.#cache.delete(uuid);
+    pendingFiles[applied.running === undefined ? "delete" : "add"](file);
     try {
       mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
       writeFileSync(`${file}.new`, `${checksummedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
@@ -77,6 +82,7 @@ export class AppliedDefinitions {
 
   forget(uuid: string): void {
     this.#cache.delete(uuid);
+    pendingFiles.delete(this.#fileOf(uuid));
     rmSync(this.#fileOf(uuid), { force: true });
   }
 

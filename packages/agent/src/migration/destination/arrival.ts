@@ -112,6 +112,7 @@ export class Arrival {
     disks,
     history,
     policy,
+    pending,
     ...offer
   }: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
     const { config, links, ownStarts, startCheck, metadata } = this.#context;
@@ -134,6 +135,8 @@ export class Arrival {
       if (history !== undefined) await metadata.installHistory(this.guest, history, "replace");
     };
     this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, { ...offer, onDefined }, direct));
+    if (policy !== undefined && pending !== undefined)
+      applied.put(uuid, { ...policy, running: { ...pending, run: this.#receiving.run ?? -1 } });
     return { ticket: this.ticket, cookie: this.#receiving.cookie, door: endpoint, direct };
   }
 

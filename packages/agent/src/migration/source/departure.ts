@@ -24,10 +24,15 @@ export class Departure {
   readonly to: HostId;
   /** Resolves when the migration and its cleanup have ended on this host. Never rejects. */
   readonly over: Promise<void>;
+  /** Whether a failure from now on counts against the destination. */
+  involvesDestination = false;
+  /** Set during post-copy, in which the guest can be lost even after the handover. */
+  owesMemory = false;
   readonly #end = Promise.withResolvers<ActionResult>();
   readonly #cancel = new AbortController();
   #disks: DiskEntry | undefined;
   #hasLeft = false;
+  #isWithdrawn = false;
 
   constructor(
     context: MigrationContext,
@@ -55,7 +60,14 @@ export class Departure {
     return this.#cancel.signal;
   }
 
+  /** Ends a migration that is no longer wanted. */
   cancel(why: string): void {
+    if (!this.signal.aborted) this.#isWithdrawn = true;
+    this.abandon(why);
+  }
+
+  /** Ends a migration that cannot succeed. */
+  abandon(why: string): void {
     if (!this.#hasLeft) this.#cancel.abort(new AgentError("ABORTED", why));
   }
 
@@ -115,8 +127,15 @@ export class Departure {
     // Either step may fail: the destination also polls for the outcome, and the next tick settles the disks.
     if (!this.#hasLeft) context.rpc.call(to, "drop", { id }).catch(() => {});
     if (this.#disks !== undefined) await settleDisks(context, this.#disks).catch(() => {});
-    if (failure === undefined) return this.updateStatus({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
     const [reason, boots] = [reasonOf(failure), failure instanceof MustBoot];
+    if (failure === undefined || (this.#hasLeft && !this.owesMemory)) {
+      const text = `${guest} has moved to ${to}, but the cleanup on ${context.self} failed: ${reason}`;
+      if (failure !== undefined) context.eventLog.write({ level: "warning", code: "MOVE_CLEANUP_FAILED", guest, text });
+      const warning = failure !== undefined && { reason: text };
+      return this.updateStatus({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0, ...warning });
+    }
+    if (this.involvesDestination && !this.#isWithdrawn && !boots)
+      context.events.emit("attempt-failed", guest, to, `a migration to it failed: ${reason}`);
     if (context.board.get(guest)?.phase !== "boot") this.updateStatus({ phase: boots ? "boot" : "failed", reason });
     this.#end.resolve({ outcome: "failed", reason, ...(boots && { boots }) });
   }

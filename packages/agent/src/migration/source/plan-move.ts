@@ -1,6 +1,7 @@
 import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { Uplinks } from "../../core/host-facts/uplinks.ts";
 import type { CallRequest, MovePlan } from "../calls.ts";
 import { isMovable, type MigrationContext, withMover } from "../context.ts";
 import { copyBytes } from "../disks/disk-images.ts";
@@ -10,11 +11,37 @@ import { preflight, runningJob } from "./preflight.ts";
 
 const triedMax = 4;
 
+export async function planMove(context: MigrationContext, request: CallRequest<"plan">): Promise<MovePlan> {
+  const plan = await choose(context, request);
+  if (plan.how === "stay" || plan.to === null) return plan;
+  const { drawbacks = [] } = context.ownership.placement().guests.find(({ guest }) => guest === plan.guest) ?? {};
+  const remarks = [
+    plan.reason,
+    ...(await sharedIsolatedBridges(context, plan.guest)).map(
+      (name) => `bridge ${name} has no uplink, so it reaches only the guests that are on ${plan.to} too`,
+    ),
+    ...drawbacks
+      .filter(({ host }) => host === plan.to || (request.to === undefined && host !== plan.from))
+      .map(({ host, why }) => `${host === plan.to ? "on" : "not to"} ${host}: ${why}`),
+  ];
+  return { ...plan, reason: remarks.filter(Boolean).join("; ") || null };
+}
+
+/** The host's bridges without an uplink that connect the guest to other guests. */
+async function sharedIsolatedBridges({ hypervisors }: MigrationContext, guest: GuestId): Promise<readonly string[]> {
+  // The plan itself reports a hypervisor that does not respond.
+  const wiring = await hypervisors
+    .of(guest)
+    .then(({ guestProbes }) => guestProbes?.wiring(guest))
+    .catch(() => undefined);
+  const uplinks = new Uplinks();
+  return [...Map.groupBy(wiring?.hostBridges ?? [], (name) => name)]
+    .filter(([name, own]) => uplinks.isIsolated(name) && uplinks.ports(name).length > own.length)
+    .map(([name]) => name);
+}
+
 /** Without `to`, picks the best host that allows a live migration, or else the best on which the guest can restart. */
-export async function planMove(
-  context: MigrationContext,
-  { guest, to, among = [] }: CallRequest<"plan">,
-): Promise<MovePlan> {
+async function choose(context: MigrationContext, { guest, to, among = [] }: CallRequest<"plan">): Promise<MovePlan> {
   const current = context.board.inProgress(guest);
   if (current !== undefined && (to ?? current.to) === current.to) return { ...current, how: "live", remedy: null };
   const blank = { guest, from: context.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };

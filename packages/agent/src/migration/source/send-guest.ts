@@ -7,6 +7,7 @@ import { promiseOf } from "../../core/tasks.ts";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { CallRequest } from "../calls.ts";
 import { channelCount } from "../link/transport.ts";
+import { pausedMaxMs } from "../migration-rpc.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
 import { type LiveMethod, preflight, runningJob } from "./preflight.ts";
@@ -31,6 +32,7 @@ export async function sendGuest(departure: Departure, mover: MigrationDriver, op
   };
   const job = await runningJob(context, guest);
   if (job !== undefined) throw new AgentError("OPERATION_INVALID", `${job} is running, and must end first`);
+  departure.involvesDestination = true;
   const method = await preflight(context, mover, guest, to);
   if (method.how !== "live") throw refusal(method.how, method);
   const { histories } = await context.hypervisors.of(guest);
@@ -85,6 +87,7 @@ async function transfer(
     definition,
     history,
     policy: applied && { stated: applied.stated, applied: applied.applied },
+    pending: applied?.running?.run === (context.domains.byName.get(guest)?.run ?? -1) ? applied.running : undefined,
     disks: method.disks,
     xml: sending.xml,
     cookie: sending.cookie,
@@ -100,20 +103,37 @@ async function transfer(
   const watch = new AbortController();
   const postCopyAfter = terms.postCopy ? tuning.postCopyAfter : undefined;
   void supervise(departure, { mover, sending, postCopyAfter, maxPauseMs: terms.maxPauseMs }, watch.signal);
+  using pauseLimit = limitPause(departure, terms.maxPauseMs);
   const sent = await sending.send(cookie, direct).finally(() => watch.abort());
+  departure.owesMemory = sent.postCopy;
+  let lastCookie: string;
   try {
     const last = await context.rpc.call(to, "finish", { id, ...sent }, signal);
+    pauseLimit[Symbol.dispose]();
     await departure.handOver(ticket);
     await delay(handOverMs);
-    await sending
-      .confirm(sent.postCopy ? await awaitPostCopy(departure, mover, sending) : last.cookie)
-      .catch(() => mover.destroy());
+    lastCookie = sent.postCopy ? await awaitPostCopy(departure, mover, sending) : last.cookie;
   } catch (error) {
     const goesOn = !sent.postCopy && !departure.hasLeft && (await departure.isLeased());
     await (goesOn ? sending.cancel() : mover.destroy());
     throw error;
   }
-  await carryCheckpoints();
+  departure.owesMemory = false;
+  await sending
+    .confirm(lastCookie)
+    .catch(() => mover.destroy())
+    .finally(carryCheckpoints);
+}
+
+/** Abandons the migration if the guest stays paused for its last round, so that the guest resumes on this host. */
+function limitPause(departure: Departure, maxPauseMs: number): Disposable {
+  const { context, guest, to } = departure;
+  let runningMs = performance.now();
+  return setInterval(() => {
+    if (context.domains.byName.get(guest)?.cause !== "job") runningMs = performance.now();
+    else if (performance.now() - runningMs >= pausedMaxMs + maxPauseMs)
+      departure.abandon(`it was paused for ${pausedMaxMs / 1000} s, and ${to} had not taken it over`);
+  }, watchMs);
 }
 
 function termsOf(
@@ -159,9 +179,9 @@ async function supervise(departure: Departure, transfer: Transfer, until: AbortS
     respondedMs = performance.now();
   });
   for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
-    if (departure.context.links.isLost(departure.to)) departure.cancel(`${departure.to} became unreachable`);
+    if (departure.context.links.isLost(departure.to)) departure.abandon(`${departure.to} became unreachable`);
     if (performance.now() - respondedMs >= stalledMs + transfer.maxPauseMs)
-      departure.cancel(`the hypervisor reported no progress for more than ${stalledMs / 1000} s`);
+      departure.abandon(`the hypervisor reported no progress for more than ${stalledMs / 1000} s`);
     if (departure.signal.aborted) await Promise.all([departure.context.links.cut(departure.id), abort()]);
   }
 }
@@ -180,7 +200,7 @@ async function followProgress(
     onProgress();
     const { item, memorySeconds, hopeless } = tracker.read(progress, performance.now());
     departure.updateStatus(item);
-    if (hopeless !== undefined) departure.cancel(hopeless);
+    if (hopeless !== undefined) departure.abandon(hopeless);
     else if (postCopyAfter !== undefined && memorySeconds >= postCopyAfter)
       await sending.startPostCopy().catch(() => {});
   }

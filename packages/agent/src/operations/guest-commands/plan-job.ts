@@ -1,4 +1,5 @@
 /** Turns a guest command into the steps of a job, without changing anything. */
+
 import { randomUUID } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import type { StepKind } from "@berth/records/jobs/job";
@@ -6,6 +7,7 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
 import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
 import type { JobItem } from "../../status/items/job-items.ts";
+import type { WantedGuest } from "../../status/views/push-capacity.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type GuestJob, newJob } from "../jobs/job-schema.ts";
@@ -53,7 +55,12 @@ export interface JobPlan {
   readonly paths: readonly string[];
   readonly effects: readonly Effect[];
   /** The policy that the job would push, unless it changes none. */
-  readonly policy?: PolicyContent & { readonly unchanged: boolean; readonly notes: readonly string[] };
+  readonly policy?: PolicyContent & {
+    readonly unchanged: boolean;
+    readonly notes: readonly string[];
+    /** The changed guests that need a host. Absent if the policy may affect other guests too. */
+    readonly guests?: readonly WantedGuest[] | undefined;
+  };
 }
 
 /** The agent's API for jobs. */
@@ -109,6 +116,7 @@ export async function planJob(
     digest: edited.push.digest,
     unchanged: edited.isUnchanged,
     notes: edited.notes,
+    guests: edited.sizes,
   };
   return {
     plan: {

@@ -1,7 +1,8 @@
 /** The one way in which a command changes what a guest should be: it edits the newest policy, and checks the result. */
+
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { type Diagnostic, formatCount } from "@berth/model";
+import { type Diagnostic, type EnvironmentPromise, formatCount } from "@berth/model";
 import { renderDiagnostic } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -13,6 +14,7 @@ import { filesBelow, ownFiles, type PolicyContent, packPolicy } from "../../poli
 import { newestDocument } from "../../policy/rollout/policy-history.ts";
 import { promiseChanges } from "../../policy/rollout/promise-changes.ts";
 import { requireSameUnpacked, withUnpacked } from "../../policy/rollout/unpacked-check.ts";
+import { wantedGuests } from "../../status/views/push-capacity.ts";
 import { type EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 import { refuseCanary } from "./push-checks.ts";
 
@@ -20,29 +22,65 @@ export interface PolicyChange {
   /** As typed after `berth`, for `berth policy log`. */
   readonly command: string;
   readonly job?: string;
+  /** The guests that the edit concerns. Only their definitions are checked. @default all */
+  readonly guests?: readonly string[];
+  /** A preview is never pushed, so its policy lacks the list of edits. */
+  readonly isPreview?: boolean;
+  /** If it equals the key of the last edit of the same policy, that result is used again. */
+  readonly key?: string;
   edit(draft: PolicyDraft): Promise<EditedPolicy>;
 }
 
 export type CheckedEdit = Awaited<ReturnType<typeof editNewest>>;
 
-/** A command evaluates the same two policies for its dry run, its validation and its push. */
-const evaluations = new Map<string, Promise<PolicyLoad>>();
-const evaluationKeptMs = 10_000;
+/** A command makes the same edit for its dry run, its validation and its push. Its thread ends soon after that. */
+let lastEdit: { readonly key: string; readonly checked: Awaited<ReturnType<typeof checkEdit>> } | undefined;
 
 /** Changes nothing. @throws AgentError REFUSED, NOT_FOUND, POLICY_INVALID */
-export async function editNewest({ command, job, edit }: PolicyChange, config: BerthConfig, hasClaims: boolean) {
+export async function editNewest(change: PolicyChange, config: BerthConfig, hasClaims: boolean) {
+  const { command, job } = change;
   const newest = newestDocument(config.stateDir);
   refuseCanary(newest);
   const notes: string[] = [];
   const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, hasClaims, notes);
-  const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base, config));
+  const key = JSON.stringify([config.stateDir, newest?.signature, base.digest, change.key]);
+  if (change.key === undefined || lastEdit?.key !== key)
+    lastEdit = { key, checked: await checkEdit(change, base, config) };
+  const { content, changes, warnings, sizes, edits } = lastEdit.checked;
+  const origin = { command, job, parent: newest?.number };
+  return {
+    notes: [...notes, ...warnings],
+    number: newest?.number ?? 0,
+    isUnchanged: changes.length === 0,
+    isFirstEdit: edits.edits.length === 0,
+    // A host's own policy may change any guest when it becomes that of the fleet.
+    sizes: base === newest ? sizes : undefined,
+    push: {
+      ...(change.isPreview ? content : await withCommandEdits(content, edits, changes, origin)),
+      after: newest?.signature ?? "",
+    },
+  };
+}
+
+async function checkEdit({ guests, edit }: PolicyChange, base: PolicyContent, config: BerthConfig) {
+  const evaluate = (content: PolicyContent) =>
+    withUnpacked(content, config, (policyPath) =>
+      loadPolicy({
+        files: [],
+        config: { ...config, policyPath },
+        othersWait: true,
+        isOwnThread: true,
+        checksOnly: guests,
+      }),
+    );
+  const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base));
   const { content, names, adds, warning } = await edit(before);
-  if (warning !== undefined) notes.push(warning);
-  const load = await evaluate(content, config);
+  const warnings = warning === undefined ? [] : [warning];
+  const load = await evaluate(content);
   const known = new Set(
     before.load?.diagnostics.flatMap(({ severity, message }) => (severity === "error" ? [] : message)),
   );
-  notes.push(
+  warnings.push(
     ...refuseErrors(
       load.diagnostics.filter(({ message }) => !known.has(message)),
       load,
@@ -59,30 +97,11 @@ export async function editNewest({ command, job, edit }: PolicyChange, config: B
     throw new AgentError("REFUSED", `after this change, the fleet's policy would not promise ${lost}`, {
       remedy: "Nothing was changed. Make the change with `berth policy edit`.",
     });
-  const changes = promiseChanges(before.promises, after).filter(({ name }) => names.includes(name));
-  return {
-    notes,
-    number: newest?.number ?? 0,
-    isUnchanged: changes.length === 0,
-    isFirstEdit: (await commandEditsOf(base)).edits.length === 0,
-    push: {
-      ...(await withCommandEdits(content, base, changes, { command, job, parent: newest?.number })),
-      after: newest?.signature ?? "",
-    },
-  };
-}
-
-function evaluate(content: PolicyContent, config: BerthConfig): Promise<PolicyLoad> {
-  const key = `${config.stateDir} ${content.digest}`;
-  const known = evaluations.get(key);
-  if (known !== undefined) return known;
-  const load = withUnpacked(content, config, (policyPath) =>
-    loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true }),
-  );
-  for (const older of [...evaluations.keys()].slice(0, -2)) evaluations.delete(older);
-  evaluations.set(key, load);
-  setTimeout(() => evaluations.delete(key), evaluationKeptMs).unref();
-  return load;
+  const isNamed = ({ name }: EnvironmentPromise) => names.includes(name);
+  const changes = promiseChanges(before.promises.filter(isNamed), after.filter(isNamed));
+  const sizes = wantedGuests(after.filter(isNamed));
+  // Strings can be slices of a policy's whole text, which a copy does not keep alive.
+  return structuredClone({ content, changes, warnings, sizes, edits: await commandEditsOf(base) });
 }
 
 /** Returns the warnings. An error that is confined to one promise (`harms`) fails only that promise. */

@@ -32,7 +32,10 @@ async function ask(request: EditRequest): Promise<EditResponse> {
   clearTimeout(idleTimer);
   // The thread's file is next to this one, both in the bundle and in the sources.
   const file = new URL(import.meta.url.endsWith(".ts") ? "./edit-thread.ts" : "./edit-thread.mjs", import.meta.url);
-  worker ??= new Worker(file, { resourceLimits: { maxOldGenerationSizeMb: heapMib } }).on("error", dismiss);
+  worker ??= new Worker(file, { resourceLimits: { maxOldGenerationSizeMb: heapMib, maxYoungGenerationSizeMb: 6 } }).on(
+    "error",
+    dismiss,
+  );
   worker.ref();
   worker.postMessage(request);
   const [response] = await once(worker, "message");

@@ -3,10 +3,10 @@ import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
 import { newestDocument, storedNumbers } from "../../policy/rollout/policy-history.ts";
-import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import type { RolloutSnapshot } from "../../status/agent-snapshot.ts";
 
 /** Returns why this host may lack the newest policy. Extending an outdated one would drop a peer's later push. */
-export function whyOutdated(stateDir: string, { rollout, peers, self }: AgentSnapshot): string | undefined {
+export function whyOutdated(stateDir: string, { rollout, peers, self }: RolloutSnapshot): string | undefined {
   const others = peers.filter(({ member }) => member.hostId !== self && member.role !== "observer");
   const reachable = others.filter(({ state }) => state === "up");
   if (reachable.length * 2 < others.length - 1 || (others.length > 1 && reachable.length === 0))
@@ -32,7 +32,7 @@ export async function requireDeliverable(
   content: PolicyContent,
   signer: string | undefined,
   stateDir: string,
-  snapshot: () => Promise<AgentSnapshot>,
+  snapshot: () => Promise<RolloutSnapshot>,
 ): Promise<void> {
   if (!isLarge(content)) return;
   const size = `the policy has ${Math.ceil(content.bundle.length / 1_000)} kB compressed`;

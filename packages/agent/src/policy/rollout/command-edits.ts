@@ -37,11 +37,12 @@ export function replaces(change: PromiseChange, edit: Pick<PromiseChange, "kind"
  */
 export async function withCommandEdits(
   content: PolicyContent,
-  base: PolicyContent,
+  base: PolicyContent | CommandEdits,
   changes: readonly PromiseChange[],
   { command, job, source, parent }: Pick<CommandEdits, "command" | "job" | "source" | "parent">,
 ): Promise<PolicyContent> {
-  const kept = (await commandEditsOf(base)).edits.filter((edit) => !changes.some((change) => replaces(change, edit)));
+  const { edits } = "edits" in base ? base : await commandEditsOf(base);
+  const kept = edits.filter((edit) => !changes.some((change) => replaces(change, edit)));
   const added = command === undefined ? [] : changes.map(({ kind, name, part }) => ({ kind, name, part, command }));
   const list: CommandEdits = { version: 1, command, job, source, parent, edits: [...kept, ...added] };
   return (command ?? source) === undefined && kept.length === 0

@@ -383,6 +383,18 @@ export const findingRules = {
     whatToDo: "`berth balance` migrates the guests if a better host is available.",
     find: site.brokenAffinity,
   },
+  HOST_AVOIDED: {
+    level: "note",
+    title: "Avoided hosts",
+    whatToDo: "Repair the host. Until then, the guest goes there only if no better host can take it.",
+    find: site.avoidedHosts,
+  },
+  ORDER_STORED: {
+    level: "note",
+    title: "Stored commands",
+    whatToDo: "No action needed: `berth undrain HOST` or `berth uncordon HOST` withdraws the command.",
+    find: site.storedOrders,
+  },
   CORDONED: {
     level: "note",
     title: "Cordoned",

@@ -63,6 +63,29 @@ export function brokenAffinity({ status: { broken_rules: broken } }: FindingInpu
   };
 }
 
+export function avoidedHosts({ status: { avoided_hosts: avoided } }: FindingInput): FindingResult | undefined {
+  if (avoided === undefined) return undefined;
+  const guests = [...new Set(avoided.map(({ guest }) => guest))];
+  return {
+    headline: `Placement avoids ${listed([...new Set(avoided.map(({ host }) => host))])} for ${listed(guests)}`,
+    lines: atMost(avoided.map(({ guest, host, reason }) => `${guest} on ${host}: ${reason}`)),
+    guests,
+    isQuiet: true,
+  };
+}
+
+export function storedOrders({ status: { stored_orders: orders } }: FindingInput): FindingResult | undefined {
+  return (
+    orders && {
+      headline: `Commands are stored for ${listed([...new Set(orders.map(({ host }) => host))])}`,
+      lines: atMost(
+        orders.map(({ host, command, operator }) => `${host} has yet to execute the ${command} by ${operator}`),
+      ),
+      isQuiet: true,
+    }
+  );
+}
+
 export function failingReceivers({
   status: { failing_receivers: failing, host },
 }: FindingInput): FindingResult | undefined {

@@ -1,13 +1,13 @@
-/** Finds the addresses and dead uplinks of this host's guests and replicates them to peers. Used only for status. */
+/** Finds the addresses and dead uplinks of this host's guests and replicates them to peers. */
 import type { GuestId } from "@berth/claims";
 import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
 import { isActive } from "@berth/model";
 import { type GuestNetworkReport, maxNoticeLength } from "@berth/p2p/agent-notice";
 import type { HostContext } from "../../core/host-context.ts";
+import { Uplinks } from "../../core/host-facts/uplinks.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { NoticeOf, Service } from "../../core/service.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
-import { Uplinks } from "./uplinks.ts";
 
 interface Dependencies extends Pick<HostContext, "clock" | "network" | "policy" | "domains" | "eventLog"> {
   readonly hypervisors: Pick<HostHypervisors, "of">;
@@ -72,6 +72,13 @@ export class GuestNetworks implements Service {
     for (const { name: guest, run, state } of domains.byName.values())
       if (state === "running" && !this.#tracked.has(guest) && policy.guests.has(guest))
         this.#tracked.set(guest, { guest, run, found: { agent: [], lease: [], arp: [] }, sinceMs, dueMs: 0 });
+  }
+
+  guestsByDevice(): ReadonlyMap<string, readonly GuestId[]> {
+    const guests = new Map<string, GuestId[]>();
+    for (const { guest, wiring } of this.#tracked.values())
+      for (const device of wiring?.devices ?? []) guests.set(device, [...(guests.get(device) ?? []), guest]);
+    return guests;
   }
 
   onRestarted(guest: GuestId): void {

@@ -44,5 +44,9 @@ export interface SiteStatus {
   readonly quorum_left_with?: readonly string[];
   readonly maintenance?: MaintenanceItem;
   readonly broken_rules?: readonly Readonly<Record<"guest" | "host" | "rule", string>>[];
+  /** Hosts that placement avoids for a guest, although they may run it. */
+  readonly avoided_hosts?: readonly Readonly<Record<"guest" | "host" | "reason", string>>[];
+  /** Commands that a host executes when it returns. */
+  readonly stored_orders?: readonly Readonly<Record<"host" | "command" | "operator", string>>[];
   readonly failing_receivers?: readonly ReceiverItem[];
 }

@@ -4,6 +4,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { hasErrors, loadPolicy } from "../../policy/policy-load.ts";
 import type { PolicyLoad, PolicyLoadInit } from "../../policy/policy-load-types.ts";
+import { PolicyMemo } from "../../policy/policy-memo.ts";
 import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
 import { withUnpacked } from "../../policy/rollout/unpacked-check.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -24,10 +25,14 @@ export function evaluateForFleet(
 ): Promise<ReadonlyMap<HostId, PolicyLoad>> {
   return withUnpacked(content, config, async (policyPath) => {
     const loads = new Map<HostId, PolicyLoad>();
+    let faultless: PolicyMemo["faultless"] = new Map();
     for (const { hostId: host, hypervisor, role } of fleet.members.members) {
       if (!hypervisor || role === "observer") continue;
       const own = { files: [], config: { ...config, policyPath } };
-      const load = await loadPolicy(host === fleet.self ? own : forHost(own, host, fleet, placement));
+      const memo = new PolicyMemo();
+      memo.faultless = faultless;
+      const load = await loadPolicy(host === fleet.self ? own : forHost(own, host, fleet, placement), memo);
+      faultless = memo.faultless;
       const error = load.diagnostics.find((diagnostic) => hasErrors([diagnostic]));
       if (error !== undefined) {
         throw new AgentError("OPERATION_FAILED", `the policy cannot be evaluated for ${host}: ${error.message}`);

@@ -1,13 +1,52 @@
 import { type HostId, type PlacementGuest, type PlacementSnapshot, plan, planLoss } from "@berth/claims";
-import { type GuestPromise, isManagedType } from "@berth/model";
+import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import { promisedMemoryKib } from "../../policy/promised-definition.ts";
 import { listed } from "../findings/finding.ts";
 import type { HostPromises } from "./push-effects.ts";
 
+export interface WantedGuest extends Pick<PlacementGuest, "guest" | "placementKey" | "wishes"> {
+  /** Undefined if the policy does not state it. */
+  readonly memoryKib?: number | undefined;
+}
+
+export function wantedGuests(promises: readonly EnvironmentPromise[]): WantedGuest[] {
+  return promises.filter(isWanted).map((promise) => ({
+    guest: promise.name,
+    placementKey: placementKey(promise.hostClass),
+    wishes: promise.placement ?? {},
+    memoryKib: promisedMemoryKib(promise),
+  }));
+}
+
+function isWanted(promise: EnvironmentPromise): promise is GuestPromise {
+  return promise.kind === "guest" && !isManagedType(promise.type) && !["down", "delete"].includes(promise.state);
+}
+
 /** Warns of each host that the fleet can lose today, but could not under the new policy. */
 export function capacityWarnings(placement: PlacementSnapshot, next: ReadonlyMap<HostId, HostPromises>): string[] {
-  const after = placementUnder(placement, next);
+  const wanted = [...next.values()].flatMap(({ promises }) => wantedGuests(promises));
+  const matchesOf = (host: HostId) =>
+    (next.get(host)?.promises ?? []).flatMap((each) =>
+      isWanted(each) && each.hostHolds ? placementKey(each.hostClass) : [],
+    );
+  return lossWarnings(placement, placementUnder(placement, wanted, matchesOf));
+}
+
+/**
+ * Like {@link capacityWarnings}, for a policy in which only these guests change. Returns undefined if one has a class
+ * that the hosts do not advertise yet, so that the policy has to be evaluated for each of them.
+ */
+export function warningsForGuests(placement: PlacementSnapshot, changed: readonly WantedGuest[]): string[] | undefined {
+  const keys = new Set(placement.guests.map((guest) => guest.placementKey));
+  if (changed.some((guest) => !keys.has(guest.placementKey))) return undefined;
+  return lossWarnings(
+    placement,
+    placementUnder(placement, [...placement.guests, ...changed], () => []),
+  );
+}
+
+function lossWarnings(placement: PlacementSnapshot, after: PlacementSnapshot): string[] {
   const known = new Set(placement.guests.map(({ guest }) => guest));
   // A new guest that policy confines to one host is not expected to fail over.
   const isConfined = ({ guest, placementKey: key }: PlacementGuest) =>
@@ -15,10 +54,9 @@ export function capacityWarnings(placement: PlacementSnapshot, next: ReadonlyMap
   const expected = new Set(after.guests.filter((guest) => !isConfined(guest)).map(({ guest }) => guest));
   const unplaced = after.guests.filter(({ guest, host }) => host === null && !known.has(guest) && expected.has(guest));
   const losses = placement.hosts.flatMap(({ host }) => {
-    const today = planLoss(placement, [host]);
-    const stranded = [...planLoss(after, [host])].filter(
-      ([guest, to]) => to.host === null && expected.has(guest) && today.get(guest)?.host !== null,
-    );
+    const homeless = [...planLoss(after, [host])].filter(([guest, to]) => to.host === null && expected.has(guest));
+    const today = homeless.length === 0 ? undefined : planLoss(placement, [host]);
+    const stranded = homeless.filter(([guest]) => today?.get(guest)?.host !== null);
     const [first] = stranded;
     if (first === undefined) return [];
     return `the fleet could no longer lose ${host}: ${listed(stranded.map(([guest]) => guest))} would have no host (${first[1].why})`;
@@ -29,22 +67,17 @@ export function capacityWarnings(placement: PlacementSnapshot, next: ReadonlyMap
 }
 
 /** Guests stay where they are, with their new sizes and classes. New guests go where the plan puts them. */
-function placementUnder(placement: PlacementSnapshot, next: ReadonlyMap<HostId, HostPromises>): PlacementSnapshot {
+function placementUnder(
+  placement: PlacementSnapshot,
+  wanted: readonly WantedGuest[],
+  matchesOf: (host: HostId) => readonly string[],
+): PlacementSnapshot {
   const present = new Map(placement.guests.map((guest) => [guest.guest, guest]));
-  const wanted = (host: HostId) =>
-    (next.get(host)?.promises ?? []).filter(
-      (promise): promise is GuestPromise =>
-        promise.kind === "guest" &&
-        !isManagedType(promise.type) &&
-        promise.state !== "down" &&
-        promise.state !== "delete",
-    );
-  const promises = new Map([...next.keys()].flatMap(wanted).map((promise) => [promise.name, promise]));
-  const guests = [...promises].map(
-    ([guest, promise]): PlacementGuest => ({
-      ...(present.get(guest) ?? { guest, host: null, wishes: promise.placement ?? {} }),
-      placementKey: placementKey(promise.hostClass),
-      memoryKib: promisedMemoryKib(promise) ?? present.get(guest)?.memoryKib ?? 0,
+  const guests = [...new Map(wanted.map((each) => [each.guest, each]))].map(
+    ([guest, { wishes, placementKey: key, memoryKib }]): PlacementGuest => ({
+      ...(present.get(guest) ?? { guest, host: null, wishes }),
+      placementKey: key,
+      memoryKib: memoryKib ?? present.get(guest)?.memoryKib ?? 0,
     }),
   );
   const memoryOn = (host: HostId, all: readonly PlacementGuest[]) =>
@@ -52,10 +85,7 @@ function placementUnder(placement: PlacementSnapshot, next: ReadonlyMap<HostId, 
   const hosts = placement.hosts.map((each) => ({
     ...each,
     freeKib: each.freeKib + memoryOn(each.host, placement.guests) - memoryOn(each.host, guests),
-    matches: new Set([
-      ...each.matches,
-      ...wanted(each.host).flatMap(({ hostHolds, hostClass }) => (hostHolds ? placementKey(hostClass) : [])),
-    ]),
+    matches: new Set([...each.matches, ...matchesOf(each.host)]),
   }));
   const placed = plan(
     { hosts, guests },

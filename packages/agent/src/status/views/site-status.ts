@@ -5,16 +5,26 @@ import type { MaintenanceItem, ShutdownItem, SiteStatus } from "../items/site-it
 import { reachabilityByHost, seconds } from "./reachability.ts";
 
 export function siteStatus(snapshot: AgentSnapshot): SiteStatus {
-  const { claims, policy, books, failingReceivers = [] } = snapshot;
+  const { claims, policy, books, failingReceivers = [], drawbacks = [], storedOrders = [] } = snapshot;
   const { shutdown, quorumLeftWith, maintenance } = claims;
   // The placement snapshot is costly, and most policies have no such rules.
   const hasRules = policy.promises.some(({ meta }) => meta.some((tag) => /apart|prefer/.test(tag)));
   const broken = hasRules && books !== undefined ? brokenRules(books()) : [];
+  // Other findings cover a guest's own host.
+  const owners = new Map(drawbacks.length === 0 ? [] : claims.guests.map(({ guest, claim }) => [guest, claim?.owner]));
+  const avoided = drawbacks
+    .filter(({ guest, host }) => owners.has(guest) && owners.get(guest) !== host)
+    .map(({ guest, host, why }) => ({ guest, host, reason: why }));
+  const orders = storedOrders
+    .filter(({ command }) => !command.startsWith("un"))
+    .map(({ host, command, operator }) => ({ host, command, operator }));
   return {
     ...(shutdown && { shutdown: shutdownItem(shutdown) }),
     ...(quorumLeftWith && { quorum_left_with: quorumLeftWith }),
     ...(maintenance && { maintenance: maintenanceItem(maintenance, snapshot) }),
     ...(broken.length > 0 && { broken_rules: broken }),
+    ...(avoided.length > 0 && { avoided_hosts: avoided }),
+    ...(orders.length > 0 && { stored_orders: orders }),
     ...(failingReceivers.length > 0 && { failing_receivers: failingReceivers }),
   };
 }

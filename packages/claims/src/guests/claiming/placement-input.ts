@@ -35,6 +35,7 @@ export function buildPlacementSnapshot(
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
     const obstacles = obstaclesOf(context, guest);
     const home = here.homes.get(guest);
+    const drawbacks = here.drawbacks.get(guest);
     guests.push({
       guest,
       placementKey,
@@ -43,6 +44,7 @@ export function buildPlacementSnapshot(
       isPinned,
       ...where,
       ...(obstacles && { obstacles }),
+      ...(drawbacks && { drawbacks }),
       ...(home !== undefined && { home }),
     });
     if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);

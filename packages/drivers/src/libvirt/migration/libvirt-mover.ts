@@ -17,9 +17,10 @@ import type {
   RunningDisk,
   RunningGuest,
 } from "../../migration-driver.ts";
+import { withComparableCpu } from "../cpu-comparison.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
-import { listActivatedVolumes } from "../logical-pools.ts";
 import { defineDomain } from "../older-libvirt.ts";
+import { refreshPoolsOf } from "../pool-refresh.ts";
 import { writeSeed } from "../seed-image.ts";
 import { hostObstacle, obstacleOf, withExplicitCpu } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
@@ -57,7 +58,7 @@ class LibvirtMover implements MigrationDriver {
     const root = rootOf(await domains.xml(domain));
     const isDefined = await domains.isPersistent(domain);
     return {
-      xml: writeXml(await withExplicitCpu(this.#libvirt, root)),
+      xml: writeXml(await withComparableCpu(this.#libvirt.host, await withExplicitCpu(this.#libvirt, root))),
       definition: isDefined ? await domains.xml(domain, { inactive: true, secure: true }) : undefined,
       memoryBytes: 1024 * (domainSize(root).memoryKib ?? 0),
       disks: await runningDisks(this.#libvirt, domain, root),
@@ -127,7 +128,7 @@ class LibvirtMover implements MigrationDriver {
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
       await offer.onDefined?.();
     }
-    await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
+    await refreshPoolsOf(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(options);
     const parameters = parametersOf(options, await this.sockets(), direct);
     // Without `listen_address`, QEMU listens everywhere. Only this phase accepts it along with a unix disk socket.
@@ -137,7 +138,7 @@ class LibvirtMover implements MigrationDriver {
     const named: MigrationParameters = [...parameters, ["destination_name", this.#guest]];
     const finish = async (last: string, run: boolean) =>
       (await migration.finish(named, last, { ...flags, paused: !run }, false, noDeadline)).cookie;
-    return { cookie, finish };
+    return { cookie, finish, run: (await domains.lookupByName(this.#guest)).id };
   }
 
   async progress(): Promise<MigrationProgress | undefined> {

@@ -23,6 +23,24 @@ export class Uplinks {
     return `${this.#has(device, "brif") ? "bridge" : "device"} ${device} has no uplink: ${faults.join(", ")}`;
   }
 
+  /** Whether the device is a bridge that connects only guests, and never had an uplink. */
+  isIsolated(device: string): boolean {
+    const isGuestsOnly = this.#has(device, "brif") && this.ports(device).every((port) => !this.#isUplink(port));
+    return isGuestsOnly && this.problem(device) === undefined;
+  }
+
+  ports(bridge: string): readonly string[] {
+    try {
+      return readdirSync(join(this.#root, bridge, "brif"));
+    } catch {
+      return [];
+    }
+  }
+
+  #isUplink(port: string): boolean {
+    return !guestPort.test(port) && !this.#has(port, "tun_flags") && this.#has(port, "ifindex");
+  }
+
   /** Empty unless the device is certainly dead. The recursion ends: the kernel allows no cycle of lower devices. */
   #faults(device: string): readonly string[] {
     try {
@@ -39,9 +57,7 @@ export class Uplinks {
   /** The bridge's own state is useless, because any guest keeps it up. */
   #bridgeFaults(bridge: string): readonly string[] {
     const index = this.#read(bridge, "ifindex");
-    const ports = readdirSync(join(this.#root, bridge, "brif")).filter(
-      (port) => !guestPort.test(port) && !this.#has(port, "tun_flags") && this.#has(port, "ifindex"),
-    );
+    const ports = readdirSync(join(this.#root, bridge, "brif")).filter((port) => this.#isUplink(port));
     if (ports.length > 0) {
       // Do not remember veth ports, which come and go with containers.
       this.#former.set(bridge, { index, ports: ports.filter((port) => !port.startsWith("veth")) });

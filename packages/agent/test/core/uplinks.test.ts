@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { Uplinks } from "../../src/status/health/uplinks.ts";
+import { Uplinks } from "../../src/core/host-facts/uplinks.ts";
 
 /** Builds a fake sysfs. Each device's value is its operstate, followed by further entries of its directory. */
 function sysfs(devices: Record<string, string>) {

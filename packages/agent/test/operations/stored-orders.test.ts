@@ -1,0 +1,58 @@
+import { writeFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { StoredOrders } from "../../src/operations/stored-orders.ts";
+
+function host(self: string, stateDir = testDirectory()) {
+  const state = { executed: [], isDraining: false, sent: undefined };
+  const orders = new StoredOrders(
+    {
+      home: { self, stateDir },
+      network: { broadcastNotice: () => {}, sendNotice: (_, sent) => Object.assign(state, { sent }) },
+    },
+    {
+      deliver: async (order) => order.host === self && state.executed.push(order.command) > 0,
+      isDraining: () => state.isDraining,
+    },
+  );
+  const tell = async (other) => {
+    orders.onPeerUp(other.self);
+    await other.orders.handlers["stored-orders"](self, state.sent);
+  };
+  return Object.assign(state, { self, stateDir, orders, tell });
+}
+
+const order = (command: string) => ({ host: "h3", command, operator: "root" });
+
+test("an order is executed once, across restarts and whoever repeats it", async () => {
+  const [h1, h2, h3] = [host("h1"), host("h2"), host("h3")];
+  h1.orders.add(order("cordon"));
+  await h1.tell(h2);
+  await host("h2", h2.stateDir).tell(h3);
+  const restarted = host("h3", h3.stateDir);
+  await h1.tell(restarted);
+  await restarted.tell(h1);
+  expect([h3.executed, restarted.executed, h1.orders.waiting]).toEqual([["cordon"], [], []]);
+});
+
+test("a host that has missed the withdrawal of an order cannot revive it", async () => {
+  const [h1, h2, h3] = [host("h1"), host("h2"), host("h3")];
+  h1.orders.add(order("drain"));
+  await h1.tell(h2);
+  h1.orders.add(order("undrain"));
+  await h1.tell(h3);
+  await h2.tell(h3);
+  expect(h3.executed).toEqual(["undrain"]);
+});
+
+test("a stored drain outlasts the undrain with which a boot ends the drain of the last shutdown", async () => {
+  const [h1, h3] = [host("h1"), host("h3")];
+  writeFileSync(`${h3.stateDir}/drained-by-shutdown`, "");
+  h3.isDraining = true;
+  h1.orders.add(order("drain"));
+  await h1.tell(h3);
+  expect(h3.executed).toEqual([]);
+  h3.isDraining = false;
+  h3.orders.onExecuted("undrain");
+  expect(h3.executed).toEqual(["drain"]);
+});
