@@ -1,7 +1,7 @@
 /** Real agents that talk over loopback, with guests on libvirt's test driver. */
 
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -126,6 +126,15 @@ export class ProcessFleet {
       () => counts().join(" "),
       this.#pollMs,
     );
+  }
+
+  /** An adoption ends when the claims name the records, after which the voters' stores no longer change. */
+  async untilRecordsNamed(): Promise<void> {
+    const store = join(this.#directory, "h1/store");
+    const changedMs = (name: string) => statSync(join(store, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const isQuiet = async () =>
+      readdirSync(store, { recursive: true }).every((name) => changedMs(String(name)) < Date.now() - 5_000);
+    await this.until("the claims are settled", 900_000, isQuiet);
   }
 
   get #pollMs(): number {

@@ -32,6 +32,7 @@ async function measureHost({ directory, size }: CaseInit, hosts: number, guests:
   await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests, size === "tiny" ? 2 : 30);
   await fleet.push(guests);
   await fleet.untilRecorded(guests);
+  await fleet.untilRecordsNamed();
   if (size !== "tiny") await fleet.untilSteady();
   const pid = fleet.hosts[0]?.daemons.running("agent")?.pid ?? 0;
   const read = () => ({

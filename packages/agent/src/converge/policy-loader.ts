@@ -70,6 +70,12 @@ export class PolicyLoader {
 
 /** File names are hashed relative to the policy's directory, so that hosts can compare digests. */
 function digestOf({ sources }: PolicyLoad, directory: string): string {
-  const named = [...sources].map(([file, text]) => `${relative(directory, file)}\0${text}\0`);
-  return createHash("sha256").update(named.sort().join("")).digest("hex");
+  const named = new Map([...sources].map(([file, text]) => [`${relative(directory, file)}\0`, text]));
+  const hash = createHash("sha256");
+  for (const name of [...named.keys()].sort())
+    hash
+      .update(name)
+      .update(named.get(name) ?? "")
+      .update("\0");
+  return hash.digest("hex");
 }

@@ -214,12 +214,15 @@ export class PolicyService implements Service {
 
   #context(): StartResourcesContext {
     const { config, home, domains, records } = this.#deps;
+    // The claims and two kinds of finding each need the identity of every disk.
+    const [disks, ids] = [diskHost(this.#pools.resolver), new Map<string, ReturnType<DiskHost["fileId"]>>()];
+    const fileId = (path: string) => (ids.has(path) ? ids : ids.set(path, disks.fileId(path))).get(path);
     return {
       hypervisorUp: home.hypervisor && domains.isReachable,
       isPolled: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
       recordOf: (guest) => records.get(guest),
-      disks: diskHost(this.#pools.resolver),
+      disks: { ...disks, fileId },
       identitySeed: config.identitySeed,
       managedUuid: (guest) => managedGuestUuid(guest, config),
     };

@@ -73,9 +73,8 @@ function withHooks(world: PolicyWorld, { onCommand, onLargeFile }: EvaluationHoo
   return {
     ...world,
     readFile: (...args) => {
-      const read = world.readFile(...args);
-      if (read.ok && read.text.length > fastParseCharsMax) onLargeFile?.();
-      return read;
+      if ((world.fileStatus(args[0])?.sizeBytes ?? 0) > fastParseCharsMax) onLargeFile?.();
+      return world.readFile(...args);
     },
     runCommand: (...args) => {
       onCommand();

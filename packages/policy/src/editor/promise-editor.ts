@@ -164,11 +164,15 @@ export class PromiseEditor {
 
   #span({ position }: Placed, isLast: (token: FormatToken) => boolean): Span {
     const from = this.#offset(position);
-    const last = tokenize(this.#sources.get(position.file) ?? "").find(
-      (token) => token.offset >= from && isLast(token),
+    // Only the enclosing block is read, because a file can have megabytes.
+    const starts = this.#blocks.map((block) => block.position).filter(({ file }) => file === position.file);
+    const own = starts.findLastIndex(({ line, column }) => (line - position.line || column - position.column) <= 0);
+    const [start = 0, end] = [starts[own], starts[own + 1]].map((each) => each && this.#offset(each));
+    const last = tokenize(this.#sources.get(position.file)?.slice(start, end) ?? "").find(
+      (token) => start + token.offset >= from && isLast(token),
     );
     if (last === undefined) throw new NotEditable("its end was not found", { position });
-    return { file: position.file, from, to: last.offset + last.text.length };
+    return { file: position.file, from, to: start + last.offset + last.text.length };
   }
 
   #offset({ file, line, column }: SourcePosition): number {

@@ -73,6 +73,7 @@ async function checkEdit({ guests, edit }: PolicyChange, base: PolicyContent, co
         checksOnly: guests,
       }),
     );
+  const edits = await commandEditsOf(base);
   const before = new PolicyDraft(base, base.entry === null ? undefined : await evaluate(base));
   const { content, names, adds, warning } = await edit(before);
   const warnings = warning === undefined ? [] : [warning];
@@ -101,7 +102,7 @@ async function checkEdit({ guests, edit }: PolicyChange, base: PolicyContent, co
   const changes = promiseChanges(before.promises.filter(isNamed), after.filter(isNamed));
   const sizes = wantedGuests(after.filter(isNamed));
   // Strings can be slices of a policy's whole text, which a copy does not keep alive.
-  return structuredClone({ content, changes, warnings, sizes, edits: await commandEditsOf(base) });
+  return structuredClone({ content, changes, warnings, sizes, edits });
 }
 
 /** Returns the warnings. An error that is confined to one promise (`harms`) fails only that promise. */

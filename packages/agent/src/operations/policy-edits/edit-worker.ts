@@ -9,6 +9,8 @@ import type { EditRequest, EditResponse } from "./edit-thread.ts";
 /** The thread stays for the next request of the same command, which reuses its evaluations. */
 const idleMs = 10_000;
 const heapMib = 1_024;
+/** After the last edit of a larger policy, the thread returns its memory before the agent evaluates that policy. */
+const largeBundleChars = 50_000;
 
 let worker: Worker | undefined;
 let idleTimer: NodeJS.Timeout | undefined;
@@ -40,7 +42,9 @@ async function ask(request: EditRequest): Promise<EditResponse> {
   worker.postMessage(request);
   const [response] = await once(worker, "message");
   worker?.unref();
-  idleTimer = setTimeout(dismiss, idleMs).unref();
+  const isSpent = request.job !== undefined && "push" in response && response.push.bundle.length > largeBundleChars;
+  if (isSpent) dismiss();
+  else idleTimer = setTimeout(dismiss, idleMs).unref();
   return response;
 }
 

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, renameSync, statSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, sep } from "node:path";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import { gunzip, gzipSync } from "node:zlib";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
@@ -32,19 +32,18 @@ export function packPolicy(entry: string, paths: readonly string[]): PolicyConte
   const inside = [...new Set([entry, ...paths])].map((file) => relative(directory, file)).filter(isInside);
   const files = readFiles(directory, inside.sort());
   // Latin-1 preserves every byte, since a policy need not be UTF-8.
-  const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
+  const texts = new Map(files.map(({ name, bytes }) => [name, bytes.toString("latin1")]));
   const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
-  if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
-  return buildBundle(relative(directory, entry), texts, directory, files);
+  if (executables.length > 0) texts.set(executablesEntry, asBytes(executables.join("\0")));
+  return buildBundle(relative(directory, entry), texts, directory);
 }
 
 /** Appends to the entry file. A policy without files gets a `promises.cf`. @throws the same errors as `packPolicy` */
 export async function withAppended({ entry, bundle }: PolicyContent, addition: string): Promise<PolicyContent> {
-  const files = entry === null ? new Map<string, Buffer>() : await readBundle(bundle);
+  const files = entry === null ? new Map<string, string>() : await readBundle(bundle);
   const name = entry ?? "promises.cf";
   const before = files.get(name);
-  files.set(name, Buffer.concat([...(before ? [before, Buffer.from("\n")] : []), Buffer.from(addition)]));
-  return rebuild(name, files);
+  return buildBundle(name, files.set(name, `${before === undefined ? "" : `${before}\n`}${asBytes(addition)}`));
 }
 
 /** Returns undefined unless the policy has that file with exactly the text `before`, in UTF-8. */
@@ -56,17 +55,17 @@ export async function withReplaced(
 ): Promise<PolicyContent | undefined> {
   if (entry === null) return undefined;
   const files = await readBundle(bundle);
-  return files.get(name)?.equals(Buffer.from(before)) ? rebuild(entry, files.set(name, Buffer.from(after))) : undefined;
+  return files.get(name) === asBytes(before) ? buildBundle(entry, files.set(name, asBytes(after))) : undefined;
 }
 
 export async function editsText({ entry, bundle }: PolicyContent): Promise<string | undefined> {
-  return entry === null ? undefined : (await readBundle(bundle)).get(editsEntry)?.toString();
+  return entry === null ? undefined : asText((await readBundle(bundle)).get(editsEntry));
 }
 
 export async function withEditsText(content: PolicyContent, text: string): Promise<PolicyContent> {
   return content.entry === null
     ? content
-    : rebuild(content.entry, (await readBundle(content.bundle)).set(editsEntry, Buffer.from(text)));
+    : buildBundle(content.entry, (await readBundle(content.bundle)).set(editsEntry, asBytes(text)));
 }
 
 /** Returns the names of the files that only one policy has, or that differ. */
@@ -78,30 +77,62 @@ export async function changedFiles(from: PolicyContent, to: PolicyContent): Prom
 /** Returns the operator's files by name, with one character for each byte. */
 export async function fileTexts({ entry, bundle }: PolicyContent): Promise<ReadonlyMap<string, string>> {
   const files = entry === null ? [] : [...(await readBundle(bundle))];
-  const own = files.filter(([name]) => name !== editsEntry && name !== executablesEntry);
-  return new Map(own.map(([name, bytes]) => [name, bytes.toString("latin1")]));
+  return new Map(files.filter(([name]) => name !== editsEntry && name !== executablesEntry));
 }
 
-function rebuild(entry: string, files: ReadonlyMap<string, Buffer>): PolicyContent {
-  const texts = [...files].map(([path, bytes]) => [path, bytes.toString("latin1")]);
-  const sizes = [...files].map(([path, bytes]) => ({ name: path, size: bytes.length }));
-  return buildBundle(entry, texts, "the fleet's policy", sizes);
+/** The files of a bundle by name, with one character for each byte. */
+type Files = Map<string, string>;
+
+function asBytes(text: string): string {
+  return Buffer.byteLength(text) === text.length ? text : Buffer.from(text).toString("latin1");
 }
 
-function buildBundle(
-  entry: string,
-  texts: readonly string[][],
-  directory: string,
-  files: readonly SizedFile[],
-): PolicyContent {
-  const text = JSON.stringify(Object.fromEntries(texts));
-  const bundle = gzipSync(text, { level: 9 }).toString("base64");
+function asText(bytes: string | undefined): string | undefined {
+  return bytes && Buffer.from(bytes, "latin1").toString();
+}
+
+/** The last bundle that was read or built. One command uses a bundle several times, and each takes megabytes. */
+let recent: { readonly bundle: string; readonly files: Files; readonly packed?: PackedFiles } | undefined;
+let expiry: NodeJS.Timeout | undefined;
+
+function remember(bundle: NonNullable<typeof recent>): void {
+  recent = bundle;
+  clearTimeout(expiry);
+  expiry = setTimeout(() => {
+    recent = undefined;
+  }, 3_000).unref();
+}
+
+interface PackedFiles {
+  readonly of: readonly [entry: string, files: readonly (readonly [string, string])[]];
+  /** The compressed JSON without its closing brace. */
+  readonly head: Buffer;
+  readonly digest: string;
+}
+
+/** The list of edits is a gzip member of its own (RFC 1952, 2.2), so that it can change without the files. */
+function buildBundle(entry: string, files: Files, directory = "the fleet's policy"): PolicyContent {
+  const of = [entry, [...files].filter(([name]) => name !== editsEntry)] as const;
+  const packed = recent?.packed !== undefined && isDeepStrictEqual(recent.packed.of, of) ? recent.packed : pack(of);
+  const tail = files.has(editsEntry) ? `,"${editsEntry}":${JSON.stringify(files.get(editsEntry))}}` : "}";
+  const bundle = Buffer.concat([packed.head, gzipSync(tail)]).toString("base64");
   if (bundle.length > bundleCharsMax) {
     const size = `${Math.ceil(bundle.length / 1_000)} kB compressed, and at most ${bundleCharsMax / 1_000} kB are allowed`;
-    throw tooBig(directory, files, size);
+    const own = of[1].filter(([name]) => name !== executablesEntry);
+    throw tooBig(
+      directory,
+      own.map(([name, { length }]) => ({ name, size: length })),
+      size,
+    );
   }
-  const digested = JSON.stringify(Object.fromEntries(texts.filter(([name]) => name !== editsEntry)));
-  return { entry, bundle, digest: digestOf(`${entry}\0${digested}`) };
+  remember({ bundle, files, packed });
+  return { entry, bundle, digest: packed.digest };
+}
+
+function pack(of: PackedFiles["of"]): PackedFiles {
+  const json = Buffer.from(JSON.stringify(Object.fromEntries(of[1])));
+  const digest = createHash("sha256").update(`${of[0]}\0`).update(json).digest("hex");
+  return { of, head: gzipSync(json.subarray(0, -1), { level: 9 }), digest };
 }
 
 interface SizedFile {
@@ -168,7 +199,7 @@ export async function unpackPolicy(
   directory: string,
 ): Promise<string> {
   const files = await readBundle(bundle);
-  const executables = new Set(files.get(executablesEntry)?.toString().split("\0"));
+  const executables = new Set(asText(files.get(executablesEntry))?.split("\0"));
   files.delete(executablesEntry);
   files.delete(editsEntry);
   if (!files.has(entry)) throw invalid(`it has no file ${entry}`);
@@ -178,7 +209,7 @@ export async function unpackPolicy(
   for (const [name, bytes] of files) {
     const path = join(draft, name);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-    await writeFile(path, bytes, { mode: executables.has(name) ? 0o700 : 0o600, flush: true });
+    await writeFile(path, bytes, { encoding: "latin1", mode: executables.has(name) ? 0o700 : 0o600, flush: true });
   }
   // Rename synchronously: the directory may hold the active policy, which the agent must never find missing.
   if (existsSync(directory)) renameSync(directory, replaced);
@@ -187,22 +218,28 @@ export async function unpackPolicy(
   return join(directory, entry);
 }
 
-async function readBundle(bundle: string): Promise<Map<string, Buffer>> {
+async function readBundle(bundle: string): Promise<Files> {
+  if (recent?.bundle === bundle) return new Map(recent.files);
   let value: unknown;
   try {
-    const json = await promisify(gunzip)(Buffer.from(bundle, "base64"), { maxOutputLength: unpackedMax });
+    const json = await promisify(gunzip)(Buffer.from(bundle, "base64"), {
+      maxOutputLength: unpackedMax,
+      chunkSize: 256 * 1024,
+    });
     value = JSON.parse(json.toString());
   } catch (error) {
     throw invalid(reasonOf(error));
   }
   if (typeof value !== "object" || value === null) throw invalid("it has no files");
-  return new Map(
+  const files: Files = new Map(
     Object.entries(value).map(([name, text]) => {
       if (!isInside(name) || typeof text !== "string")
         throw invalid(`${JSON.stringify(name)} is not a valid relative file name`);
-      return [name, Buffer.from(text, "latin1")];
+      return [name, text];
     }),
   );
+  remember({ bundle, files });
+  return new Map(files);
 }
 
 function reading<T>(path: string, read: (path: string) => T): T {
