@@ -108,6 +108,7 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
   await fleet.untilRecorded(guests);
   await fleet.untilAllRun(guests, 300_000);
   const startMs = performance.now() - promisedMs;
+  await fleet.untilRecordsNamed();
   if (size !== "tiny") await fleet.untilSteady();
   const lostAtStart = fleet.leasesLost;
   const idleCores = sum((await fleet.measure("agent", size === "tiny" ? 1 : 10)).cores);

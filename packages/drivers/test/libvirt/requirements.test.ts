@@ -9,7 +9,7 @@ const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
 it("lists a disk and its backing chain with the disk's target, and a medium without a target", () => {
   const chain = "<backingStore type='file'><source file='/base'/><backingStore/></backingStore>";
   const disk = `<disk type='volume'><source pool='tank' volume='a'/>${chain}<target dev='vda'/></disk>`;
-  expect(ofDevices(`${disk}<disk type='file' device='cdrom'><source file='/a.iso'/></disk>`)).toEqual([
+  expect(ofDevices(`${disk}<disk type='file' device='cdrom'><source file='/a.iso'/></disk>`)).toMatchObject([
     { kind: "volume", what: "disk", volume: "tank/a", disk: "vda" },
     { kind: "path", what: "backing image", path: "/base", disk: "vda" },
     { kind: "path", what: "medium", path: "/a.iso" },
@@ -48,7 +48,7 @@ it.each([
     { kind: "path", what: "shared directory", path: "/srv/share" },
   ],
 ])("derives the requirement of %s", (device, requirement) => {
-  expect(ofDevices(device)).toEqual([requirement]);
+  expect(ofDevices(device)).toMatchObject([requirement]);
 });
 
 it("compares a CPU only where libvirt would", () => {

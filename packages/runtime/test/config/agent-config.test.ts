@@ -35,6 +35,7 @@ guest_defaults: { mode: gossip, on_isolated: run }
 guests: { db1: { mode: quorum, on_isolated: "pause_then_down:60", keep: newest_epoch } }
 log_level: debug
 weight: 2.5
+parallel_starts: 5
 memory_overcommit: 1.5
 moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, direct: true, at_shutdown: 60 }
 remote_orders: false
@@ -72,6 +73,7 @@ balance: auto
     },
     logLevel: "debug",
     weight: 2.5,
+    parallelStarts: 5,
     memoryOvercommit: 1.5,
     moves: {
       bandwidth: 80,
