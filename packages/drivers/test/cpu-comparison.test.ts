@@ -4,19 +4,25 @@ import { cpuObstacle, withComparableCpu } from "../src/libvirt/cpu-comparison.ts
 import { rootOf } from "../src/libvirt/migration/running-disks.ts";
 import { comparedCpu, machineOf } from "../src/libvirt/requirements.ts";
 
+type Host = Parameters<typeof cpuObstacle>[0];
+
 /** A real comparison needs KVM on two particular CPUs. */
 function hostWithout(inModel: string[], physically: string[]) {
   const compare = async (cpu: string, absent: string[]) => {
     const missing = absent.filter((name) => new RegExp(`require. name=.${name}`).test(cpu));
     const message = `the CPU is incompatible with host CPU: Host CPU does not provide required features: ${missing.join(", ")}`;
-    if (missing.length > 0) throw new LibvirtError("VIR_ERR_CPU_INCOMPATIBLE", message, { libvirt: {} });
+    if (missing.length > 0) throw new LibvirtError("VIR_ERR_CPU_INCOMPATIBLE", message, { libvirt: {} as never });
   };
-  return { compareHypervisorCpu: (_, cpu) => compare(cpu, inModel), compareCpu: (cpu) => compare(cpu, physically) };
+  return {
+    compareHypervisorCpu: (_: unknown, cpu: string) => compare(cpu, inModel),
+    compareCpu: (cpu: string) => compare(cpu, physically),
+  } as unknown as Host;
 }
 
 const features = ["topoext", "avx2"].map((name) => `<feature policy='require' name='${name}'/>`).join("");
 const guest = (id: string) => rootOf(`<domain type='kvm' ${id}><cpu><model>EPYC</model>${features}</cpu></domain>`);
-const obstacle = (host, root) => cpuObstacle(host, { machine: machineOf(root), ...comparedCpu(root) });
+const obstacle = (host: Host, root: ReturnType<typeof guest>) =>
+  cpuObstacle(host, { machine: machineOf(root), ...comparedCpu(root) });
 const epyc = hostWithout(["topoext"], []);
 
 test("a running guest fits a host like its own, but not one whose hypervisor lacks a feature", async () => {

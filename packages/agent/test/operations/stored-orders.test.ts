@@ -1,28 +1,28 @@
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { StoredOrders } from "../../src/operations/stored-orders.ts";
+import { type StoredOrder, StoredOrders } from "../../src/operations/stored-orders.ts";
 
 function host(self: string, stateDir = testDirectory()) {
-  const state = { executed: [], isDraining: false, sent: undefined };
+  const state = { executed: [] as string[], isDraining: false, sent: undefined };
   const orders = new StoredOrders(
     {
       home: { self, stateDir },
-      network: { broadcastNotice: () => {}, sendNotice: (_, sent) => Object.assign(state, { sent }) },
-    },
+      network: { broadcastNotice: () => {}, sendNotice: (_: string, sent: object) => Object.assign(state, { sent }) },
+    } as never,
     {
       deliver: async (order) => order.host === self && state.executed.push(order.command) > 0,
       isDraining: () => state.isDraining,
     },
   );
-  const tell = async (other) => {
+  const tell = async (other: { self: string; orders: StoredOrders }) => {
     orders.onPeerUp(other.self);
-    await other.orders.handlers["stored-orders"](self, state.sent);
+    await other.orders.handlers["stored-orders"]?.(self, state.sent as never);
   };
   return Object.assign(state, { self, stateDir, orders, tell });
 }
 
-const order = (command: string) => ({ host: "h3", command, operator: "root" });
+const order = (command: StoredOrder["command"]) => ({ host: "h3", command, operator: "root" });
 
 test("an order is executed once, across restarts and whoever repeats it", async () => {
   const [h1, h2, h3] = [host("h1"), host("h2"), host("h3")];

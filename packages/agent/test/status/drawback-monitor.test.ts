@@ -2,16 +2,16 @@ import { expect, test } from "vitest";
 import { DrawbackMonitor, evidenceMs } from "../../src/status/health/drawback-monitor.ts";
 
 function setUp() {
-  const state = { bootMs: 0, owner: "h1", submitted: [] };
+  const state = { bootMs: 0, owner: "h1", submitted: [] as { host: string; weight: number }[] };
   const monitor = new DrawbackMonitor({
     clock: { now: () => state },
     network: { self: "h1", broadcastNotice: () => {} },
     domains: { byName: new Map() },
     ownership: { guest: () => ({ claim: state }) },
-    protocol: { handle: ({ drawbacks }) => Object.assign(state, { submitted: drawbacks }) },
+    protocol: { handle: ({ drawbacks }: { drawbacks: unknown }) => Object.assign(state, { submitted: drawbacks }) },
     guestNetworks: { guestsByDevice: () => new Map() },
-  });
-  const after = (change) => {
+  } as never);
+  const after = (change: object) => {
     Object.assign(state, change);
     monitor.tick();
     return state.submitted.map(({ host, weight }) => `${host} ${weight}`);
@@ -23,7 +23,9 @@ test("failures add up and expire, also those that a dead host has reported", () 
   const { monitor, after } = setUp();
   monitor.onFailure("web", "h2", "it failed");
   monitor.onFailure("web", "h2", "it failed again");
-  monitor.handlers.drawbacks("h3", {
+  monitor.handlers.drawbacks?.("h3", {
+    kind: "drawbacks",
+    version: 1,
     failures: [{ guest: "web", host: "h3", why: "", weight: 1 }],
     uses: [],
     unlinked: [],
