@@ -150,14 +150,24 @@ has_unfinished_jobs() {
   return 1
 }
 
+# has_volumes VERSION: succeeds, and says why, if guests use volumes that this release would mishandle
+has_volumes() {
+  case $1 in 0.[0-3].*) ;; *) return 1 ;; esac
+  find_state
+  grep -lZsE '/berth-[A-Za-z0-9-]+-[0-9a-f]{8}' "$state"/definitions/*.definition |
+    xargs -0r grep -L '"off[\":]*deleted' | grep -q . || return 1
+  print_line "release $1 does not know pools. It would start no DRBD volume, and could return a moved guest to its old disks." >&2
+  print_line "  Delete the guests that have disks in pools first, or stay on this release." >&2
+}
+
 refuses_release() {
-  ignores_pins "$1" || has_unfinished_jobs "$1"
+  ignores_pins "$1" || has_volumes "$1" || has_unfinished_jobs "$1"
 }
 
 # dpkg ignores a refusal by the installed package. But an older release tests itself with this host's configuration
 # before it becomes active, and fails at a key that it does not know.
 block_older_release() {
-  printf '%s\n' "# The fleet has pinned claims or unfinished jobs. Installing release 0.4.0 or later again removes this file." \
+  printf '%s\n' "# The fleet has pinned claims, volumes or unfinished jobs. Installing release 0.4.0 or later again removes this file." \
     "refuse_downgrade: true" > "$root$pin_guard"
 }
 

@@ -112,7 +112,7 @@ uninstall_all() {
 
 # firewalld refuses a configuration that names an unknown service, and would lock everyone out at its next start.
 remove_firewall_definitions() {
-  for service in berth berth-direct berth-status; do
+  for service in berth berth-direct berth-drbd berth-status; do
     path=$firewalld_services/$service.xml
     [ -e "$root$path" ] && is_ours $path || continue
     if grep -Erqs --include='*.xml' "(<service +name|<include +service)=.$service[\"']" "$root/etc/firewalld"; then

@@ -163,6 +163,22 @@ groups:
           summary: "Maintenance failed (fleet {{ $labels.fleet }})"
           description: "No other host begins its maintenance. Repair the host, and run `berth maintain --release` and `berth undrain HOST`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#maintenance_failed"
+      - alert: BerthStoreNearlyFull
+        expr: 'max by (fleet) (berth_finding{code="STORE_NEARLY_FULL",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Storage is nearly full (fleet {{ $labels.fleet }})"
+          description: "Free or add space, or use `berth set GUEST --pool NAME`. Guests pause when their storage is full. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#store_nearly_full"
+      - alert: BerthPoolFailing
+        expr: 'max by (fleet) (berth_finding{code="POOL_FAILING",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Pools that cannot be used (fleet {{ $labels.fleet }})"
+          description: "Repair the storage on that host. After replacing a DRBD disk, run `berth pool repair GUEST`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#pool_failing"
       - alert: BerthNotifyFailing
         expr: 'berth_finding{code="NOTIFY_FAILING",level!="itself"} > 0'
         for: 15m

@@ -187,10 +187,12 @@ class ModeledGuest {
 
   async expectCopyRestores(): Promise<void> {
     const { sh, recipe, backupDirectory, patience } = this.#host;
-    expect(await sh(`rm -f ${backupDirectory}/*/last ${backupDirectory}/*.qcow2; ! (${recipe}) 2>&1`)).toContain(
-      `${this.name} has a disk that is not a file in the qcow2 format`,
-    );
+    await sh(`rm -f ${backupDirectory}/*/last ${backupDirectory}/*.qcow2; ${recipe}`);
     const targets = Object.keys(this.contents);
+    await this.#expectImages(
+      "the recipe's images",
+      targets.map((target) => `${backupDirectory}/${this.name}/current/${target}.qcow2`),
+    );
     const copyOf = (target: string) => `${backupDirectory}/${target}.qcow2`;
     const disks = targets.map(
       (target) => `<disk name='${target}' type='file'><driver type='qcow2'/><target file='${copyOf(target)}'/></disk>`,

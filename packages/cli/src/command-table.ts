@@ -174,6 +174,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/snapshot.ts"),
   },
   {
+    name: "pool",
+    group: "Guest commands:",
+    summary: "add or remove storage for new disks",
+    load: () => import("./commands/pool.ts"),
+  },
+  {
     name: "cancel",
     group: "Guest commands:",
     summary: "cancel the job of a guest command, where that is safe",

@@ -2,11 +2,14 @@
  * Builds a definition for a guest whose policy states only vCPUs, memory and a disk; the rest are modern defaults. The
  * UUID and MAC address are derived from the guest's name, so every host builds the same guest.
  */
+
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
 import { seedDisk, setupElement, staticAddressesElement, userDataElement } from "./cloud-seed.ts";
+import { readDisk } from "./guest-disks.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
 import { buildMachine } from "./vmware/machine-building.ts";
+import { volumeNameIn } from "./volume-names.ts";
 import { newElement, type XmlElement } from "./xml-tree.ts";
 
 export interface BuildRequest {
@@ -71,7 +74,7 @@ export function buildDomain(request: BuildRequest): BuildResult {
 function buildWarnings(request: BuildRequest, type: string): string[] {
   const warnings: string[] = [];
   if (request.type === "kvm" && type === "qemu") warnings.push("the host has no KVM: the guest is emulated, slowly");
-  if (request.diskPath === undefined) warnings.push("the guest has no disk: promise env_disk or env_baseline");
+  if (!hasDisk(request)) warnings.push("the guest has no disk: promise env_disk or env_baseline");
   return warnings;
 }
 
@@ -173,10 +176,15 @@ function needsEfi(kind: GuestKind): boolean {
   return kind.osType === "hvm" && machineOf(kind) === "virt";
 }
 
+function hasDisk({ diskPath, devices: further = [] }: BuildRequest): boolean {
+  return diskPath !== undefined || further.some((device) => volumeNameIn(readDisk(device)?.place ?? "") !== undefined);
+}
+
 /** Installers come after the disk, because a new disk is empty and an installed one must boot. */
-function bootOrder({ diskPath, network, devices: further = [] }: BuildRequest): string[] {
+function bootOrder(request: BuildRequest): string[] {
+  const { network, devices: further = [] } = request;
   return [
-    ...(diskPath === undefined ? [] : ["hd"]),
+    ...(hasDisk(request) ? ["hd"] : []),
     ...(further.some(({ attributes }) => attributes.get("device") === "cdrom") ? ["cdrom"] : []),
     ...(network !== undefined || further.some(({ name }) => name === "interface") ? ["network"] : []),
   ];

@@ -18,8 +18,8 @@ import {
 export interface CloneIdentity {
   readonly name: string;
   readonly uuid: string;
-  /** The qcow2 copy of each disk, by its target. */
-  readonly disks: ReadonlyMap<string, string>;
+  /** The copy of each disk by its target: the path of a qcow2 image, or the `<disk>` of a volume. */
+  readonly disks: ReadonlyMap<string, string | XmlElement>;
   readonly nvram: string;
 }
 
@@ -57,7 +57,9 @@ function clonedDevice(device: XmlElement, index: number, { name, uuid, disks }: 
     case "disk": {
       if (isSeedPath(describeSource(device))) return withImageOf(device, seedDisk(name));
       const copy = disks.get(deviceKey(device));
-      return copy === undefined ? device : withImageOf(device, diskDevice("", copy, "qcow2"));
+      return copy === undefined
+        ? device
+        : withImageOf(device, typeof copy === "string" ? diskDevice("", copy, "qcow2") : copy);
     }
     case "interface": {
       const nic = withChild(

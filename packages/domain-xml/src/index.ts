@@ -32,6 +32,7 @@ export { machinePart, portGroupDefault } from "./vmware/machine-building.ts";
 export { type MachineReading, readMachine } from "./vmware/machine-reading.ts";
 export * from "./vmware/machine-writing.ts";
 export * from "./vmware/virtual-switch.ts";
+export * from "./volume-names.ts";
 export type { XmlProblem, XmlProblemCode } from "./xml-problem.ts";
 export * from "./xml-reader.ts";
 export * from "./xml-tree.ts";

@@ -293,6 +293,13 @@ export const domainProcedures = {
     [domain, text, nullable(text), nullable(text), uint64, flags({ shallow: bit(0), delete: bit(1), active: bit(2) })],
     nothing,
   ),
+  /** Mirrors a disk to the `<disk>` that the second text describes, until the job is aborted. */
+  blockCopy: procedure(
+    "DOMAIN_BLOCK_COPY",
+    345,
+    [domain, text, text, typedParameters, flags({ shallow: bit(0), reuseExternal: bit(1), transientJob: bit(2) })],
+    nothing,
+  ),
   /** The block job of a disk. The other fields are valid only if `found` is set. */
   blockJob: procedure("DOMAIN_GET_BLOCK_JOB_INFO", 238, [domain, withoutFlags(text)], blockJob),
   /** Ends a disk's block job, and waits for that. `pivot` switches the disk to the job's destination. */

@@ -1,5 +1,5 @@
 /** Secret procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, flags, opaque, struct, text, uuid, type Value } from "./codec.ts";
+import { bit, enumeration, flags, nothing, opaque, struct, text, uuid, type Value } from "./codec.ts";
 import { listed, listFilter } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
@@ -22,6 +22,8 @@ export const secretProcedures = {
     [listFilter({ ephemeral: bit(0), noEphemeral: bit(1), private: bit(2), noPrivate: bit(3) })],
     listed(secret),
   ),
+  define: procedure("SECRET_DEFINE_XML", 142, [text, flags({})], secret),
+  setValue: procedure("SECRET_SET_VALUE", 144, [secret, opaque(valueBytesMaximum), flags({})], nothing),
   /** Returns a secret's value. libvirt rejects the call for a private secret, and on a read-only connection. */
   value: procedure("SECRET_GET_VALUE", 145, [secret, flags({})], opaque(valueBytesMaximum)),
 } as const;

@@ -11,6 +11,7 @@ import {
   describeSource,
   disksByTarget,
   imageFormat,
+  isMovedVolume,
   isWritableDisk,
   mapDisks,
   sameImage,
@@ -99,6 +100,7 @@ function keptImage(
   const [earlierTarget = target, stated] = named.find(([name]) => name === target) ?? named[0] ?? [];
   const current = disks.get(earlierTarget);
   if (current === undefined) return undefined;
+  if (hasMovedToPool(current) && !sameImageName(wanted, current)) return { current, hasMoved: true };
   if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
   if (stated === undefined) {
     // Policy now names the current image, or one of its backing images, which lacks the latest writes.
@@ -107,6 +109,11 @@ function keptImage(
   }
   if (!sameSource(stated, current)) return { current, hasMoved: true };
   return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
+}
+
+/** No policy moves such a disk, because an earlier one names the disk that it has left. */
+function hasMovedToPool(disk: XmlElement): boolean {
+  return [disk, ...backingChain(disk)].map(describeSource).some(isMovedVolume);
 }
 
 /** Describes how the current image differs from policy. Properties that policy does not state are ignored. */
@@ -136,7 +143,7 @@ export function volumeDrift(inactive: XmlElement, volume: string): readonly Poli
   const [first] = writableDisks(inactive);
   if (first === undefined || usesDisk(inactive, volume)) return [];
   const [target, disk] = first;
-  if (belowSnapshots(disk).map(describeSource).includes(volume)) return [];
+  if (hasMovedToPool(disk) || belowSnapshots(disk).map(describeSource).includes(volume)) return [];
   const remedy = "describe the guest with env_spec (`berth import NAME` writes it), or move the disk back";
   return [{ what: `${target} is on ${describeSource(disk)}, not on ${volume}`, remedy }];
 }

@@ -93,6 +93,35 @@ export function copy(
   return transfer(["convert", "-p", "-f", format, "-O", "qcow2", path, to], onProgress, signal);
 }
 
+/** Copies into an existing volume that reads as zeros. Each `options` has the arguments that open its image. */
+export function copyInto(
+  from: ImageFile & { readonly options?: readonly string[] },
+  to: typeof from,
+  onProgress: OnProgress,
+  signal: AbortSignal,
+): Promise<void> {
+  const options = [...(from.options ?? []), ...(to.options ?? []), "-n", "--target-is-zero", "-t", "writeback"];
+  return transfer(
+    ["convert", "-p", ...options, "-f", from.format, "-O", to.format, from.path, to.path],
+    onProgress,
+    signal,
+  );
+}
+
+/** Finds an image's format. @throws AgentError if it refers to other files, whose contents a copy would hand to a guest */
+export async function standalone(path: string): Promise<ImageFile> {
+  const info = JSON.parse(await qemuImg(["info", "--output=json", path]));
+  if (
+    ["qcow2", "raw"].includes(info.format) &&
+    (info["backing-filename"] ?? info["format-specific"]?.data["data-file"]) === undefined
+  )
+    return { path, format: info.format };
+  throw new AgentError(
+    "OPERATION_INVALID",
+    `${path} is not a single qcow2 or raw image; make one with \`qemu-img convert -O qcow2\``,
+  );
+}
+
 /** Writes a qcow2 overlay's data into its base, and leaves the overlay unchanged. */
 export async function commit(
   filename: string,

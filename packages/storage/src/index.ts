@@ -55,6 +55,7 @@ export { runTool, ToolError } from "./run-tool.ts";
 export { ScsiReservations } from "./scsi/reservations.ts";
 export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";
 export * as snapshotFiles from "./snapshot-files.ts";
+export type { StorageUser } from "./storage-user.ts";
 export { serversOfStore } from "./stores.ts";
 export {
   connectionsOf,

@@ -3,6 +3,7 @@
 import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
 import { attempt } from "./kernel-files.ts";
 import { type ProbeOutput, ProbeShell } from "./probe-shell.ts";
+import { asStorageUser } from "./storage-user.ts";
 
 /** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
@@ -44,7 +45,7 @@ async function run(mount: string, command: Command, deadlineMs: number): Promise
     stuck.add(mount);
     resolve(undefined);
   }, deadlineMs);
-  void shell.run(command).then((output) => {
+  void shell.run(asStorageUser(command)).then((output) => {
     clearInterval(timer);
     stuck.delete(mount);
     idle.set(shell, setTimeout(() => idle.delete(shell) && shell.close(), idleMs).unref());

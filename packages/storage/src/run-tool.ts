@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { AgentError } from "@berth/runtime/agent-error";
 import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
+import { asStorageUser } from "./storage-user.ts";
 
 export interface ToolOptions {
   /** Standard input. Use it for secrets, which would be visible as arguments. */
@@ -45,7 +46,8 @@ export const runTool: RunTool = (
   const output = { stdout: "", stderr: "" };
   const fail = (what: string, exit: ToolError["exit"]) =>
     reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
-  const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort });
+  const [file, ...words] = asStorageUser([program, ...args]);
+  const child = spawn(file, words, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort });
   // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
   const timer = setAwakeTimeout(() => {
     child.kill("SIGKILL");

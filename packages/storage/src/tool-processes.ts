@@ -4,8 +4,8 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { attempt, readAttribute } from "./kernel-files.ts";
 import { probeName } from "./probe-process.ts";
 
-/** The programs of `image-files.ts` that write. They outlive a killed agent unless systemd ends them. */
-const writers = ["qemu-img", "nice", "sh", "cp"];
+/** The programs that write images. They outlive a killed agent unless systemd ends them. */
+const writers = ["qemu-img", "nice", "sh", "cp", "blkdiscard", "setpriv"];
 const exitTimeoutMs = 30_000;
 
 /** Returns the processes of image tools that have all of these arguments. */

@@ -40,7 +40,11 @@ export async function observe(site: Site, guest: string, policies: Policies): Pr
     const aspects = { policy: [...new Set(stated)].join(" or "), ...(await observeDomain(site, name, images)) };
     for (const [aspect, value] of Object.entries(aspects)) found[prefix + aspect] = value;
   }
-  return JSON.parse(JSON.stringify(found).replaceAll(guest, "$G"));
+  return JSON.parse(
+    JSON.stringify(found)
+      .replaceAll(guest, "$G")
+      .replace(/(?<=-vd.)-[\da-f]{8}/g, ""),
+  );
 }
 
 async function observeDomain(site: Site, guest: string, images: ReadonlyMap<string, Buffer>): Promise<Observation> {

@@ -31,7 +31,7 @@ export const blockBytes = 65_536;
 export const timeoutMs = 120_000;
 
 /** The image for `berth new` has a boot sector that halts, so that its guests use no CPU. */
-const baseImages = String.raw`mkdir base; cd base
+const baseImages = String.raw`mkdir base pool; cd base
   qemu-img create -q -f raw raw 1M; qemu-io -f raw -c 'write -P 1 0 64k' raw; qemu-img convert -O qcow2 raw qcow2
   printf '\372\364%508s\125\252' > halt; truncate -s 1M halt; qemu-img convert -O qcow2 halt halt.qcow2
   echo ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)} > key.pub; cd ..`;
@@ -89,6 +89,7 @@ export class Site {
     await Promise.all(fleet.hosts.map((host) => this.startBerth(host)));
     await fleet.calm([]);
     await this.berth("policy push /etc/berth/policy --yes --wait");
+    await this.berth(`pool add p dir:${nasPath}/pool`, this.signer);
     const allRun = async () =>
       (await this.agent(this.owner).snapshot()).claims.guests.filter(({ phase }) => phase === "running").length ===
       subjects.length;
@@ -140,7 +141,9 @@ export class Site {
   }
 
   files(): string[] {
-    return readdirSync(this.signer.libvirtd.outsidePath(nasPath)).filter((name) => name !== "base");
+    const list = (prefix: string) =>
+      readdirSync(this.signer.libvirtd.outsidePath(`${nasPath}/${prefix}`)).map((name) => prefix + name);
+    return [...list("").filter((name) => name !== "base" && name !== "pool"), ...list("pool/")];
   }
 
   /** Returns libvirt's state of the guest on the host that comes closest to running it. */

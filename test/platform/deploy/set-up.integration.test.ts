@@ -129,6 +129,13 @@ describe("deploy/set-up.sh", () => {
     setUp({ BERTH_JOB_WAIT: "0" }, "before-version", "0.3.0");
     expect(read(guard)).toContain("refuse_downgrade: true");
     write("/var/lib/berth/jobs/a.json", JSON.stringify({ job: { ...job, phase: "done" } }));
+    const record = (off: string) =>
+      JSON.stringify({
+        xml: `<source name='vms/berth-db-vda-0123abcd'/><!--berth-state 1 ${JSON.stringify({ off })}-->`,
+      });
+    write("/var/lib/berth/definitions/db.definition", record("stopped"));
+    expect(setUp({}, "back")).toMatchObject({ status: 1, output: expect.stringContaining("does not know pools") });
+    write("/var/lib/berth/definitions/db.definition", record("deleted"));
     expect(setUp({}, "back").status).toBe(0);
     expect(filesBelow(root)).not.toContain(guard);
   });

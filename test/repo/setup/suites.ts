@@ -62,6 +62,7 @@ export const slowFiles: readonly string[] = [
   "test/differential/differential.system.test.ts",
   "test/fleet/failures/stops.integration.test.ts",
   "test/fleet/host-needs.system.test.ts",
+  "test/fleet/operations/fleet-settings.integration.test.ts",
   "test/fleet/operations/jobs.integration.test.ts",
   "test/fleet/operations/outdated-push.integration.test.ts",
   "test/fleet/pool-volumes.system.test.ts",
@@ -210,9 +211,9 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: ["libvirt", "gcc"],
   },
   pools: {
-    description: "new guests in a shared thin pool, in User-mode Linux",
+    description: "every command on pools of NFS, Ceph and DRBD, and new guests in a shared thin pool",
     files: ["test/storage/pools/*.test.ts"],
-    needs: ["libvirt", "storage-lab"],
+    needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab"],
     serial: true,
   },
   releases: {

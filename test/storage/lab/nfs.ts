@@ -10,13 +10,16 @@ const startRpc = `
   [ -e /run/rpcbind.lock ] || { rpcbind; rpc.statd; }`;
 
 /** Serves NFSv3 and NFSv4. The minimum lease is 10 s. */
-export async function startNfsServer(server: Machine, { leaseSeconds = 90 } = {}): Promise<void> {
+export async function startNfsServer(
+  server: Machine,
+  { leaseSeconds = 90, squash = "no_root_squash" } = {},
+): Promise<void> {
   await server.run(`
     modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd
     mkdir ${nfsExport}; mount -t tmpfs tmpfs ${nfsExport}
     ${startRpc}
     touch /var/lib/nfs/{etab,rmtab}
-    exportfs -i -o rw,sync,no_root_squash,no_subtree_check,fsid=0 10.78.0.0/24:${nfsExport}
+    exportfs -i -o rw,sync,${squash},no_subtree_check,fsid=0 10.78.0.0/24:${nfsExport}
     rpc.mountd
     rpc.nfsd --grace-time 10 --lease-time ${leaseSeconds} 4`);
 }

@@ -30,8 +30,6 @@ export type LabStorageSetUp = (
   berth: Installation,
 ) => Promise<LabStorage>;
 
-const profile = profiles.lan;
-
 /** `ddOptions` may be, for example, `iflag=direct` or `skip=1` (in MiB). */
 export async function readSectors(machine: Machine, path: string, ddOptions = ""): Promise<Buffer> {
   const copy = join(machine.directory, "sectors");
@@ -39,7 +37,7 @@ export async function readSectors(machine: Machine, path: string, ddOptions = ""
   return readFileSync(copy);
 }
 
-export async function startLabTestbed(setUp: LabStorageSetUp): Promise<Testbed> {
+export async function startLabTestbed(setUp: LabStorageSetUp, profile = profiles.lan): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(await Lab.start());
   const fleet = stack.use(new LabFleet(lab));
@@ -61,6 +59,7 @@ export async function startLabTestbed(setUp: LabStorageSetUp): Promise<Testbed> 
     profile,
     command: fleet.berth.command,
     socketOf: (host) => fleet.socketOf(host),
+    sh: (host, script) => machines[host].run(script, { timeoutMs: 300_000 }),
     async powerCut(host) {
       const atMs = performance.now();
       await machines[host].powerCut();

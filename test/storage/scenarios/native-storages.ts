@@ -8,20 +8,24 @@ import { type NativeStorage, startNativeTestbed } from "./native-testbed.ts";
 import type { Storage } from "./testbed.ts";
 import { diskXml } from "./writing-guest.ts";
 
-async function directorySetUp(fleet: Fleet): Promise<NativeStorage> {
+export async function directorySetUp(fleet: Fleet): Promise<NativeStorage> {
   const image = join(fleet.storage, "db.img");
   writeFileSync(image, Buffer.alloc(8 << 20));
   return { disk: diskXml("file", `<source file='${image}'/>`, "writeback"), read: async () => readFileSync(image) };
 }
 
-async function cephSetUp(fleet: Fleet, stack: AsyncDisposableStack): Promise<NativeStorage> {
+export async function startCephServer(fleet: Fleet, stack: AsyncDisposableStack) {
   const { fabric, recorder, folder } = fleet;
   const identity = { name: "h4", number: 4, hostUuid: randomUUID() };
   const server = new FleetHost({ fabric, recorder, folder, ...identity, containers: false, qemuSettings: [] });
   stack.defer(() => server.stop());
   await server.powerOn();
   const directory = join(folder, "ceph");
-  const image = await startCeph(server, directory);
+  return { server, directory, cluster: await startCeph(server, directory) };
+}
+
+async function cephSetUp(fleet: Fleet, stack: AsyncDisposableStack): Promise<NativeStorage> {
+  const { server, directory, cluster: image } = await startCephServer(fleet, stack);
   await image.defineSecrets(fleet.hosts);
   return {
     // With a cache, librbd would acknowledge writes that Ceph does not have.

@@ -35,6 +35,13 @@ export async function startNativeTestbed(
     profile: fleet.profile,
     command: launcher,
     socketOf: (host) => fleet.host(host).socketPath,
+    sh: async (host, script) =>
+      (
+        await fleet
+          .host(host)
+          .libvirtd.run("sh", "-ec", `berth() { ${launcher} "$@"; }; ${script}`)
+          .catch((error) => Promise.reject(new Error(error.message + error.stdout)))
+      ).stdout.trim(),
     async powerCut(host) {
       const atMs = await fleet.host(host).powerCut();
       return atMs - Number(process.hrtime.bigint()) / 1e6 + performance.now();

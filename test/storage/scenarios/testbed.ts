@@ -9,6 +9,8 @@ export interface Testbed extends AsyncDisposable {
   readonly profile: Profile;
   readonly command: string;
   socketOf(host: Host): string;
+  /** Runs a script on the host, and returns its output. */
+  sh(host: Host, script: string): Promise<string>;
   /** Returns the `performance.now()` time of the cut. */
   powerCut(host: Host): Promise<number>;
   powerOn(host: Host): Promise<void>;

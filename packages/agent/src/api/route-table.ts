@@ -35,6 +35,7 @@ import { send } from "./http-connection.ts";
 import { jobRoutes } from "./job-routes.ts";
 import { openApiDocument } from "./open-api.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
+import { poolRoutes } from "./pool-routes.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 import { encodePlacementSnapshot, encodeSnapshot } from "./snapshot-wire.ts";
 import { knownName } from "./typed-name.ts";
@@ -168,6 +169,7 @@ export const routes: readonly Route[] = [
   ...consoleRoutes,
   ...guestRoutes,
   ...jobRoutes,
+  ...poolRoutes,
   get("/v1/openapi.json", "observer", "these routes as an OpenAPI document", () =>
     JSON.stringify(openApiDocument(routes)),
   ),

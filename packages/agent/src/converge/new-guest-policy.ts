@@ -25,7 +25,11 @@ export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
     ...(guest.uefi ? [`${firmwareTag}=efi`, `${deviceTag}=${writeInline(tpmDevice())}`] : []),
     ...(guest.tags ?? []),
   ];
-  const guard = guards.find(([, names]) => names.some((tag) => tagValues(tags, tag).length > 0))?.[0];
+  const guard =
+    guest.pool !== undefined
+      ? guards[0][0]
+      : guards.find(([, names]) => names.some((tag) => tagValues(tags, tag).length > 0))?.[0];
+  const disk = `\n  env_disk     => "${guest.diskMib}"; # MiB${image === undefined ? "" : `\n  env_baseline => ${quoted(image)};`}`;
   const nic =
     network === undefined ? "" : `body environment_interface ${label}\n{\n  env_network => ${quoted(network)};\n}\n`;
   const text = `${selfStarting("new", label, appending)}
@@ -45,8 +49,7 @@ guest_environments:
 body environment_resources ${label}
 {
   env_cpus     => "${guest.cpus}";
-  env_memory   => "${guest.memoryMib * 1024}"; # KiB
-  env_disk     => "${guest.diskMib}"; # MiB${image === undefined ? "" : `\n  env_baseline => ${quoted(image)};`}
+  env_memory   => "${guest.memoryMib * 1024}"; # KiB${guest.pool === undefined ? disk : ""}
 }
 
 ${nic}`;

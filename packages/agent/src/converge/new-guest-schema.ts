@@ -1,4 +1,5 @@
 /** What `berth new` and the API accept as a new guest. The field names are part of the API. */
+
 import { parseXml } from "@berth/domain-xml";
 import {
   addressProblem,
@@ -8,6 +9,7 @@ import {
   parseClassExpression,
   passwordHashPattern,
 } from "@berth/policy";
+import { poolName } from "@berth/runtime/config/pool";
 import { z } from "zod";
 import { inspectUserData, UserDataError } from "./user-data.ts";
 
@@ -43,6 +45,7 @@ const fields = z.strictObject({
   cpus: z.int().min(1).max(guestLimits.cpusMax),
   memoryMib: z.int().min(guestLimits.memoryMibMin).max(guestLimits.mibMax),
   diskMib: z.int().min(1).max(guestLimits.mibMax),
+  pool: poolName.optional().describe("The pool of the new disk."),
   uefi: z.boolean().optional().describe("Gives the guest UEFI firmware and a TPM 2.0."),
   network: literal
     .regex(/^[^/]+$/, "must be a network name")

@@ -38,6 +38,7 @@ export interface HostEvents {
   "hypervisors-reachable": [];
   /** Domains were defined or undefined on this host. Thousands of these events can arrive in a burst. */
   "definitions-changed": [];
+  "settings-changed": [];
   /** A command that the agent issues itself, such as a change of voters. */
   "internal-command": [OperatorCommand];
   /** All guests that this host could not start because their storage does not respond. */

@@ -34,6 +34,7 @@ import { MigrationService } from "../migration/migration-service.ts";
 import { Notifier } from "../notify/notifier.ts";
 import { FleetDetails } from "../operations/fleet-details.ts";
 import { FleetPowerOff } from "../operations/fleet-power-off.ts";
+import { createJobRpc } from "../operations/jobs/job-rpc.ts";
 import { createJobServices } from "../operations/jobs/job-services.ts";
 import { MaintenanceCheck } from "../operations/maintenance-check.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
@@ -41,8 +42,11 @@ import { PolicySigning } from "../operations/policy-signing.ts";
 import { GuestTasks } from "../operations/tasks/guest-tasks.ts";
 import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { recordsAcquiredDisk } from "../policy/start-resources.ts";
+import { PoolService } from "../pools/pool-service.ts";
+import { SpaceMonitor } from "../pools/space-monitor.ts";
 import { HostRequirements } from "../readiness/host-requirements.ts";
 import { ReadinessService } from "../readiness/readiness-service.ts";
+import { SettingsService } from "../settings/settings-service.ts";
 import type { StandbyLink } from "../standby/standby-link.ts";
 import { AgentWatch } from "../status/health/agent-watch.ts";
 import { DeadManMonitor } from "../status/health/dead-man-monitor.ts";
@@ -95,7 +99,7 @@ export type Services = ReturnType<typeof createServices>;
 
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
-  const base = withStatus(withGuests(withFleet(withState(resources))));
+  const base = withPools(withStatus(withGuests(withFleet(withState(resources)))));
   const maintenance = new MaintenanceCheck(base, source);
   const commands = {
     ...base,
@@ -109,13 +113,22 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const services = { ...commands, jobs: createJobServices(commands, source) };
   subscribe(services);
   subscribeRecords(services);
+  services.events.on("settings-changed", () => {
+    services.notifier.onSettingsChanged();
+    services.policyService.submitSoon();
+    services.spaceMonitor.refresh();
+  });
   subscribeGuestMonitors(services);
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
   const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
   const group = new ServiceGroup([
+    services.settings,
+    services.pools,
     ...working,
+    services.spaceMonitor,
+    services.spaceMonitor.replicated,
     services.consoles,
     ...services.jobs.services,
     services.readinessService,
@@ -181,7 +194,8 @@ function withFleet(base: ReturnType<typeof withState>) {
     usesPins: () => ownership.standing().usesPins === true,
     operate: (command) => events.emit("internal-command", command),
   });
-  return { ...base, membership };
+  const settings = new SettingsService({ ...base, membership });
+  return { ...base, membership, settings, agent: settings.agent };
 }
 
 function withGuests(base: ReturnType<typeof withFleet>) {
@@ -246,6 +260,12 @@ function withStatus(base: ReturnType<typeof withGuests>) {
   const drawbacks = new DrawbackMonitor({ ...base, ...monitors });
   const deps = { ...base, ...monitors, ports, drawbacks, health: new HealthMonitor({ ...base, ...monitors }) };
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
+}
+
+function withPools(base: ReturnType<typeof withStatus>) {
+  const jobRpc = createJobRpc(base.network);
+  const pools = new PoolService({ ...base, jobRpc });
+  return { ...base, jobRpc, pools, spaceMonitor: new SpaceMonitor({ ...base, pools }) };
 }
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {

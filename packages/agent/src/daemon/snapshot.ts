@@ -51,6 +51,8 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     replication: services.replication.reports(),
     journals: new Map(peerStatus.eventFeed.received),
     failingReceivers: services.notifier.failing,
+    pools: new Map([...services.pools.declared].map(([name, { pool }]) => [name, pool])),
+    space: services.spaceMonitor.replicated.values(),
     drawbacks: services.drawbacks.drawbacks,
     storedOrders: services.operations.storedOrders.waiting,
     recordOf: (guest) => services.startCheck.recordOf(guest),

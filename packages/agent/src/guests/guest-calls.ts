@@ -10,6 +10,9 @@ const newName = text.regex(/^\w[\w.-]{0,62}$/);
 /** The epoch of the guest's last run when a deletion was planned. A later run cancels the deletion. */
 const epoch = z.int().nonnegative().optional();
 
+/** `id` is that of the job, after which a new volume is named. Without `pool`, a disk goes beside its sibling. */
+const inPool = { pool: text.optional(), id: z.guid().optional() };
+
 const hardware = z.object({
   vcpus: amount,
   vcpus_max: amount,
@@ -62,31 +65,45 @@ const snapshot = z.object({
 
 const task = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("grow-disk"), target: text, bytes: z.int().positive() }),
-  z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive() }),
+  z.object({ kind: z.literal("create-disk"), target: newName, bytes: z.int().positive(), ...inPool }),
   /** Creates the disk that `env_disk` and `env_baseline` will describe, for a guest that is not promised yet. */
-  z.object({ kind: z.literal("new-disk"), bytes: z.int().positive(), image: path.optional() }),
+  z.object({ kind: z.literal("new-disk"), bytes: z.int().positive(), image: path.optional(), ...inPool }),
   /** Only checks that an existing image is free. */
   z.object({ kind: z.literal("use-disk"), target: newName, path }),
-  z.object({ kind: z.literal("clone"), name: newName, uuid: z.guid() }),
+  z.object({ kind: z.literal("clone"), name: newName, uuid: z.guid(), pool: text.optional() }),
   z.object({ kind: z.literal("create-snapshot"), name: newName }),
   z.object({ kind: z.literal("revert-snapshot"), name: text }),
   z.object({ kind: z.literal("delete-snapshot"), name: text }),
   /** Deletes only those of the guest's images that `paths` names, which the operator has confirmed. */
   z.object({ kind: z.literal("delete-disks"), paths: z.array(path).optional(), epoch }),
+  /** With `pool`, the task's guest is the name of one volume. `foreign` includes those that Berth has not created. */
+  z.object({
+    kind: z.literal("delete-volumes"),
+    places: z.array(text).optional(),
+    epoch,
+    foreign: z.boolean().optional(),
+    pool: text.optional(),
+  }),
+  z.object({ kind: z.literal("move-disk"), target: newName, pool: text, id: z.guid() }),
+  z.object({ kind: z.literal("repair-replicas") }),
 ]);
 
 const taskPlan = z.object({
   sentences: z.array(text),
   /** The files that the task creates or deletes. */
   paths: z.array(path).optional(),
+  /** The same for volumes. */
+  places: z.array(text).optional(),
   epoch,
-  /** The definition of a clone. */
+  /** The definition of a clone, or the `<disk>` of a new volume. */
   xml: text.optional(),
+  /** The image of a new disk boots only with UEFI. */
+  needsUefi: z.boolean().optional(),
   /** The guest runs, and must be stopped for the task. */
   needsStop: z.boolean().optional(),
 });
 
-const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
+const image = z.object({ path: text, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
 const job = z.object({ guest, id: text });
 
 export const guestCalls = {
@@ -118,7 +135,7 @@ export const guestCalls = {
   /** Which guests use these images, apart from `except`. */
   imageUsers: [
     z.object({ except: guest.optional(), images: z.array(image) }),
-    z.object({ items: z.array(z.object({ path, guest: text })) }),
+    z.object({ items: z.array(z.object({ path: text, guest: text })) }),
   ],
 } as const;
 

@@ -4,13 +4,21 @@ import { basename } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { GuestId } from "@berth/claims";
-import { disksByTarget, guestHardware, isEncrypted, parseXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import {
+  disksByTarget,
+  guestHardware,
+  isEncrypted,
+  parseXml,
+  readDisk,
+  writtenDisks,
+  type XmlElement,
+} from "@berth/domain-xml";
 import { guestProcess } from "@berth/drivers/libvirt/guest-process";
 import { isActive } from "@berth/model";
 import { isFound } from "@berth/records/disks";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import { diskHost, imageFiles, inspectDisks } from "@berth/storage";
+import { type DiskSource, diskHost, imageFiles, inspectDisks } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
 import { type DefinitionDependencies, firstDefinition } from "./definitions/next-definition.ts";
 import type { GuestDetails, Hardware } from "./guest-calls.ts";
@@ -25,6 +33,8 @@ const ticksPerSecond = 100;
 const sampleMs = 300;
 /** An image's size costs a child process, and rarely changes. */
 const sizeTtlMs = 60_000;
+/** A Ceph cluster that does not respond must not hold up the other details. */
+const clusterWaitMs = 2_000;
 
 /** Reads what guests have and use. It never asks QEMU, since a query that hangs would hold up the dead-man's pause. */
 export class LocalDetails {
@@ -33,7 +43,10 @@ export class LocalDetails {
   readonly #processes = new Semaphore(2);
   #sizesSinceMs = 0;
 
-  constructor(deps: Dependencies) {
+  readonly #volumeBytes: (disk: DiskSource) => Promise<number | undefined>;
+
+  constructor(deps: Dependencies, volumeBytes: (disk: DiskSource) => Promise<number | undefined>) {
+    this.#volumeBytes = volumeBytes;
     this.#deps = deps;
   }
 
@@ -97,22 +110,29 @@ export class LocalDetails {
     return Promise.all(
       disks.map(async (disk) => {
         const { path, status, stamp } = found[written.findIndex(({ target }) => target === disk.target)] ?? {};
+        const source = readDisk(elements.get(disk.target) ?? root);
+        if (source?.protocol === "rbd" && disk.format === "raw") {
+          const size = this.#sizeOf(source.place, () => this.#volumeBytes(source));
+          return { ...disk, size_bytes: await Promise.race([size, delay(clusterWaitMs, undefined, { ref: false })]) };
+        }
         if (path === undefined || status?.is !== "present") return disk;
         // An open device could not be released for a failover, so its size comes from the kernel's files.
         if (stamp === undefined) return { ...disk, size_bytes: disk.format === "raw" ? deviceBytes(path) : undefined };
         const format = disk.format === "raw" && isEncrypted(elements.get(disk.target) ?? root) ? "luks" : disk.format;
         return {
           ...disk,
-          size_bytes: format === "qcow2" || format === "luks" ? await this.#sizeOf(path, format) : status.bytes,
+          size_bytes:
+            format === "qcow2" || format === "luks"
+              ? await this.#sizeOf(path, async () => (await imageFiles.sizes({ path, format })).bytes)
+              : status.bytes,
           used_bytes: status.usedBytes,
         };
       }),
     );
   }
 
-  #sizeOf(path: string, format: string): Promise<number | undefined> {
-    const read = async () => (await imageFiles.sizes({ path, format }).catch(() => undefined))?.bytes;
-    const size = this.#sizes.get(path) ?? this.#processes.run(read);
+  #sizeOf(path: string, read: () => Promise<number | undefined>): Promise<number | undefined> {
+    const size = this.#sizes.get(path) ?? this.#processes.run(read).catch(() => undefined);
     this.#sizes.set(path, size);
     return size;
   }

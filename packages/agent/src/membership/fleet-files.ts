@@ -15,6 +15,7 @@ export function fleetPaths(stateDir: string): {
   readonly tokens: string;
   readonly networkKey: string;
   readonly store: string;
+  readonly storedOrders: string;
   /** File of hosts that were removed while unreachable and must still be notified. */
   readonly removalNotices: string;
 } {
@@ -24,6 +25,7 @@ export function fleetPaths(stateDir: string): {
     tokens: join(stateDir, "tokens.json"),
     networkKey: join(stateDir, "network.key"),
     store: join(stateDir, "store"),
+    storedOrders: join(stateDir, "stored-orders.json"),
     removalNotices: join(stateDir, "farewells.json"),
   };
 }

@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 import { operands } from "@berth/model";
 import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
 import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { openRecordStore } from "../store/open-record-store.ts";
@@ -143,7 +144,15 @@ async function isUnused(path: string): Promise<boolean> {
 
 function backupFilesOf(stateDir: string): readonly string[] {
   const { fleet, members, tokens, networkKey, removalNotices } = fleetPaths(stateDir);
-  const named = [fleet, members, tokens, networkKey, removalNotices, keyCopiesPath(stateDir)];
+  const named = [
+    fleet,
+    members,
+    tokens,
+    networkKey,
+    removalNotices,
+    keyCopiesPath(stateDir),
+    fleetSettingsPath(stateDir),
+  ];
   const kept = [join(stateDir, hostKeyFile), join(stateDir, fleetKeyFile), join(stateDir, auditFile)];
   const policy = join(pushedPolicyPath(stateDir), "documents");
   const pushed = existsSync(policy) ? readdirSync(policy).map((name) => join(policy, name)) : [];

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { Configuration } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
+import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
 import { definitionsPath } from "../store/definitions-path.ts";
 import { jobsPath } from "../store/jobs-path.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
@@ -63,6 +64,8 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
       paths.removalNotices,
       pushedPolicyPath(stateDir),
       jobsPath(stateDir),
+      fleetSettingsPath(stateDir),
+      paths.storedOrders,
     ];
     // Without an agent, the hook would refuse to start the listed guests forever. The epochs of state records are
     // meaningless in another fleet.

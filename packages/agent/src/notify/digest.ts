@@ -143,7 +143,7 @@ export class Digest {
   /** A key has up to three lines: the code, the host if the finding is about that host only, and a guest. */
   #openFindings({ findings, self, isInMaintenance }: FleetView): ReadonlyMap<string, FindingItem> {
     const open = new Map<string, FindingItem>();
-    for (const finding of findings.filter(({ needs_look }) => needs_look)) {
+    for (const finding of findings.filter(({ needs_look, code }) => needs_look || code === "STORE_NEARLY_FULL")) {
       const { code, level, guests } = finding;
       const key = `${code}\n${rules[code]?.alert?.of === "host" ? self : ""}`;
       const isExpected = level === "itself" || (isInMaintenance && level !== "now");

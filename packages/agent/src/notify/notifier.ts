@@ -51,10 +51,10 @@ export class Notifier implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
   readonly #source: { snapshot(): AgentSnapshot };
-  readonly #channels: readonly Channel[];
+  #channels: readonly Channel[];
   readonly #replicated: ReplicatedValue<"notified">;
   readonly #path: string;
-  readonly #enabledMs: number;
+  #enabledMs: number;
   readonly #activeMs = performance.now() + warmUpMs;
   readonly #startedMs = Date.now();
   #nextPollMs = 0;
@@ -67,13 +67,7 @@ export class Notifier implements Service {
     this.#path = join(deps.home.stateDir, "notified.json");
     const stored = deps.agent.notify && readJsonFile(this.#path, storedSchema);
     this.#enabledMs = Math.min(stored?.enabledMs ?? Date.now(), Date.now());
-    this.#channels = receiversOf(deps.agent.notify ?? {}).map((receiver) => ({
-      receiver,
-      digest: new Digest(stored?.digests[receiver.id]),
-      nextMs: 0,
-      failures: 0,
-      problem: null,
-    }));
+    this.#channels = receiversOf(deps.agent.notify ?? {}).map((each) => newChannel(each, stored?.digests[each.id]));
     this.#replicated = new ReplicatedValue(deps, "notified", () => {
       const receivers = this.#channels.map(({ receiver: { id }, digest }) => ({ id, marks: digest.state.marks }));
       return this.#isActive ? { kind: "notified", version: 1, startedMs: this.#startedMs, receivers } : undefined;
@@ -94,6 +88,15 @@ export class Notifier implements Service {
 
   get #isActive(): boolean {
     return this.#channels.length > 0 && performance.now() >= this.#activeMs;
+  }
+
+  onSettingsChanged(): void {
+    const known = new Map(this.#channels.map((channel) => [channel.receiver.id, channel]));
+    const receivers = receiversOf(this.#deps.agent.notify ?? {});
+    if (known.size === 0) this.#enabledMs = Date.now();
+    this.#channels = receivers.map((receiver) =>
+      Object.assign(known.get(receiver.id) ?? newChannel(receiver), { receiver }),
+    );
   }
 
   onPeerUp(host: HostId): void {
@@ -205,6 +208,10 @@ export class Notifier implements Service {
         this.#storing = undefined;
       });
   }
+}
+
+function newChannel(receiver: Receiver, stored?: ConstructorParameters<typeof Digest>[0]): Channel {
+  return { receiver, digest: new Digest(stored), nextMs: 0, failures: 0, problem: null };
 }
 
 function itemOf({ receiver: { kind, target }, problem }: Channel): ReceiverItem {

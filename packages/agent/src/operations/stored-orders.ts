@@ -2,6 +2,7 @@
  * Keeps a cordon or drain for a host that is unreachable. Every member stores the orders and passes them on, so the host
  * learns of its own from the first peer that it meets. An order says nothing about whether its host is dead.
  */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { HostId } from "@berth/claims";
@@ -12,6 +13,7 @@ import { z } from "zod";
 import type { HostContext } from "../core/host-context.ts";
 import { readJsonFile } from "../core/json-file.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
+import { fleetPaths } from "../membership/fleet-files.ts";
 
 export type StoredOrder = Report<"stored-orders">["orders"][number];
 
@@ -40,7 +42,7 @@ export class StoredOrders implements Service {
   constructor(dependencies: OrderDependencies, ports: OrderPorts) {
     this.#deps = dependencies;
     this.#ports = ports;
-    this.#path = join(dependencies.home.stateDir, "stored-orders.json");
+    this.#path = fleetPaths(dependencies.home.stateDir).storedOrders;
     this.#orders = new Map(readJsonFile(this.#path, fileSchema)?.orders.map((order) => [keyOf(order), order]));
   }
 

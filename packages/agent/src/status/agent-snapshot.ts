@@ -6,6 +6,7 @@ import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
 import type { hostReports, Report, ReportKindWith } from "@berth/p2p/schemas/host-reports";
 import type { StateRecord } from "@berth/records/state-record";
+import type { Pool } from "@berth/runtime/config/pool";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
@@ -73,6 +74,7 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly drawbacks?: readonly Drawback[];
   /** The commands that wait for an unreachable host. */
   readonly storedOrders?: Report<"stored-orders">["orders"];
+  readonly pools?: ReadonlyMap<string, Pool>;
   /** Few responses need the placement snapshot, so it is built on demand and is not in this snapshot's JSON. */
   readonly books?: () => PlacementSnapshot;
   /** Records contain secrets, so they are not in this snapshot's JSON. */

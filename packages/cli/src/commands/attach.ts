@@ -12,6 +12,7 @@ import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
   readonly disk?: string;
+  readonly pool?: string;
   readonly bridge?: string;
   readonly network?: string;
   readonly cdrom?: string;
@@ -21,6 +22,7 @@ export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--disk <size>", "a new disk of this size, or an existing qcow2 or raw image")
+    .option("--pool <name>", "the pool of a new disk (default: beside the guest's first disk)")
     .option("--bridge <name>", "a network interface on this bridge of the hosts")
     .option("--network <name>", "a network interface on this virtual network")
     .option("--cdrom <file>", "an ISO image, at this path on every host");
@@ -28,7 +30,10 @@ export function define(command: Command, session: Session): void {
 }
 
 async function attach(guest: string, options: Options, session: Session): Promise<void> {
-  await runJob({ kind: "attach", guest, device: await deviceOf(options) }, options, session);
+  const device = await deviceOf(options);
+  if (options.pool !== undefined && device.kind !== "disk")
+    throw usage("--pool applies only to a new disk", "Give --disk SIZE.");
+  await runJob({ kind: "attach", guest, device }, options, session);
 }
 
 async function deviceOf(options: Options): Promise<CommandOf<"attach">["device"]> {
@@ -38,7 +43,7 @@ async function deviceOf(options: Options): Promise<CommandOf<"attach">["device"]
   if (kind === "bridge" || kind === "network") return { kind, name: value };
   const path = resolve(value);
   if (kind === "cdrom") return { kind, path };
-  if (!/\/|\.[a-z]/i.test(value)) return { kind, size_mib: parseMib("--disk", value) };
+  if (!/\/|\.[a-z]/i.test(value)) return { kind, size_mib: parseMib("--disk", value), pool: options.pool };
   const named = (["qcow2", "raw"] as const).find((extension) => path.endsWith(`.${extension}`));
   const format = (await checkAttachedImage(path))?.format ?? named;
   if (format !== undefined) return { kind: "image", path, format };

@@ -8,6 +8,7 @@ import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
   readonly host?: string;
+  readonly pool?: string;
   readonly down?: true;
 }
 
@@ -16,6 +17,7 @@ export function define(command: Command, session: Session): void {
     .argument("<guest>", "guest/NAME or NAME")
     .argument("<name>", "the name of the clone")
     .option("--host <class>", "hosts that may run the clone (default: those of the original)")
+    .option("--pool <name>", "the pool of its disks (default: beside those of the original)")
     .option("--down", "promise the clone as down, so that you can prepare its disks first");
   addChangeOptions(command).action((text: string, name: string, options: Options) =>
     clone(parseGuest(text), name, options, session),
@@ -25,5 +27,9 @@ export function define(command: Command, session: Session): void {
 async function clone(guest: string, name: string, options: Options, session: Session): Promise<void> {
   requireGuestName(name);
   if (options.host !== undefined) requireHostClass(options.host);
-  await runJob({ kind: "clone", guest, name, host_class: options.host, down: options.down }, options, session);
+  await runJob(
+    { kind: "clone", guest, name, host_class: options.host, down: options.down, pool: options.pool },
+    options,
+    session,
+  );
 }

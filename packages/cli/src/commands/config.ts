@@ -7,8 +7,10 @@ import { exitCodes } from "../core/exit-code.ts";
 import { daemonConfigInit } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
+import { addFleetOptions } from "../membership/fleet-options.ts";
+import { type SettingOptions, setForFleet } from "../membership/fleet-setting.ts";
 import type { ListView } from "../output/list-view.ts";
-import { wantsData } from "../output/outcomes.ts";
+import { addOutcomeOption, wantsData } from "../output/outcomes.ts";
 
 type Options = HostOptions & OutputChoice;
 
@@ -26,6 +28,22 @@ export function define(command: Command, session: Session): void {
     .description("Checks files and variables; exits with 1 on errors.")
     .option("--config <file>", "configuration file (default: /etc/berth/config.yaml)")
     .action((options: Options) => check(options, session));
+  const forFleet = (verb: string, summary: string, description: string) =>
+    addFleetOptions(addOutcomeOption(command.command(verb)))
+      .summary(summary)
+      .description(description)
+      .requiredOption("--fleet", "on every host; this needs the fleet key")
+      .argument("<key>", "such as notify.mail, notify.webhook, notify.heartbeat or guest_defaults.on_isolated");
+  forFleet(
+    "set",
+    "change a setting of the whole fleet",
+    "Changes a setting on every host whose own files do not set it.",
+  )
+    .argument("<value>", "separate several mail addresses with commas")
+    .action((key: string, value: string, options: SettingOptions) => setForFleet(key, value, options, session));
+  forFleet("unset", "remove a setting of the whole fleet", "Removes a setting of the fleet.").action(
+    (key: string, options: SettingOptions) => setForFleet(key, undefined, options, session),
+  );
 }
 
 const settingView: ListView<Setting> = {

@@ -18,12 +18,12 @@ import { runJob } from "../guests/run-job.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
-type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
+type NewOptions = GuestOptions & SignOptions & { readonly push?: true; readonly pool?: string };
 
 export function define(command: Command, session: Session): void {
   addGuestOptions(command)
     .argument("<guest>", "its name")
-
+    .option("--pool <name>", "create its disk in this pool, as a copy of the image")
     .option("--push", "add it to the fleet's policy, and wait");
   addSignOptions(command).action((name: string, options: NewOptions) => create(name, options, session));
 }
@@ -31,7 +31,9 @@ export function define(command: Command, session: Session): void {
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
   const guest = await readNewGuest(name, options, session);
   const { config } = await readDaemonConfig(options, session);
-  if (options.push === true) return push(guest, config, options, session);
+  if (options.push === true) return push({ ...guest, pool: options.pool }, config, options, session);
+  if (options.pool !== undefined)
+    throw new CliError("USAGE", "--pool needs --push, because only a job creates a volume");
   const { refuseConflicts } = await import("@berth/agent/operations/policy-edits/guest-conflicts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
@@ -45,7 +47,7 @@ async function create(name: string, options: NewOptions, session: Session): Prom
 
 async function push(guest: NewGuest, config: BerthConfig, options: NewOptions, session: Session): Promise<void> {
   await runJob({ kind: "new", definition: guest }, options, session, async () => {
-    checkStorage(guest, config, session);
+    if (guest.pool === undefined) checkStorage(guest, config, session);
     await checkHosts(guest.name, options, session).catch(asOwnError);
     noteNextSteps(guest, options, session);
   });

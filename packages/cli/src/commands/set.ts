@@ -10,6 +10,7 @@ import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
   readonly memory?: string;
+  readonly pool?: string;
   readonly cpus?: string;
   readonly disk?: readonly string[];
 }
@@ -18,6 +19,7 @@ export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--memory <size>", "memory, such as 4G")
+    .option("--pool <name>", "move its disks to this pool while it runs, and keep the old ones")
     .option("--cpus <count>", "virtual CPUs")
     .option("--disk <size>", "the size of its first disk, or of another as in vdb=100G; can be repeated", repeated);
   addChangeOptions(command).action((text: string, options: Options) => set(parseGuest(text), options, session));
@@ -30,6 +32,7 @@ async function set(guest: string, options: Options, session: Session): Promise<v
     const [, target, size = ""] = text.match(/^(?:(\w+)=)?(.*)$/s) ?? [];
     return { target, size_mib: parseMib("--disk", size) };
   });
-  if ((cpus ?? memory_mib ?? disks) === undefined) throw new CliError("USAGE", "give --memory, --cpus or --disk");
-  await runJob({ kind: "set", guest, cpus, memory_mib, disks }, options, session);
+  if ((cpus ?? memory_mib ?? disks ?? options.pool) === undefined)
+    throw new CliError("USAGE", "give --memory, --cpus, --disk or --pool");
+  await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool }, options, session);
 }

@@ -67,7 +67,7 @@ async function policyToken(
   options: SignOptions,
   session: Session,
 ): Promise<string | undefined> {
-  if (kind.endsWith("-snapshot")) return undefined;
+  if (/-(?:snapshot|volume|replicas)$/.test(kind)) return undefined;
   await findSigner(options, session);
   await catchUp(options, session);
   return readOrUndefined(policyTokenPath(await stateDirOf(options, session)));

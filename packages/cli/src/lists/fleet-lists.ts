@@ -15,6 +15,7 @@ import {
   peerView,
 } from "../views/fleet-views.ts";
 import { jobView } from "../views/job-view.ts";
+import { poolView } from "../views/pool-view.ts";
 import { refuseMissing } from "./host-lists.ts";
 
 type Kinds = keyof ListItems | "holds" | "moves";
@@ -27,6 +28,7 @@ const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } =
   promises: fleetPromiseView,
   peers: peerView,
   jobs: jobView,
+  pools: poolView,
 };
 
 export interface FleetListRequest {

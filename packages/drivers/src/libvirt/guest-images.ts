@@ -18,6 +18,7 @@ import type { imageFiles } from "@berth/storage";
 import { type Connection, connect, type Domain, LibvirtError } from "node-libvirt";
 import { setClock } from "./guest-clocks.ts";
 import { GuestFileSystems } from "./guest-file-systems.ts";
+import { GuestMirrors } from "./guest-mirrors.ts";
 import { GuestOverlays } from "./guest-overlays.ts";
 import { LiveMark } from "./live-mark.ts";
 import { rootOf } from "./migration/running-disks.ts";
@@ -62,6 +63,7 @@ const abortTimeoutMs = 30_000;
 export class GuestImages {
   readonly fileSystems: GuestFileSystems;
   readonly overlays: GuestOverlays;
+  readonly mirrors: GuestMirrors;
   readonly #libvirt: Connection;
   readonly #domain: Domain;
 
@@ -69,6 +71,7 @@ export class GuestImages {
     this.#libvirt = libvirt;
     this.#domain = domain;
     this.overlays = new GuestOverlays(libvirt, domain);
+    this.mirrors = new GuestMirrors(libvirt, domain);
     this.fileSystems = new GuestFileSystems(libvirt, domain);
   }
 

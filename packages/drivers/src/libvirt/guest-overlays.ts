@@ -126,7 +126,7 @@ export class GuestOverlays {
   }
 
   async awaitCommit(
-    { target }: Overlay,
+    { target }: Pick<Overlay, "target">,
     onProgress: (fraction: number) => void,
     signal: AbortSignal,
   ): Promise<"ready" | "ended"> {

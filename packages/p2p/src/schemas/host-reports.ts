@@ -185,6 +185,28 @@ export const hostReports = {
         .max(16 * count),
     },
   },
+  /** Each setting is checked by itself, so that one of a later release hides no other. */
+  "fleet-settings": {
+    isMembersOnly: true,
+    shape: { version: z.literal(1), settings: z.array(z.unknown()).max(count) },
+  },
+  /** The free space of the sender's pools and shared stores. */
+  space: {
+    snapshot: "space",
+    shape: {
+      version: z.literal(1),
+      stores: z
+        .array(
+          z.object({
+            source: text,
+            totalBytes: z.number().exactOptional(),
+            freeBytes: z.number().exactOptional(),
+            problem: text.exactOptional(),
+          }),
+        )
+        .max(count),
+    },
+  },
   "local-states": {
     isStrict: true,
     isMembersOnly: true,

@@ -30,6 +30,9 @@ const traits = {
   "revert-snapshot": { isDestructive: true, runsAnywhere: true },
   "delete-snapshot": { runsAnywhere: true },
   "delete-disks": { runsAnywhere: true },
+  "delete-volumes": { runsAnywhere: true },
+  "move-disk": {},
+  "repair-replicas": {},
 } satisfies Record<string, StepTraits>;
 
 export type StepKind = keyof typeof traits;

@@ -1,4 +1,12 @@
-import { disksByTarget, mapDisks, parseXml, type WrittenDisk, withImageOf, writeXml } from "@berth/domain-xml";
+import {
+  disksByTarget,
+  isMovedVolume,
+  mapDisks,
+  parseXml,
+  type WrittenDisk,
+  withImageOf,
+  writeXml,
+} from "@berth/domain-xml";
 import { disksOf } from "../written-disks.ts";
 
 /** The disks that policy will give another source before the start. */
@@ -23,6 +31,7 @@ export function diskMoves(xml: string, before: string | undefined, stated: strin
     const next = wanted.find((disk) => disk.target === target);
     const isAsStated = earlier.some((disk) => disk.target === target && disk.source.place === place);
     if (next === undefined || !isAsStated || next.backing.includes(place)) return [];
+    if ([place, ...backing].some(isMovedVolume)) return [];
     const isNew = ![...backing, ...earlier.map(({ source }) => source.place)].includes(next.source.place);
     return isNew ? [{ target, place, source: next.source }] : [];
   });

@@ -1,8 +1,20 @@
 import { AgentError } from "../agent-error.ts";
-import { type AgentConfig, defaultAgentConfig } from "./agent-config.ts";
+import { type AgentConfig, defaultAgentConfig, type GuestRule } from "./agent-config.ts";
 import type { PartialAgentConfig } from "./agent-config-file.ts";
 import { oneOf } from "./config-sources.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
+
+/** The part of resolved guest defaults that a source has set, even if to the default value. */
+const statedDefaults = new WeakMap<GuestRule, Partial<GuestRule>>();
+
+/** A host's own settings override those of the fleet, key by key. */
+export function withFleetLayer(local: AgentConfig, { notify, guestDefaults }: PartialAgentConfig): AgentConfig {
+  return {
+    ...local,
+    ...(notify && { notify: { ...notify, ...local.notify } }),
+    guestDefaults: { ...local.guestDefaults, ...guestDefaults, ...statedDefaults.get(local.guestDefaults) },
+  };
+}
 
 export function resolveAgentConfig(sources: readonly PartialAgentConfig[]): AgentConfig {
   const last = <Key extends keyof PartialAgentConfig>(key: Key) =>
@@ -17,6 +29,7 @@ export function resolveAgentConfig(sources: readonly PartialAgentConfig[]): Agen
       guestRules: { ...config.guestRules, ...guestRules },
     };
   }
+  statedDefaults.set(config.guestDefaults, Object.assign({}, ...sources.map(({ guestDefaults }) => guestDefaults)));
   return config;
 }
 

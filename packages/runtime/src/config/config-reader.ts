@@ -38,7 +38,7 @@ export async function readAgentConfig(
 }
 
 export interface ConfigLayer extends ReadFile {
-  readonly source: "file" | "environment" | "flag";
+  readonly source: "fleet" | "file" | "environment" | "flag";
   /** The file's path or the variable's name. */
   readonly name?: string;
 }

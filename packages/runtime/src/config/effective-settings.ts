@@ -1,7 +1,10 @@
 import type { OnIsolated } from "@berth/claims";
+import { withFleetLayer } from "./agent-config-sources.ts";
 import { defaultUris } from "./berth-config.ts";
 import { type ConfigInit, type ConfigLayer, readConfigLayers } from "./config-reader.ts";
+import { fleetValues, readFleetSettings } from "./fleet-settings.ts";
 import { withoutNotifySecrets } from "./notify.ts";
+import { poolSource } from "./pool.ts";
 
 export interface Setting {
   /** The configuration key, such as `weight` or `moves.port`. */
@@ -30,7 +33,10 @@ const merged: Readonly<Record<string, boolean>> = { uris: true, guestRules: true
 
 /** Sorted by key. `classes` has one row for each source that adds classes. @throws AgentError CONFIG_INVALID */
 export async function effectiveSettings(init: ConfigInit): Promise<readonly Setting[]> {
-  const { layers, config, agent } = await readConfigLayers(init);
+  const { config, ...local } = await readConfigLayers(init);
+  const fleet = fleetValues(readFleetSettings(config.stateDir));
+  const fleetLayer: ConfigLayer = { source: "fleet", config: {}, agent: fleet.agent };
+  const [layers, agent] = [[fleetLayer, ...local.layers], withFleetLayer(local.agent, fleet.agent)];
   const effective: Fields = {
     allowNetwork: false,
     refuseDowngrade: false,
@@ -55,6 +61,10 @@ export async function effectiveSettings(init: ConfigInit): Promise<readonly Sett
       return row(`${keyOf(field)}.${name}`, typeof entry === "string" ? entry : ruleAsWritten(entry as Fields), layer);
     });
   });
+  for (const [name, { pool }] of fleet.pools) settings.push(row(`pools.${name}`, poolSource(pool), fleetLayer));
+  // The row `notify` has one source, although its keys may have two.
+  for (const [name, value] of Object.entries(withoutNotifySecrets(fleet.agent.notify ?? {})))
+    if (!Object.hasOwn(local.agent.notify ?? {}, name)) settings.push(row(`notify.${name}`, value, fleetLayer));
   return settings.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));
 }
 

@@ -4,6 +4,7 @@ import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, type PlannedStep, planTask } from "./guest-command.ts";
 import { type Effect, effectSentences } from "./hardware-effects.ts";
 import { type KnownDevices, knownDevices } from "./known-devices.ts";
+import { poolHost } from "./pools.ts";
 import { RemoteGuest, requireOnHosts } from "./remote-guest.ts";
 
 type Device = CommandOf<"attach">["device"];
@@ -27,7 +28,7 @@ export async function planAttach(
       ? nic(name, device.kind, device.name, guestMac("", 0, id))
       : device.kind === "cdrom"
         ? medium(name, known, device.path)
-        : await disk(guest, known, device);
+        : await disk(guest, known, device, id);
   const isActive = known.running !== undefined;
   return {
     host: guest.host,
@@ -68,21 +69,25 @@ async function disk(
   guest: RemoteGuest,
   known: KnownDevices,
   device: Extract<Device, { kind: "disk" | "image" }>,
+  id: string,
 ): Promise<Attachment> {
   const key = freeTarget("vd", known);
+  if (device.kind === "disk" && device.pool !== undefined) await poolHost(device.pool, guest.fleet, guest.host);
   const task = await planTask(
     guest,
     device.kind === "disk"
-      ? { kind: "create-disk", target: key, bytes: device.size_mib * 1024 ** 2 }
+      ? { kind: "create-disk", target: key, bytes: device.size_mib * 1024 ** 2, pool: device.pool, id }
       : { kind: "use-disk", target: key, path: device.path },
   );
-  const [path = ""] = task.plan.paths ?? [];
+  const [path = ""] = task.step.paths ?? [];
   const twin = known.disks.find(({ source }) => source === path);
   if (twin !== undefined)
     throw new AgentError("REFUSED", `${path} is already the disk ${twin.target} of ${guest.name}`);
   // The guest names its disks in the order in which it finds them, so only the serial number identifies this one.
   const serial = `berth-${key}`;
-  const xml = writeInline(diskDevice(key, path, device.kind === "image" ? device.format : "qcow2", serial));
+  const xml =
+    task.plan.xml?.replace(/<\/disk>$/, `<serial>${serial}</serial>$&`) ??
+    writeInline(diskDevice(key, path, device.kind === "image" ? device.format : "qcow2", serial));
   return {
     task,
     hint: `A Linux guest finds it at /dev/disk/by-id/virtio-${serial}, whatever device name it assigns.`,

@@ -1,17 +1,26 @@
 /** Plans the two commands that add a guest. Its disks exist before policy promises it. */
+
 import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
+import { poolHost } from "./pools.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 export async function planNew(
   { definition: guest }: CommandOf<"new">,
-  { fleet }: PlanContext,
+  { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
   const { self, jobs } = await fleet.snapshot();
   // Otherwise the first start creates the disk, as it also does in a local `volume_dir`.
   const canCreate = jobs !== undefined && (await guestHosts(fleet)).up.includes(self);
   const task = { kind: "new-disk", bytes: guest.diskMib * 1024 ** 2, image: guest.image } as const;
+  if (guest.pool !== undefined) {
+    const host = await poolHost(guest.pool, fleet);
+    const { plan, step } = await planTask(new RemoteGuest(guest.name, host, fleet), { ...task, pool: guest.pool, id });
+    if (plan.needsUefi && !guest.uefi) throw refusal(`${guest.image} boots only with UEFI`, "Add --uefi.");
+    const edit = { kind: "new", guest: { ...guest, devices: [plan.xml ?? "", ...(guest.devices ?? [])] } } as const;
+    return { host, sentences: plan.sentences, steps: [step, { kind: "policy", edit }] };
+  }
   const disk = canCreate ? await planTask(new RemoteGuest(guest.name, self, fleet), task) : undefined;
   return {
     host: self,
@@ -21,10 +30,11 @@ export async function planNew(
 }
 
 export async function planClone(command: CommandOf<"clone">, { fleet, id }: PlanContext): Promise<PlannedCommand> {
-  const { name, down: isDown = false, host_class: hostClass } = command;
+  const { name, down: isDown = false, host_class: hostClass, pool } = command;
   const guest = await RemoteGuest.find(command.guest, fleet);
   await refuseExisting(name, fleet);
-  const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id });
+  if (pool !== undefined) await poolHost(pool, fleet, guest.host);
+  const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
   return {
     host: guest.host,
     sentences: [

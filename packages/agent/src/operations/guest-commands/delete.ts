@@ -2,10 +2,11 @@ import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
+import { knowsPools } from "./pools.ts";
 import { asRefusal, definingHosts, guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 export async function planDelete(
-  { guest: name, disks = false }: CommandOf<"delete">,
+  { guest: name, disks = false, foreign_volumes: foreign }: CommandOf<"delete">,
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   // Nothing may be shut down unless every reachable host can say when its definition is gone.
@@ -13,11 +14,15 @@ export async function planDelete(
   const guest = disks ? await hostOfDisks(name, defining, fleet) : undefined;
   const plan = await guest?.plan({ kind: "delete-disks" });
   const task = plan && ({ kind: "delete-disks", paths: plan.paths ?? [], epoch: plan.epoch } as const);
+  const removal = { kind: "delete-volumes", foreign } as const;
+  const volumes = guest && (await knowsPools(guest.host, fleet)) ? await guest.plan(removal) : undefined;
+  const { places = [], epoch } = volumes ?? {};
   const { away: without } = await guestHosts(fleet);
   return {
     host: guest?.host,
     sentences: [
       `${name} is shut down now, and every host removes its definition.`,
+      ...(volumes?.sentences ?? []),
       ...(plan?.sentences ?? [
         `Its disks are kept. \`berth delete ${guestWord(name)} --disks\` can still delete them later.`,
       ]),
@@ -25,6 +30,7 @@ export async function planDelete(
     steps: [
       { kind: "retire", edit: { kind: "retire", mayBeUnpromised: disks } },
       { kind: "undefine", without },
+      ...(places.length > 0 ? [{ kind: removal.kind, task: { ...removal, places, epoch }, paths: places }] : []),
       ...(task ? [{ kind: task.kind, task, paths: task.paths }] : []),
       { kind: "forget", edit: { kind: "forget", mayBeUnpromised: true }, without },
     ],

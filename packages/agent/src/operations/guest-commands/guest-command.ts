@@ -9,7 +9,7 @@ import { name } from "../operation.ts";
 import type { Effect } from "./hardware-effects.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
-const { name: newName, hostClass, cpus, memoryMib, diskMib } = newGuestSchema.shape;
+const { name: newName, hostClass, cpus, memoryMib, diskMib, pool } = newGuestSchema.shape;
 const literal = z.string().min(1).max(4096).refine(isLiteral, "must contain no variable's syntax or control character");
 const path = literal.startsWith("/");
 const snapshotName = z
@@ -23,6 +23,7 @@ export const guestCommandSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("new"), definition: newGuestSchema }),
   command("set", {
     cpus: cpus.optional(),
+    pool: pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
     memory_mib: memoryMib.optional(),
     disks: z
       .array(z.strictObject({ target: name.optional(), size_mib: diskMib }))
@@ -31,7 +32,7 @@ export const guestCommandSchema = z.discriminatedUnion("kind", [
   }),
   command("attach", {
     device: z.discriminatedUnion("kind", [
-      z.strictObject({ kind: z.literal("disk"), size_mib: diskMib }),
+      z.strictObject({ kind: z.literal("disk"), size_mib: diskMib, pool }),
       z.strictObject({ kind: z.literal("image"), path, format: z.enum(["qcow2", "raw"]) }),
       z.strictObject({ kind: z.literal("cdrom"), path }),
       z.strictObject({ kind: z.enum(["bridge", "network"]), name: literal }),
@@ -43,11 +44,14 @@ export const guestCommandSchema = z.discriminatedUnion("kind", [
       name: z.string().optional(),
     }),
   }),
-  command("clone", { name: newName, host_class: hostClass.optional(), down: z.boolean().optional() }),
+  command("clone", { name: newName, host_class: hostClass.optional(), down: z.boolean().optional(), pool }),
   command("create-snapshot", { name: snapshotName }),
   command("revert-snapshot", { name }),
   command("delete-snapshot", { name }),
-  command("delete", { disks: z.boolean().optional() }),
+  command("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() }),
+  /** `guest` is the name of the volume. */
+  command("delete-volume", { pool: name }),
+  command("repair-replicas", {}),
 ]);
 
 export type GuestCommand = z.infer<typeof guestCommandSchema>;
@@ -74,7 +78,10 @@ export interface PlannedStep {
 
 export async function planTask(guest: RemoteGuest, task: GuestTask): Promise<PlannedStep> {
   const plan = await guest.plan(task);
-  return { plan, step: { kind: task.kind, task, paths: plan.paths } };
+  return {
+    plan,
+    step: { kind: task.kind, task, paths: plan.places ? [...(plan.paths ?? []), ...plan.places] : plan.paths },
+  };
 }
 
 /** The names that no other job may use meanwhile. The first is the job's guest. */
@@ -85,10 +92,12 @@ export function guestsOf(command: GuestCommand): [string, ...string[]] {
 
 /** As typed after `berth`, without options. */
 export function commandText(command: GuestCommand): string {
+  if (command.kind === "delete-volume") return `pool delete-volume ${command.pool} ${command.guest}`;
+  if (command.kind === "repair-replicas") return `pool repair ${command.guest}`;
   const words = [...command.kind.split("-").reverse(), guestsOf(command)[0]];
   return [...words, ...("name" in command ? [command.name] : [])].join(" ");
 }
 
 export function changesPolicy({ kind }: GuestCommand): boolean {
-  return !kind.endsWith("-snapshot");
+  return !/-(?:snapshot|volume|replicas)$/.test(kind);
 }

@@ -20,6 +20,7 @@ import { planDelete } from "./delete.ts";
 import { planDetach } from "./detach.ts";
 import { commandText, guestCommandSchema, guestsOf } from "./guest-command.ts";
 import type { Effect } from "./hardware-effects.ts";
+import { planRepair, planVolumeDeletion } from "./pools.ts";
 import { planSet } from "./set.ts";
 import { planSnapshot } from "./snapshot.ts";
 
@@ -87,6 +88,8 @@ const planners = {
   "revert-snapshot": planSnapshot,
   "delete-snapshot": planSnapshot,
   delete: planDelete,
+  "delete-volume": planVolumeDeletion,
+  "repair-replicas": planRepair,
 };
 
 /** @throws AgentError */

@@ -3,15 +3,21 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { type Effect, effectSentences, hasEffect } from "./hardware-effects.ts";
+import { planMove } from "./pools.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
 const mebibyte = 1024 ** 2;
 
 export async function planSet(
-  { guest: name, cpus, memory_mib, disks = [] }: CommandOf<"set">,
-  { fleet }: PlanContext,
+  { guest: name, cpus, memory_mib, disks = [], pool }: CommandOf<"set">,
+  { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
+  if (pool !== undefined && (cpus ?? memory_mib ?? disks[0]) !== undefined)
+    throw new AgentError("REFUSED", "a move to a pool cannot be combined with other changes", {
+      remedy: "Use two commands.",
+    });
+  if (pool !== undefined) return planMove(guest, pool, id);
   const now = await guest.details();
   if (memory_mib !== undefined) await requireMemory(guest, now, memory_mib * mebibyte);
   const first = now.disks.find(({ writable }) => writable)?.target ?? "vda";

@@ -1,9 +1,11 @@
 /** The calls between agents about jobs. Their names and fields are part of the wire format. */
+
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { Rpc } from "../../core/rpc.ts";
+import { poolCalls, poolTimeoutsMs } from "../../pools/pool-calls.ts";
 import {
   ballotSchema,
   entrySchema,
@@ -20,6 +22,7 @@ const withJob = z.object({ job: jobSchema });
 const withId = z.object({ id: z.string() });
 
 const calls = {
+  ...poolCalls,
   vote: [withJob.extend({ promise: ballotSchema.optional() }), entrySchema.extend({ isAccepted: z.boolean() })],
   unfinished: [nothing, z.object({ ids: z.array(z.string()) })],
   /** `progress` is set while the host is working on the job. */
@@ -32,6 +35,7 @@ const calls = {
 } as const;
 
 const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
+  ...poolTimeoutsMs,
   read: 3_000,
   start: 50_000,
   push: 600_000,

@@ -14,13 +14,14 @@ import { refusal, type TaskDependencies } from "../tasks/task-context.ts";
 import { JobEngine } from "./job-engine.ts";
 import { JobList } from "./job-list.ts";
 import { JobRequests } from "./job-requests.ts";
-import { createJobRpc } from "./job-rpc.ts";
+import type { JobRpc } from "./job-rpc.ts";
 import { newJob } from "./job-schema.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
 interface Dependencies extends TaskDependencies {
   readonly network: HostContext["network"];
+  readonly jobRpc: JobRpc;
   readonly operations: Operations;
   readonly guestTasks: GuestTasks;
   readonly details: FleetDetails;
@@ -28,7 +29,7 @@ interface Dependencies extends TaskDependencies {
 }
 
 export function createJobServices(deps: Dependencies, source: SnapshotSource) {
-  const base = { ...deps, fleet: ownFleetAccess(deps, source), jobRpc: createJobRpc(deps.network) };
+  const base = { ...deps, fleet: ownFleetAccess(deps, source) };
   const stored = { ...base, jobStore: new JobStore(base) };
   const parts = { ...stored, jobSigning: new JobSigning(stored), jobList: new JobList(stored) };
   const jobEngine = new JobEngine(parts, source);
@@ -64,7 +65,7 @@ function serveTaskCalls(deps: Dependencies, requests: JobRequests, engine: JobEn
       authorizeTasks(deps, origin);
       const plan = await moves.rpc.call(home.self, "planTask", { guest, task });
       if (plan.needsStop) throw refusal(`${guest} is running; stop it first`);
-      const steps = [{ kind: task.kind, task, paths: plan.paths }];
+      const steps = [{ kind: task.kind, task, paths: [...(plan.paths ?? []), ...(plan.places ?? [])] }];
       const job = newJob({
         id: randomUUID(),
         guests: [guest],

@@ -1,4 +1,5 @@
 /** Runs the steps that change images, on the host that has the guest. */
+
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { refusal } from "../host-checks.ts";
@@ -12,12 +13,15 @@ import type {
   TaskRecoveries,
   TaskRecovery,
 } from "../tasks/task-context.ts";
+import { hasVolumes } from "../tasks/volume-guest.ts";
+import { volumeRecoveries } from "../tasks/volume-recoveries.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 
 const recoveries: TaskRecoveries = { ...diskRecoveries, ...snapshotRecoveries };
 
 export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
-  const recovery = recoveries[task.kind] as TaskRecovery<GuestTask>;
+  const recoveryOf = ({ step }: JobTurn) =>
+    (hasVolumes(step.intent) ? volumeRecoveries : recoveries)[task.kind] as TaskRecovery<GuestTask>;
   const subjectOf = (turn: JobTurn): InterruptedTask => ({
     deps,
     guest: turn.guest,
@@ -33,19 +37,20 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
   const run = async (turn: JobTurn, planned: PlannedTask) => {
     const { guest, step, job } = turn;
     if (planned.needsStop) throw refusal(`${guest} is running; stop it first`);
-    if (planned.paths?.some((path) => !step.paths?.includes(path)))
+    if ([...(planned.paths ?? []), ...(planned.places ?? [])].some((path) => !step.paths?.includes(path)))
       throw refusal(`the files of ${guest} have changed meanwhile, so nothing was done`, "Repeat the command.");
     await turn.begin(planned.intent, planned.isLocal);
     await planned.run(subjectOf(turn)).catch((error: unknown) => {
       throw new AgentError("OPERATION_FAILED", `on ${deps.home.self}: ${reasonOf(error)}`);
     });
     deps.eventLog.write({ level: "info", code: "OPERATOR", guest, text: `${job.operator}: ${taskText(guest, task)}` });
+    if (hasVolumes(planned.intent)) deps.spaceMonitor.refresh();
     if (task.kind === "clone") turn.log(`Copying on ${deps.home.self}: 100%`);
   };
   return {
     perform: (turn) =>
       withPlannedTask(deps, { guest: turn.guest, task, jobId: turn.job.id }, (planned) => run(turn, planned)),
-    recover: (turn) => recovery.recover(subjectOf(turn), task),
-    undo: async (turn) => recovery.undo?.(subjectOf(turn), task),
+    recover: (turn) => recoveryOf(turn).recover(subjectOf(turn), task),
+    undo: async (turn) => recoveryOf(turn).undo?.(subjectOf(turn), task),
   };
 }

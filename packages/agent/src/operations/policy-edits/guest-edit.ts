@@ -1,5 +1,5 @@
 /** The changes that a job can make to a guest's promise. They are data, so that another host can apply them later. */
-import { driveDevice, withMedium } from "@berth/domain-xml";
+import { deviceKey, disksByTarget, driveDevice, withImageOf, withMedium } from "@berth/domain-xml";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -11,7 +11,7 @@ import { openFleetHome } from "../../membership/fleet-home.ts";
 import { creationTag, creationTagName } from "../../policy/creation-tag.ts";
 import { refusal } from "../host-checks.ts";
 import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
-import { editDevice, editSize, parsed } from "./hardware-edits.ts";
+import { editDevice, editDevices, editSize, parsed, statedDevices } from "./hardware-edits.ts";
 import type { EditedPolicy, PolicyDraft } from "./policy-draft.ts";
 
 const text = z.string();
@@ -23,6 +23,7 @@ export const guestEditSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("clone"), name: text, xml: text, isDown: z.boolean(), hostClass: text.optional() }),
   z.object({ kind: z.literal("resize"), cpus: size, memoryKib: size, diskMib: size }),
   z.object({ kind: z.literal("add-device"), key: text, xml: text }),
+  z.object({ kind: z.literal("move-disks"), disks: z.array(z.object({ key: text, xml: text })) }),
   z.object({ kind: z.literal("insert"), key: text, file: text }),
   z.object({ kind: z.enum(["remove-device", "eject"]), key: text }),
   /** The disks of a guest that was deleted earlier have no promise. */
@@ -57,6 +58,8 @@ export async function applyEdit(
     const warning = `The class ${local} exists only in the bundle of ${guest}, so no host may match ${name}. Choose its hosts with --host.`;
     return local === undefined ? edited : { ...edited, warning };
   }
+  if (edit.kind === "move-disks" && statedMoves(edit, draft.promiseOf(guest)).length === 0)
+    return { content: draft.content, names: [] };
   const isVoid =
     edit.kind === "resize"
       ? (statedDiskMib(edit, draft.promiseOf(guest)) ?? edit.cpus ?? edit.memoryKib) === undefined
@@ -68,6 +71,12 @@ export async function applyEdit(
 /** libvirt's XML has no place for the size of a disk, so only `env_disk` states one. */
 function statedDiskMib({ diskMib }: GuestEdit & { kind: "resize" }, { resources }: GuestPromise): number | undefined {
   return resources.diskMb === undefined ? undefined : diskMib;
+}
+
+/** The guest stays on its moved disks whatever policy states, so a definition in a separate file may stay as it is. */
+function statedMoves({ disks }: GuestEdit & { kind: "move-disks" }, promise: GuestPromise) {
+  const stated = disksByTarget(statedDevices(promise));
+  return promise.resources.spec?.path === undefined ? disks.filter(({ key }) => stated.has(key)) : [];
 }
 
 function editPromise(
@@ -85,6 +94,14 @@ function editPromise(
         if (stated === undefined) return parsed(edit.xml, promise);
         throw refusal(`somebody else has just given ${promise.name} a device ${edit.key}`, "Repeat the command.");
       });
+      break;
+    case "move-disks":
+      editDevices(editor, promise, (devices) =>
+        devices.map((device) => {
+          const moved = edit.disks.find(({ key }) => key === deviceKey(device));
+          return moved === undefined ? device : withImageOf(device, parsed(moved.xml, promise));
+        }),
+      );
       break;
     case "insert":
       editDevice(editor, promise, edit.key, (stated) => withMedium(stated ?? driveDevice(edit.key), edit.file));

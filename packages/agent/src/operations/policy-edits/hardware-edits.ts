@@ -37,12 +37,23 @@ export function editDevice(
   key: string,
   change: (stated: XmlElement | undefined) => XmlElement | undefined,
 ): void {
+  editDevices(editor, promise, (devices) => {
+    const index = devices.findIndex((device) => deviceKey(device) === key);
+    const device = change(devices[index]);
+    return devices.toSpliced(index < 0 ? devices.length : index, 1, ...(device === undefined ? [] : [device]));
+  });
+}
+
+export function editDevices(
+  editor: PromiseEditor,
+  promise: GuestPromise,
+  change: (stated: readonly XmlElement[]) => readonly XmlElement[],
+): void {
   const definition = statedDefinition(promise);
   if (promise.type !== "kvm") throw new NotEditable("devices can be attached to KVM guests only", promise);
-  const devices = definition ? [...devicesIn(definition)] : (promise.devices ?? []).map((xml) => parsed(xml, promise));
-  const index = devices.findIndex((device) => deviceKey(device) === key);
-  const device = change(devices[index]);
-  devices.splice(index < 0 ? devices.length : index, 1, ...(device === undefined ? [] : [device]));
+  const devices = change(
+    definition ? devicesIn(definition) : (promise.devices ?? []).map((xml) => parsed(xml, promise)),
+  );
   if (definition === undefined) {
     const others = promise.meta.filter((tag) => tagValues([tag], deviceTag).length === 0);
     editor.setAttribute("meta", [...others, ...devices.map((each) => `${deviceTag}=${writeInline(each)}`)]);

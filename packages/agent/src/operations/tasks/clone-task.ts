@@ -5,6 +5,7 @@ import {
   cloudSeedOf,
   firmwareLocations,
   hasEncryptedImage,
+  volumeName,
   writeXml,
   writtenDisks,
   writtenShares,
@@ -25,26 +26,31 @@ import {
   type TaskDisk,
   type TaskOf,
 } from "./task-context.ts";
+import { copyOf, hostsSentence, type NewVolume, poolFor, requireRoom, withVolumes } from "./volume-creation.ts";
+import { diskOf, placeOf } from "./volume-guest.ts";
 
 interface Copy extends TaskDisk {
   readonly to: string;
   readonly bytes: number;
 }
 
-export async function cloneGuest(subject: DiskGuest, { name, uuid }: TaskOf<"clone">): Promise<PlannedTask> {
+export async function cloneGuest(subject: DiskGuest, task: TaskOf<"clone">): Promise<PlannedTask> {
   const { deps, guest, running, next: original } = subject;
-  const copies = await planCopies(
-    subject,
-    writtenDisks(original).map(({ target }) => target),
-    name,
-  );
+  const { name, uuid } = task;
+  const disks = clonedDisks(subject);
+  const volumes = await planVolumes(subject, disks, task);
+  const copies = volumes.length > 0 ? [] : await planCopies(subject, disks, name);
+  const places = [...copies, ...volumes.map((each) => ({ ...each, to: placeOf(deps, each), bytes: each.usedBytes }))];
   // The variables go beside the disks, so that every host which can start the clone finds them.
   const nvram = await freePath(deps, `${imageDirectory(subject)}/${name}_VARS`, ".fd");
   const clone = clonedDefinition(original, {
     name,
     uuid,
     nvram,
-    disks: new Map(copies.map(({ target, to }) => [target, to])),
+    disks:
+      volumes.length > 0
+        ? new Map(volumes.map((each) => [each.target, diskOf(deps, each)]))
+        : new Map(copies.map(({ target, to }) => [target, to])),
   });
   const obstacle = cloneObstacle(original, clone);
   if (obstacle !== undefined) throw refusal(`${guest} cannot be cloned: ${obstacle}`);
@@ -55,9 +61,10 @@ export async function cloneGuest(subject: DiskGuest, { name, uuid }: TaskOf<"clo
   );
   const variables = found.find(({ status }) => status.is !== "missing")?.path;
   const paths = [...copies.map(({ to }) => to), ...(variables === undefined ? [] : [nvram])];
-  return {
+  const planned: PlannedTask = {
     sentences: [
-      ...copies.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
+      ...new Set(volumes.flatMap(({ pool }) => hostsSentence(name, pool))),
+      ...places.map(({ target, to, bytes }) => `The disk ${target} is copied to ${to}, about ${formatBytes(bytes)}.`),
       ...(running ? [`${guest} keeps running. The copy shows its disks at one moment, as after a power cut.`] : []),
       ...writtenShares(original).map(({ source }) => `${source.place} is not copied, so both guests write to it.`),
       ...(firmware.some(({ kind }) => kind === "tpm")
@@ -70,7 +77,7 @@ export async function cloneGuest(subject: DiskGuest, { name, uuid }: TaskOf<"clo
     xml: writeXml(clone),
     ...(await planCreation(subject, {
       paths,
-      isBackup: running !== undefined,
+      isBackup: running !== undefined && volumes.length === 0,
       async write(draftOf, control) {
         if (variables !== undefined) await runTool(["cp", variables, draftOf(nvram)]);
         const directories = new Set(copies.map(({ to }) => dirname(to)));
@@ -82,21 +89,51 @@ export async function cloneGuest(subject: DiskGuest, { name, uuid }: TaskOf<"clo
       },
     })),
   };
+  return volumes.length > 0 ? withVolumes(subject, planned, volumes) : planned;
 }
 
-async function planCopies(
-  { deps, guest, disks, running }: DiskGuest,
-  targets: readonly string[],
-  name: string,
-): Promise<readonly Copy[]> {
-  const copies: Copy[] = [];
-  for (const target of targets) {
+function clonedDisks({ guest, disks, next }: DiskGuest): readonly TaskDisk[] {
+  return writtenDisks(next).map(({ target }) => {
     const disk = disks.find((each) => each.target === target);
     if (disk === undefined)
       throw refusal(`${guest} gets its disk ${target} only at its next start; stop or restart it first`);
-    const { file, format } = disk;
     if (hasEncryptedImage(disk.element))
       throw refusal(`${guest} cannot be cloned: its disk ${target} is encrypted, and the copy would not be`);
+    return disk;
+  });
+}
+
+/** One moment needs one method of copying, so if any disk goes to a pool, the others follow it. */
+async function planVolumes(
+  subject: DiskGuest,
+  disks: readonly TaskDisk[],
+  { name, uuid, pool }: TaskOf<"clone">,
+): Promise<readonly NewVolume[]> {
+  const pools = await Promise.all(disks.map((disk) => poolFor(subject.deps, pool, disk)));
+  const first = pools.find((each) => each !== undefined);
+  if (first === undefined) return [];
+  const volumes = await Promise.all(
+    disks.map((disk, index) =>
+      copyOf(
+        subject,
+        disk,
+        pools[index] ?? subject.deps.pools.directoryOf(disk.file) ?? first,
+        volumeName(name, disk.target, uuid),
+      ),
+    ),
+  );
+  await requireRoom(subject.deps, volumes);
+  return volumes;
+}
+
+async function planCopies(
+  { deps, guest, running }: DiskGuest,
+  disks: readonly TaskDisk[],
+  name: string,
+): Promise<readonly Copy[]> {
+  const copies: Copy[] = [];
+  for (const disk of disks) {
+    const { target, file, format } = disk;
     if (file === undefined && running === undefined)
       throw refusal(`${target} is not a file, so it can be copied only while ${guest} runs`);
     const directory = file === undefined ? deps.config.volumeDir : dirname(file);

@@ -7,7 +7,7 @@ import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
-import { guestHosts, inspect, refusal, type TaskDependencies } from "./task-context.ts";
+import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
 
 interface OwnFile {
   readonly source: DiskSource;
@@ -36,6 +36,8 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
   const paths = new Set<string>();
   for (const [index, file] of own.entries()) {
     const here = found[index] as InspectedDisk;
+    // The step `delete-volumes` decides on these.
+    if (deps.pools.volumeAt(file.source) !== undefined) continue;
     const why = await reasonToKeep(deps, guest, file, here);
     if (why !== undefined) kept.set(here.path ?? file.source.place, why);
     else if (here.status.is === "present" && here.path !== undefined) paths.add(here.path);
@@ -51,7 +53,8 @@ async function reasonToKeep(
 ) {
   const { self } = deps.home;
   const isMissing = here.status.is === "missing";
-  if (!isMissing && here.stamp === undefined) return "it is not a file; remove it with the tools of its storage";
+  if (!isMissing && here.stamp === undefined)
+    return `it is not a file; remove it with the tools of its storage${lvmHint(source.place, "lvremove")}`;
   if (recorded === undefined) {
     // Only a record could tell which host's local file is the guest's.
     const name = here.path ?? source.place;

@@ -72,11 +72,11 @@ function remove(deps: TaskDependencies, guest: GuestId, deletion: Deletion): Pro
 }
 
 /** The register may name a record that has not reached this host. */
-function lastEpoch({ records, ownership }: TaskDependencies, guest: GuestId): number {
+export function lastEpoch({ records, ownership }: TaskDependencies, guest: GuestId): number {
   return Math.max(records.get(guest)?.epoch ?? 0, ownership.guest(guest)?.requiredRecord?.epoch ?? 0);
 }
 
-async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: readonly HostId[]) {
+export async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: readonly HostId[]) {
   const { promises, guarded } = deps.policy.inForce;
   if (
     [...promises, ...guarded].some(({ kind, name, state }) => kind === "guest" && name === guest && state !== "delete")

@@ -6,12 +6,15 @@ import { isSharedPath } from "../../policy/shared-path.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { planCreation } from "./job-files.ts";
 import { type DiskGuest, freePath, type PlannedTask, recordAtHome, refusal, type TaskOf } from "./task-context.ts";
+import { createVolume, poolFor } from "./volume-creation.ts";
 
 export async function newDisk(
   subject: Pick<DiskGuest, "deps" | "guest" | "jobId">,
-  { bytes, image }: TaskOf<"new-disk">,
+  task: TaskOf<"new-disk">,
 ): Promise<PlannedTask> {
   const { deps, guest } = subject;
+  const { bytes, image, pool } = task;
+  if (pool !== undefined) return createVolume(subject, await deps.pools.named(pool), task);
   if (guest.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
   const path = `${deps.config.volumeDir}/${guest}.qcow2`;
   await recordAtHome(deps, guest);
@@ -29,11 +32,17 @@ export async function newDisk(
   };
 }
 
-export async function createDisk(subject: DiskGuest, { target, bytes }: TaskOf<"create-disk">): Promise<PlannedTask> {
+export async function createDisk(subject: DiskGuest, task: TaskOf<"create-disk">): Promise<PlannedTask> {
   const { deps, guest, disks } = subject;
+  const { target, bytes } = task;
+  // A command of release 0.3.0 sends no id, and can attach only a file.
+  const pool = task.id === undefined ? undefined : await poolFor(deps, task.pool, disks[0]);
+  if (pool !== undefined) return createVolume(subject, pool, task);
   const path = await freePath(deps, `${imageDirectory(subject)}/${guest}-${target}`);
   if (disks.length > 0 && disks.every(({ shared }) => shared) && !isSharedPath(path))
-    throw refusal(`${path} would be local, so ${guest} could no longer fail over; put volume_dir on shared storage`);
+    throw refusal(
+      `${path} would be local, so ${guest} could no longer fail over; use --pool, or put volume_dir on shared storage`,
+    );
   return {
     sentences: [`The empty image ${path} is created, with ${formatBytes(bytes)}.`],
     ...(await planCreation(subject, {

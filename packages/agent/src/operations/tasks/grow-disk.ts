@@ -9,22 +9,27 @@ import { describeFiles, filePorts, filesIntent, readIntent } from "./job-files.t
 import {
   type DiskGuest,
   type InterruptedTask,
+  lvmHint,
   openIfActive,
   type PlannedTask,
   refusal,
   type TaskOf,
 } from "./task-context.ts";
+import { growVolume } from "./volume-changes.ts";
+import { volumeOf } from "./volume-guest.ts";
 
 /** `files` is empty if the disk is not a file. */
 const growthIntent = filesIntent.extend({ format: z.string() });
 
-export async function growDisk(
-  { deps, guest, running, disks }: DiskGuest,
-  { target, bytes }: TaskOf<"grow-disk">,
-): Promise<PlannedTask> {
+export async function growDisk(subject: DiskGuest, { target, bytes }: TaskOf<"grow-disk">): Promise<PlannedTask> {
+  const { deps, guest, running, disks } = subject;
   const disk = disks.find((each) => each.target === target);
   if (disk === undefined) throw refusal(`${guest} has no writable disk ${target}`);
   const { file, element } = disk;
+  // QEMU grows a running guest's Ceph image itself.
+  const volume = disk.format === "raw" && !isEncrypted(element) ? volumeOf(deps, disk) : undefined;
+  if (volume !== undefined && (running === undefined || volume.pool.type === "drbd"))
+    return growVolume(subject, volume, bytes);
   const image = { path: file ?? "", format: isEncrypted(element) && disk.format === "raw" ? "luks" : disk.format };
   if (running === undefined && file === undefined)
     throw refusal(`${target} is not a file, so it can grow only while ${guest} runs`);
@@ -42,7 +47,9 @@ export async function growDisk(
     ...recovery,
     sentences: [
       `The disk ${target} grows from ${formatBytes(now)} to ${formatBytes(bytes)}. This applies now; grow its partition and file system in the guest.`,
-      ...(disk.path?.startsWith("/dev/") ? [`${disk.path} must already have that size, as after \`lvextend\`.`] : []),
+      ...(disk.path?.startsWith("/dev/")
+        ? [`${disk.path} must already have that size${lvmHint(disk.path, `lvextend --size ${bytes / 2 ** 20}M`)}.`]
+        : []),
     ],
     run: () => (running ? running.resize(target, bytes) : imageFiles.grow(image, bytes)),
   };

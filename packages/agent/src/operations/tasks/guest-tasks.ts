@@ -11,6 +11,7 @@ import { type GuestCall, guestCalls, type SnapshotItem } from "../../guests/gues
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
+import { cephImagesOf, listCephSnapshots } from "./ceph-snapshots.ts";
 import { localImageUsers } from "./image-users.ts";
 import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
@@ -22,7 +23,7 @@ export class GuestTasks {
   readonly #details: LocalDetails;
 
   constructor(deps: TaskDependencies) {
-    const details = new LocalDetails(deps);
+    const details = new LocalDetails(deps, (disk) => deps.pools.sizeAt(disk));
     this.#deps = deps;
     this.#details = details;
     const authorized =
@@ -74,6 +75,8 @@ export class GuestTasks {
   async #snapshots(guest: GuestId): Promise<CallResponse<"snapshots">> {
     if (firstDefinition(this.#deps, guest) && (await definedXml(this.#deps, guest)) === undefined) return { items: [] };
     await using images = await openImages(this.#deps, guest);
+    const onCeph = cephImagesOf({ deps: this.#deps, definition: await images.definition() });
+    if (onCeph !== undefined) return { items: await listCephSnapshots(this.#deps, onCeph) };
     const check = new SnapshotCheck({ deps: this.#deps, guest, images, isActive: await images.isActive() });
     const items = (await listSnapshots({ deps: this.#deps, images })).map(async (snapshot): Promise<SnapshotItem> => {
       const { name, createdMs, parent = null, isCurrent, hasMemory, overlays } = snapshot;

@@ -25,11 +25,12 @@ interface Use {
 export async function fleetImageUsers(
   deps: TaskDependencies,
   except: GuestId | undefined,
-  paths: readonly string[],
+  disks: readonly (DiskSource | string)[],
   hosts = guestHosts(deps),
 ): Promise<ReadonlyMap<string, string>> {
+  const paths = disks.map((disk) => (typeof disk === "string" ? disk : disk.place));
   if (paths.length === 0) return new Map();
-  const images = (await inspect(deps, paths)).map((found, index) => ({
+  const images = (await inspect(deps, disks)).map((found, index) => ({
     ...fingerprintOf(found),
     path: paths[index] as string,
   }));

@@ -3,6 +3,7 @@ import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
 import { defineFirst, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
+import { cephImagesOf, planCephSnapshot } from "./ceph-snapshots.ts";
 import { cloneGuest } from "./clone-task.ts";
 import { deleteDisks } from "./delete-disks.ts";
 import { createDisk, newDisk, useDisk } from "./disk-tasks.ts";
@@ -21,12 +22,15 @@ import {
   type TaskControl,
   type TaskDependencies,
 } from "./task-context.ts";
+import { moveToPool, repairReplicas } from "./volume-changes.ts";
+import { deleteVolumes } from "./volume-deletion.ts";
 
 const diskPlanners = {
   "grow-disk": growDisk,
   "create-disk": createDisk,
   "use-disk": useDisk,
   clone: cloneGuest,
+  "move-disk": moveToPool,
 };
 
 const snapshotPlanners = {
@@ -47,6 +51,8 @@ export async function withPlannedTask<Result>(
   const watched = (planned: PlannedTask) => use({ ...planned, run: (control) => run(deps, guest, planned, control) });
   if (task.kind === "delete-disks") return watched(await deleteDisks(deps, guest, task));
   if (task.kind === "new-disk") return use(await newDisk({ deps, guest, jobId }, task));
+  if (task.kind === "delete-volumes") return use(await deleteVolumes(deps, guest, task));
+  if (task.kind === "repair-replicas") return use(await repairReplicas(deps, guest));
   requireImages(deps, guest);
   await using running = await openIfActive(deps, guest);
   await requireSettled(deps, guest, running !== undefined);
@@ -54,6 +60,8 @@ export async function withPlannedTask<Result>(
     await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
     await using images = await openImages(deps, guest);
     const subject = await readTaskGuest(deps, guest, images, jobId);
+    const onCeph = cephImagesOf(subject);
+    if (onCeph !== undefined) return await watched(await planCephSnapshot(subject, onCeph, task));
     return await watched(await snapshotPlanners[task.kind](subject, task as never));
   }
   const next = await nextDefinition(deps, guest);
@@ -88,6 +96,8 @@ async function run(deps: TaskDependencies, guest: GuestId, planned: PlannedTask,
 export function taskText(guest: GuestId, task: GuestTask): string {
   if (task.kind === "clone") return `clone ${guest} to ${task.name}`;
   if (task.kind === "new-disk") return `create the disk of ${guest}`;
+  if (task.kind === "delete-volumes" || task.kind === "repair-replicas")
+    return `${task.kind.replace("-", " the ")} of ${guest}`;
   const what = task.kind === "delete-disks" ? (task.paths ?? []).join(" ") : "name" in task ? task.name : task.target;
   return `${task.kind.replace("-", " ")} ${what} of ${guest}`;
 }

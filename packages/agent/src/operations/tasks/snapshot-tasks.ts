@@ -29,7 +29,7 @@ import { deniedCommit, mergePorts } from "./merge-ports.ts";
 import { jobDirectory, SnapshotGuest } from "./snapshot-guest.ts";
 import { chainsOf, findSnapshot, listSnapshots, pathOf, SnapshotCheck } from "./snapshot-integrity.ts";
 import { externalPorts, internalPorts, revertPorts } from "./snapshot-ports.ts";
-import { freePath, inspect, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
+import { freePath, inspect, lvmHint, type PlannedTask, refusal, type TaskGuest, type TaskOf } from "./task-context.ts";
 
 /** libvirt keeps a snapshot inside the images only if all are qcow2 and the guest has no UEFI variables. */
 export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"create-snapshot">): Promise<PlannedTask> {
@@ -41,7 +41,7 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
   const foreign = disks.find(({ file }) => file === undefined);
   if (foreign !== undefined)
     throw refusal(
-      `the disk ${foreign.target} of ${guest} is not a file; take the snapshot with the tools of its storage`,
+      `the disk ${foreign.target} of ${guest} is not a file; take the snapshot with the tools of its storage${lvmHint(foreign.path, "lvcreate --snapshot --size SIZE")}`,
     );
   const limits = writtenShares(definition).map(
     ({ source }) => `The snapshot does not include the files in ${source.place}.`,

@@ -11,12 +11,17 @@ import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { MigrationRpc } from "../../migration/migration-rpc.ts";
+import type { PoolService } from "../../pools/pool-service.ts";
+import type { DiskAccess } from "../../storage/disk-access.ts";
 import type { StateRecordStore } from "../../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../../storage/records/state-recorder.ts";
 
 export interface TaskDependencies
   extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "network"> {
   readonly membership: Membership;
+  readonly pools: PoolService;
+  readonly spaceMonitor: { refresh(): void };
+  readonly diskAccess: Pick<DiskAccess, "use">;
   readonly hypervisors: Pick<HostHypervisors, "of" | "uriOf" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
@@ -199,4 +204,9 @@ export async function freePath(deps: TaskDependencies, stem: string, extension =
   const path = paths.find((_, index) => found[index]?.status.is === "missing");
   if (path === undefined) throw refusal(`${paths[0]} exists or cannot be inspected, and so do its numbered variants`);
   return path;
+}
+
+/** Names the command for a logical volume, which Berth does not change because other hosts may share its group. */
+export function lvmHint(path: string | undefined, command: string): string {
+  return /^\/dev\/[^/]+\/[^/]+$/.test(path ?? "") ? `, on LVM with \`${command} ${path}\`` : "";
 }

@@ -15,6 +15,7 @@ import { failedJobs, waitingJobs } from "./job-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
+import * as pools from "./pool-findings.ts";
 import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
 import * as site from "./site-findings.ts";
@@ -172,6 +173,20 @@ export const findingRules = {
     whatToDo:
       "No other host begins its maintenance. Repair the host, and run `berth maintain --release` and `berth undrain HOST`.",
     find: site.maintenanceFailed,
+  },
+  STORE_NEARLY_FULL: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Storage is nearly full",
+    whatToDo: "Free or add space, or use `berth set GUEST --pool NAME`. Guests pause when their storage is full.",
+    find: pools.storesNearlyFull,
+  },
+  POOL_FAILING: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Pools that cannot be used",
+    whatToDo: "Repair the storage on that host. After replacing a DRBD disk, run `berth pool repair GUEST`.",
+    find: pools.failingPools,
   },
   NOTIFY_FAILING: {
     level: "today",

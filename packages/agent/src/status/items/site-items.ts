@@ -37,6 +37,25 @@ export interface ReceiverItem {
   readonly problem: string | null;
 }
 
+export interface PoolItem {
+  readonly name: string;
+  /** As `berth pool add` takes it. */
+  readonly source: string;
+  /** False for a shared store that guests use, but that is no pool. Its name is then its source. */
+  readonly declared: boolean;
+  /** Null if it is for all hosts. */
+  readonly hosts: readonly string[] | null;
+  readonly size_bytes: number | null;
+  readonly free_bytes: number | null;
+  readonly problems: readonly string[];
+}
+
+export interface VolumeItem {
+  readonly name: string;
+  /** The guest whose state record names the volume. */
+  readonly guest: string | null;
+}
+
 /** The fields of the status. Each is absent if it does not apply, and from older releases. */
 export interface SiteStatus {
   readonly shutdown?: ShutdownItem;
@@ -48,5 +67,6 @@ export interface SiteStatus {
   readonly avoided_hosts?: readonly Readonly<Record<"guest" | "host" | "reason", string>>[];
   /** Commands that a host executes when it returns. */
   readonly stored_orders?: readonly Readonly<Record<"host" | "command" | "operator", string>>[];
+  readonly pools?: readonly PoolItem[];
   readonly failing_receivers?: readonly ReceiverItem[];
 }

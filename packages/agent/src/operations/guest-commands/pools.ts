@@ -1,0 +1,66 @@
+import { isPoolHost } from "@berth/runtime/config/pool";
+import type { FleetAccess } from "../fleet-access.ts";
+import { notFound, refusal } from "../host-checks.ts";
+import { membersWithout } from "../member-checks.ts";
+import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
+import { guestHosts, RemoteGuest } from "./remote-guest.ts";
+
+/** Whether the host can work on volumes. An older release would ignore the pool in a task, and create a file. */
+export async function knowsPools(host: string, fleet: FleetAccess): Promise<boolean> {
+  const snapshot = await fleet.snapshot();
+  return snapshot.pools !== undefined && !membersWithout("fleet-settings", snapshot).includes(host);
+}
+
+/** Returns a reachable host of the pool: `wanted` if that is given, and otherwise preferably this one. */
+export async function poolHost(name: string, fleet: FleetAccess, wanted?: string): Promise<string> {
+  const { pools = new Map(), self } = await fleet.snapshot();
+  const pool = pools.get(name);
+  if (pool === undefined) throw notFound(`the fleet has no pool "${name}"`, name, [...pools.keys()]);
+  const hosts = (await guestHosts(fleet)).up.filter((each) => isPoolHost(pool, each));
+  const host = wanted ?? (hosts.includes(self) ? self : hosts[0]);
+  if (host === undefined) throw refusal(`no host of the pool ${name} is reachable`, "See `berth get hosts`.");
+  if (!(await knowsPools(host, fleet)))
+    throw refusal(`the release on ${host} has no pools`, "Upgrade Berth on that host.");
+  return host;
+}
+
+export async function planVolumeDeletion(
+  { pool, guest: name }: CommandOf<"delete-volume">,
+  { fleet }: PlanContext,
+): Promise<PlannedCommand> {
+  const creator = (await fleet.snapshot()).jobs?.find(
+    ({ id, state }) => state !== "failed" && name.includes(id.slice(0, 8)),
+  );
+  if (creator !== undefined)
+    throw refusal(`\`berth ${creator.command}\` is still working on ${name}`, "See `berth get jobs`.");
+  const host = await poolHost(pool, fleet);
+  const { plan, step } = await planTask(new RemoteGuest(name, host, fleet), { kind: "delete-volumes", pool });
+  return { host, sentences: plan.sentences, steps: [step] };
+}
+
+export async function planRepair(
+  { guest: name }: CommandOf<"repair-replicas">,
+  { fleet }: PlanContext,
+): Promise<PlannedCommand> {
+  const guest = await RemoteGuest.find(name, fleet);
+  const { plan, step } = await planTask(guest, { kind: "repair-replicas" });
+  return { host: guest.host, sentences: plan.sentences, steps: [step] };
+}
+
+export async function planMove(guest: RemoteGuest, pool: string, id: string): Promise<PlannedCommand> {
+  await poolHost(pool, guest.fleet, guest.host);
+  const targets = (await guest.details()).disks.flatMap(({ writable, target }) => (writable ? target : []));
+  const planned = await Promise.all(
+    targets.map(async (key) => ({ key, ...(await planTask(guest, { kind: "move-disk", target: key, pool, id })) })),
+  );
+  const moves = planned.filter(({ plan }) => plan.xml !== undefined);
+  const disks = moves.map(({ key, plan }) => ({ key, xml: plan.xml ?? "" }));
+  return {
+    host: guest.host,
+    sentences:
+      moves.length > 0
+        ? [...new Set(moves.flatMap(({ plan }) => plan.sentences))]
+        : [`${guest.name} already has that.`],
+    steps: [...moves.map(({ step }) => step), { kind: "policy", edit: { kind: "move-disks", disks } }],
+  };
+}

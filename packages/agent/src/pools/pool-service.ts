@@ -1,0 +1,290 @@
+/** Gives access to the fleet's pools, and prepares this host for their guests. */
+
+import { accessSync, constants, existsSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import type { HostId } from "@berth/claims";
+import { readDisk, volumeNameIn } from "@berth/domain-xml";
+import { defineCephSecret, readQemuUser } from "@berth/drivers/libvirt/pool-access";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { uriOf } from "@berth/runtime/config/berth-config";
+import { type DeclaredPool, type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
+import { isPoolHost, type Pool, type PoolOf } from "@berth/runtime/config/pool";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { type DiskSource, diskHost, inspectDisks, runTool, type StorageHost } from "@berth/storage";
+import {
+  type CallReplica,
+  CephVolumes,
+  DirectoryVolumes,
+  DrbdVolumes,
+  LocalReplicas,
+  type ReplicaCall,
+  readResource,
+  replicaCalls,
+  resourceDirectory,
+  type Space,
+  type Volumes,
+} from "@berth/storage/volumes";
+import type { HostContext, Membership } from "../core/host-context.ts";
+import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
+import type { Rpc } from "../core/rpc.ts";
+import type { Service } from "../core/service.ts";
+import type { SettingsService } from "../settings/settings-service.ts";
+import type { StateRecordStore } from "../storage/records/state-record-store.ts";
+import type { poolCalls } from "./pool-calls.ts";
+
+interface Dependencies extends Pick<HostContext, "agent" | "config" | "home"> {
+  readonly membership: Membership;
+  readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly storageHost: StorageHost;
+  readonly jobRpc: Pick<Rpc<typeof poolCalls, "job-call", "job-answer">, "call" | "register">;
+}
+
+export interface Volume {
+  readonly pool: Pool;
+  readonly name: string;
+}
+
+/** Sent in API responses, so its field names are fixed. */
+export interface PoolCheck {
+  readonly host: HostId;
+  readonly problem: string | null;
+  readonly address?: string | undefined;
+}
+
+const fencePeer = "/usr/lib/berth/current/deploy/drbd-fence-peer";
+const restart = "install drbd-utils, lvm2 and curl, and then run `systemctl restart berth-agent`";
+
+export class PoolService implements Service {
+  readonly tickMs = 5_000;
+  readonly replicas = new LocalReplicas(fencePeer);
+  readonly #deps: Dependencies;
+  readonly #prepared = new WeakMap<DeclaredPool, Promise<void>>();
+  /** The DRBD volumes that have not come up since the agent started, each with the reason once it has failed. */
+  readonly #down = new Map<string, string>();
+  #starting: Promise<void> | undefined;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    for (const call of Object.keys(replicaCalls) as ReplicaCall[])
+      dependencies.jobRpc.register({
+        [call]: async (from: HostId, request: { pool: PoolOf<"drbd"> }) => {
+          this.#authorize(from, call, request.pool);
+          const response = await this.replicas[call](request as never);
+          // A resource has its secret, which only the two hosts need.
+          return isPoolHost(request.pool, from) ? response : { ...response, resource: undefined };
+        },
+      });
+    dependencies.jobRpc.register({ checkPool: (_from, setting) => this.#checkHere(this.#candidate(setting)) });
+  }
+
+  get declared(): ReadonlyMap<string, DeclaredPool> {
+    return this.#deps.settings.values.pools;
+  }
+
+  start(): void {
+    const { home, config } = this.#deps;
+    for (const name of home.hypervisor && !config.embedded ? this.replicas.names : []) this.#down.set(name, "");
+    this.tick();
+  }
+
+  tick(): void {
+    // The space monitor reports a pool that cannot be prepared.
+    for (const declared of this.#deps.home.hypervisor ? this.declared.values() : [])
+      this.prepare(declared).catch(() => {});
+    this.#starting ??= this.#startReplicas().finally(() => {
+      this.#starting = undefined;
+    });
+  }
+
+  /** @throws AgentError OPERATION_INVALID */
+  async named(name: string): Promise<Pool> {
+    const declared = this.declared.get(name);
+    if (declared === undefined)
+      throw new AgentError("OPERATION_INVALID", `the fleet has no pool ${name}; see \`berth get pools\``);
+    await this.prepare(declared);
+    return declared.pool;
+  }
+
+  /** Of a DRBD pool, this measures only this host's volume group. */
+  async space(declared: DeclaredPool): Promise<Space | undefined> {
+    const { pool } = declared;
+    await Promise.all([this.prepare(declared), this.#starting]);
+    if (pool.type !== "drbd") return this.volumes(pool).space();
+    const survey = await this.replicas.surveyReplicas({ pool });
+    const down = survey.names.find((name) => this.#down.has(name));
+    if (down !== undefined) throw new AgentError("OPERATION_FAILED", `${down} is down: ${this.#down.get(down)}`);
+    return survey;
+  }
+
+  async list(pool: string) {
+    const [{ records }, volumes] = [this.#deps, this.volumes(await this.named(pool))];
+    const users = new Map<string | undefined, string>();
+    for (const guest of records.guests)
+      for (const { source, backing } of records.get(guest)?.disks ?? [])
+        for (const place of [source.place, ...backing]) users.set(place, guest);
+    return (await volumes.list())
+      .toSorted()
+      .map((name) => ({ name, guest: users.get(readDisk(volumes.disk(name))?.place) ?? null }));
+  }
+
+  volumes(pool: PoolOf<"rbd">): CephVolumes;
+  volumes(pool: PoolOf<"drbd">): DrbdVolumes;
+  volumes(pool: Pool): Volumes;
+  volumes(pool: Pool): Volumes {
+    const { storageHost, agent, jobRpc } = this.#deps;
+    if (pool.type === "dir") return new DirectoryVolumes(pool.path);
+    if (pool.type === "rbd") return new CephVolumes(pool, storageHost, agent.runDir);
+    return new DrbdVolumes(pool, ((host, call, request) => jobRpc.call(host, call, request as never)) as CallReplica);
+  }
+
+  /** Any Ceph image is a volume, and so is a DRBD device that Berth has created. Its pool need not be declared. */
+  volumeAt({ type, protocol, place, servers, auth, configFile }: DiskSource): Volume | undefined {
+    if (protocol === "rbd") {
+      const pool = {
+        type: "rbd",
+        pool: dirname(place),
+        servers,
+        ...(auth && { auth }),
+        ...(configFile && { configFile }),
+      } as const;
+      return { pool, name: basename(place) };
+    }
+    const name = type === "block" ? volumeNameIn(place) : undefined;
+    const resource = name === undefined ? undefined : readResource(name);
+    return resource && { pool: resource.pool, name: resource.name };
+  }
+
+  async sizeAt(disk: DiskSource): Promise<number | undefined> {
+    const volume = this.volumeAt(disk);
+    return volume && this.volumes(volume.pool).size(volume.name);
+  }
+
+  /** The declared pool that has this file. */
+  directoryOf(file = ""): Pool | undefined {
+    return [...this.declared.values()].find(({ pool }) => pool.type === "dir" && pool.path === dirname(file))?.pool;
+  }
+
+  isDeclared({ group, hosts }: PoolOf<"drbd">): boolean {
+    return [...this.declared.values()].some(
+      ({ pool }) => pool.type === "drbd" && pool.group === group && hosts.every(({ host }) => isPoolHost(pool, host)),
+    );
+  }
+
+  /** Has each host that would use a pool check it. */
+  async check(setting: FleetSetting): Promise<readonly PoolCheck[]> {
+    const { pool } = this.#candidate(setting);
+    const hosts = pool.type === "drbd" ? pool.hosts.map(({ host }) => host) : this.#guestHosts();
+    const ask = async (host: HostId) => {
+      if (!this.#guestHosts().includes(host))
+        throw new AgentError("NOT_FOUND", "the fleet has no such host that runs guests");
+      return this.#deps.jobRpc.call(host, "checkPool", setting);
+    };
+    const answers = await Promise.all(
+      hosts.map((host) =>
+        ask(host).then(
+          (found) => ({ host, ...found, problem: null }),
+          (error) => ({ host, ids: undefined, problem: reasonOf(error) }),
+        ),
+      ),
+    );
+    const first = answers.find(({ ids }) => ids !== undefined);
+    return answers.map(({ ids, ...answer }) =>
+      ids?.some((id) => first?.ids?.includes(id)) === false
+        ? { ...answer, problem: `it is not the directory that ${first?.host} has` }
+        : answer,
+    );
+  }
+
+  /** Gives libvirt Ceph's key, or finds the user for a directory. A failure is tried again at the next call. */
+  prepare(declared: DeclaredPool): Promise<void> {
+    const { pool, key } = declared;
+    const uri = uriOf("kvm", this.#deps.config) ?? "";
+    const prepare = async () => {
+      if (pool.type === "dir") await new DirectoryVolumes(pool.path).chooseUser(await readQemuUser(uri));
+      if (pool.type !== "rbd" || pool.auth?.uuid === undefined) return;
+      if (key === undefined) throw new AgentError("OPERATION_FAILED", "the key of the pool has not reached this host");
+      await defineCephSecret(uri, pool.auth.uuid, Buffer.from(key, "base64"));
+    };
+    const result = this.#prepared.get(declared) ?? prepare();
+    this.#prepared.set(declared, result);
+    result.catch(() => this.#prepared.delete(declared));
+    return result;
+  }
+
+  #candidate(setting: FleetSetting): DeclaredPool {
+    this.#deps.settings.requireAuthentic(setting);
+    const { pools, problems } = fleetValues([setting]);
+    const [declared] = pools.values();
+    if (declared === undefined) throw new AgentError("OPERATION_INVALID", problems[0] ?? `${setting.key} is no pool`);
+    return declared;
+  }
+
+  async #checkHere({ pool, key }: DeclaredPool): Promise<{ ids?: readonly string[]; address?: string }> {
+    const { storageHost, agent, home } = this.#deps;
+    if (pool.type === "drbd") return { address: await this.#checkDrbd(pool) };
+    if (pool.type === "dir") {
+      await this.prepare({ pool });
+      return {
+        ids:
+          (await inspectDisks([{ type: "dir", place: pool.path, servers: [] }], diskHost(), home.self))[0]?.ids ?? [],
+      };
+    }
+    await runTool(["qemu-img", "create", "-f", "rbd", "-o", "help"]).catch(() => {
+      throw new AgentError("REFUSED", "QEMU cannot use Ceph: install qemu-utils and qemu-block-extra");
+    });
+    await new CephVolumes(
+      pool,
+      { ...storageHost, secret: async () => Buffer.from(key ?? "", "base64") },
+      agent.runDir,
+    ).list();
+    return {};
+  }
+
+  async #checkDrbd(pool: PoolOf<"drbd">): Promise<string> {
+    const { home, membership, agent } = this.#deps;
+    const refusal = (message: string) => new AgentError("REFUSED", message);
+    const version = /^version: (\S+)/.exec(readOrUndefined("/proc/drbd") ?? "")?.[1];
+    if (version === undefined) throw refusal(`the module drbd is not loaded; ${restart}`);
+    if (!version.startsWith("8.4.")) throw refusal(`pools need the kernel's own DRBD 8.4, and this is ${version}`);
+    if (!existsSync(fencePeer)) throw refusal(`${fencePeer} is missing; install Berth's package`);
+    if (!agent.remoteOrders)
+      throw refusal("it has `remote_orders: false`, so the other host could create no replica here");
+    try {
+      accessSync(resourceDirectory, constants.W_OK);
+    } catch {
+      throw refusal(`the agent cannot write to ${resourceDirectory}; ${restart}`);
+    }
+    await this.replicas.surveyReplicas({ pool });
+    const given = pool.hosts.find(({ host }) => host === home.self)?.address;
+    const advertised = membership.members.members.find(({ hostId }) => hostId === home.self)?.addresses ?? [];
+    const address = (given ? [given] : advertised.map((each) => each.split("/")[2] ?? "")).find((each) =>
+      ownIpAddresses().includes(each),
+    );
+    if (address === undefined) throw refusal(`name one of its IP addresses, as in --hosts ${home.self}=ADDRESS`);
+    return address;
+  }
+
+  /** Only the fleet key can open a volume group to Berth. */
+  #authorize(from: HostId, call: ReplicaCall, pool: PoolOf<"drbd">): void {
+    const { agent, home } = this.#deps;
+    if (!this.#guestHosts().includes(from) || (from !== home.self && !agent.remoteOrders))
+      throw new AgentError("NOT_AUTHORISED", `${home.self} lets ${from} change none of its volumes`);
+    if ((call === "createReplica" || call === "restoreReplica") && !this.isDeclared(pool))
+      throw new AgentError("NOT_FOUND", `${home.self} knows no pool in the volume group ${pool.group}`);
+  }
+
+  #guestHosts(): HostId[] {
+    return this.#deps.membership.members.members.flatMap(({ hostId, hypervisor, role }) =>
+      hypervisor && role !== "observer" ? hostId : [],
+    );
+  }
+
+  async #startReplicas(): Promise<void> {
+    for (const name of this.#down.keys())
+      await this.replicas.start(name).then(
+        () => this.#down.delete(name),
+        (error) => this.#down.set(name, reasonOf(error)),
+      );
+  }
+}

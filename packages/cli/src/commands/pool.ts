@@ -1,0 +1,166 @@
+import { hash } from "node:crypto";
+import { resolve } from "node:path";
+import type { VolumeItem } from "@berth/agent/status/items/site-items";
+import { readBytes } from "@berth/runtime/state/read-file";
+import type { Command } from "commander";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { confirmLoss } from "../core/confirm.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addChangeOptions } from "../guests/change-options.ts";
+import { reading } from "../guests/option-errors.ts";
+import { runJob } from "../guests/run-job.ts";
+import { addFleetOptions } from "../membership/fleet-options.ts";
+import { distribute, type SettingOptions, signed } from "../membership/fleet-setting.ts";
+import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption } from "../output/outcomes.ts";
+import type { SignOptions } from "../policy/sign.ts";
+
+interface AddOptions extends SettingOptions {
+  readonly hosts?: string;
+  readonly monitors?: string;
+  readonly user?: string;
+  readonly keyFile?: string;
+  readonly anyway?: true;
+}
+
+export function define(command: Command, session: Session): void {
+  addFleetOptions(addOutcomeOption(command.command("add")))
+    .summary("check a pool on its hosts, and add it")
+    .description("Checks a pool on its hosts, and adds it. This needs the fleet key.")
+    .argument("<name>", "its name")
+    .argument("<source>", "dir:PATH, rbd:POOL or drbd:VOLUME-GROUP")
+    .option("--hosts <hosts>", "drbd: the two hosts, as h1,h2 or with the addresses of a link, as h1=192.0.2.1")
+    .option("--monitors <addresses>", "rbd: the monitors, separated by commas (default: those of ceph.conf)")
+    .option("--user <name>", "rbd: Ceph's user (default: libvirt)")
+    .option("--key-file <file>", "rbd: that user's key, as `ceph auth get-key` prints it")
+    .option("--anyway", "dir and rbd: add it although some hosts cannot use it")
+    .action((name: string, source: string, options: AddOptions) => add(name, source, options, session));
+  addFleetOptions(addOutcomeOption(command.command("remove")))
+    .summary("remove a pool, and keep its volumes")
+    .description("Removes a pool. Its volumes stay, and their guests keep running.")
+    .argument("<name>", "its name")
+    .action((name: string, options: SettingOptions) => remove(name, options, session));
+  addAgentOptions(addOutputOptions(command.command("volumes")))
+    .summary("list the volumes of a pool")
+    .description("Lists the volumes of a pool, each with the guest that last ran on it.")
+    .argument("<name>", "its name")
+    .action(async (name: string, options: AgentOptions & OutputChoice) => {
+      const { items, asSeenBy } = await (await connect(options, session)).volumes(name);
+      await session.list(volumeView, items, outputChoice(options), { asSeenBy });
+    });
+  addChangeOptions(command.command("delete-volume"))
+    .summary("delete a volume that no guest uses")
+    .description("Deletes a volume that Berth has created and that no guest uses.")
+    .argument("<name>", "the name of the pool")
+    .argument("<volume>", "as in `berth pool volumes`")
+    .action(async (pool: string, guest: string, options: SignOptions) => {
+      await runJob({ kind: "delete-volume", pool, guest }, options, session, async () => {
+        if (options.dryRun !== true) await confirmLoss([], options, session);
+      });
+    });
+  addChangeOptions(command.command("repair"))
+    .summary("restore a guest's replicas on a replaced disk or host")
+    .description("Restores a guest's DRBD replicas on a replaced disk or host, from the current ones.")
+    .argument("<guest>", "guest/NAME or NAME")
+    .action(async (text: string, options: SignOptions) => {
+      await runJob({ kind: "repair-replicas", guest: parseGuest(text) }, options, session);
+    });
+}
+
+const volumeView: ListView<VolumeItem> = {
+  kind: "VolumeList",
+  columns: [
+    { title: "NAME", cell: ({ name }) => name },
+    { title: "GUEST", cell: ({ guest }) => guest ?? "-" },
+  ],
+  name: ({ name }) => name,
+  json: (item) => item,
+};
+
+async function add(name: string, source: string, options: AddOptions, session: Session): Promise<void> {
+  const key = options.keyFile === undefined ? undefined : readCephKey(options.keyFile);
+  const pool = poolOf(name, source, options);
+  const candidate = await signed(`pools.${name}`, pool, key, options, session);
+  const client = await connect(options, session);
+  if ((await client.list("pools")).items.some((each) => each.name === name))
+    throw new CliError("REFUSED", `the fleet already has a pool ${name}`, {
+      remedy: `To change it, first run \`berth pool remove ${name}\`.`,
+    });
+  const { items } = await client.checkPool(candidate);
+  const failed = items.filter(({ problem }) => problem !== null);
+  for (const { host, problem } of failed) session.note(`On ${host}: ${problem}`, "yellow");
+  if (failed.length > 0 && (options.anyway !== true || pool.type === "drbd" || failed.length === items.length))
+    throw new CliError(
+      "REFUSED",
+      `${failed.map(({ host }) => host).join(", ")} cannot use ${source}, so no pool was added`,
+      {
+        remedy: "Correct that, and repeat the command.",
+      },
+    );
+  const complete =
+    pool.type === "drbd" ? { ...pool, hosts: items.map(({ host, address }) => ({ host, address })) } : pool;
+  await distribute(
+    "pool add",
+    `pool/${name}`,
+    await signed(`pools.${name}`, complete, key, options, session),
+    options,
+    session,
+  );
+  session.note(
+    `The pool ${name} is ready on ${items.flatMap(({ host, problem }) => (problem === null ? host : [])).join(", ")}.`,
+  );
+}
+
+async function remove(name: string, options: SettingOptions, session: Session): Promise<void> {
+  const setting = await signed(`pools.${name}`, null, undefined, options, session);
+  if (
+    !(await (await connect(options, session)).list("pools")).items.some((each) => each.declared && each.name === name)
+  )
+    throw new CliError("NOT_FOUND", `the fleet has no pool "${name}"`, { remedy: "See `berth get pools`." });
+  await distribute("pool remove", `pool/${name}`, setting, options, session);
+  session.note(`The pool ${name} is removed. Its volumes stay, and their guests keep running.`);
+}
+
+function poolOf(name: string, source: string, { hosts, monitors, user, keyFile }: AddOptions) {
+  const [, type, place = ""] = /^(dir|rbd|drbd):(.+)$/s.exec(source) ?? [];
+  if (type === undefined) throw new CliError("USAGE", `"${source}" is not dir:PATH, rbd:POOL or drbd:VOLUME-GROUP`);
+  if ((hosts !== undefined) !== (type === "drbd"))
+    throw new CliError("USAGE", "a drbd pool needs --hosts, and no other takes it");
+  if ((keyFile !== undefined) !== (type === "rbd") || (type !== "rbd" && (monitors ?? user) !== undefined))
+    throw new CliError("USAGE", "an rbd pool needs --key-file, and no other takes that, --monitors or --user");
+  if (type === "dir") return { type, path: resolve(place) };
+  if (type === "drbd")
+    return {
+      type,
+      group: place,
+      hosts: hosts?.split(",").map((each) => ({ host: each.split("=")[0], address: each.split("=")[1] })),
+    };
+  const client = user?.replace(/^client\./, "") ?? "libvirt";
+  // The same pool gets the same secret again, so that its guests follow a new key.
+  const uuid = hash("sha256", JSON.stringify([name, place, client, monitors])).replace(
+    /(.{8})(.{4})(.{4})(.{4})(.{12}).*/,
+    "$1-$2-$3-$4-$5",
+  );
+  return {
+    type,
+    pool: place,
+    servers: monitors?.toLowerCase().split(",") ?? [],
+    auth: { user: client, type: "ceph", uuid },
+  };
+}
+
+/** Also accepts a keyring with one user. */
+function readCephKey(file: string): string {
+  const [key, other] =
+    String(reading("--key-file", file, () => readBytes(file, "configuration", { allowPipe: true }))).match(
+      /\bA[\w+/]{37,}=*/g,
+    ) ?? [];
+  if (key === undefined || other !== undefined)
+    throw new CliError("USAGE", `--key-file: ${file} does not contain exactly one Ceph key`, {
+      remedy: "Write it with `ceph auth get-key client.NAME`.",
+    });
+  return key;
+}

@@ -1,0 +1,77 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
+import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import type { Session } from "../core/session.ts";
+import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
+import { recordDone } from "./preconditions.ts";
+
+export type SettingOptions = FleetOptions & OutcomeOptions;
+
+const spreadMs = 10_000;
+
+/** @param value null removes the setting @throws CliError USAGE, or AgentError without the fleet key */
+export async function signed(
+  key: string,
+  value: unknown,
+  secret: string | undefined,
+  options: SettingOptions,
+  session: Session,
+): Promise<FleetSetting> {
+  const { fleetValues } = await import("@berth/runtime/config/fleet-settings");
+  const { signSetting } = await import("@berth/agent/settings/signed-setting");
+  const setting = signSetting(await stateDirOf(options, session), key, value, secret);
+  const [problem] = fleetValues([setting]).problems;
+  if (problem !== undefined) throw new CliError("USAGE", problem);
+  return setting;
+}
+
+/** Returns once the reachable hosts have stored the setting. */
+export async function distribute(
+  act: string,
+  target: string,
+  setting: FleetSetting,
+  options: SettingOptions,
+  session: Session,
+): Promise<void> {
+  const client = await connect(options, session);
+  const { self, peers } = await client.rollout();
+  const older = peers.flatMap(({ member, features }) =>
+    member.hostId !== self && member.role !== "observer" && features.length > 0 && !features.includes("fleet-settings")
+      ? member.hostId
+      : [],
+  );
+  if (older.length > 0)
+    throw new CliError("REFUSED", `the release on ${older.join(", ")} would ignore fleet settings`, {
+      remedy: "Upgrade Berth there first.",
+    });
+  let { lacking } = await client.putSetting(setting);
+  await recordDone(`${act} ${target.split("/")[1]}`, {}, options, session);
+  const isAwaited = () => peers.some(({ member, state }) => state === "up" && lacking.includes(member.hostId));
+  for (const endMs = performance.now() + spreadMs; isAwaited() && performance.now() < endMs; await delay(100))
+    ({ lacking } = await client.putSetting(setting));
+  if (lacking.length > 0) session.note(`warning: ${lacking.join(", ")} will get the change on reconnecting.`, "yellow");
+  await printOutcomes([{ act, target, outcome: "done", details: { lacking } }], options, session, self);
+}
+
+/** @param text undefined removes the setting */
+export async function setForFleet(
+  key: string,
+  text: string | undefined,
+  options: SettingOptions,
+  session: Session,
+): Promise<void> {
+  const { fleetKeys, secretKeys } = await import("@berth/runtime/config/fleet-settings");
+  if (!fleetKeys.includes(key))
+    throw new CliError("USAGE", `${key} cannot be set for the fleet`, {
+      remedy: `These can: ${fleetKeys.join(", ")}. \`berth pool add\` adds a pool.`,
+    });
+  const isSecret = secretKeys.includes(key);
+  const value = text === undefined ? null : isSecret || (key === "notify.mail" ? text.split(/\s*,\s*/) : text);
+  const setting = await signed(key, value, isSecret ? text : undefined, options, session);
+  await distribute(text === undefined ? "config unset" : "config set", `setting/${key}`, setting, options, session);
+  session.note(
+    `${key} is ${text === undefined ? "no longer set for the fleet" : "set on every host whose own files do not set it"}.`,
+  );
+}

@@ -1,0 +1,80 @@
+/** The settings that the fleet key has signed for all hosts. None of them names a program or a file to read. */
+import * as z from "zod";
+import { readOrUndefined } from "../state/read-text.ts";
+import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
+import { type Pool, poolName, poolSchema } from "./pool.ts";
+
+/** Version 1 of a setting, as hosts store and send it. Of two with the same key, the higher `serial` counts. */
+export const fleetSettingSchema = z.object({
+  version: z.literal(1),
+  key: z.string().max(128),
+  serial: z.int().nonnegative(),
+  /** JSON. `null` removes the setting. */
+  value: z.string().max(8_192),
+  /** Only the digest is signed, so that a host without the secret can still verify the setting. */
+  secretDigest: z.string().max(64).optional(),
+  secret: z.object({ salt: z.string().max(64), text: z.string().max(8_192) }).optional(),
+  signature: z.string().max(256),
+});
+
+export type FleetSetting = z.infer<typeof fleetSettingSchema>;
+
+/** Their values are URLs with tokens, which are stored as the setting's secret. */
+export const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
+export const fleetKeys: readonly string[] = [
+  ...["notify.mail", "notify.mail_from", ...secretKeys],
+  ...["mode", "on_isolated", "keep", "data"].map((name) => `guest_defaults.${name}`),
+];
+
+export interface DeclaredPool {
+  readonly pool: Pool;
+  /** Ceph's key, in base64. */
+  readonly key?: string | undefined;
+}
+
+export interface FleetValues {
+  readonly agent: PartialAgentConfig;
+  readonly pools: ReadonlyMap<string, DeclaredPool>;
+  /** The settings that are ignored, each with the reason. */
+  readonly problems: readonly string[];
+}
+
+export function fleetSettingsPath(stateDir: string): string {
+  return `${stateDir}/fleet-settings.json`;
+}
+
+/** A file that is damaged or unreadable counts as empty. The other hosts then send the settings again. */
+export function readFleetSettings(stateDir: string): readonly FleetSetting[] {
+  const file = z.object({ version: z.literal(1), settings: z.array(fleetSettingSchema) });
+  return file.safeParse(parsedJson(readOrUndefined(fleetSettingsPath(stateDir)) ?? "")).data?.settings ?? [];
+}
+
+const sections = z.object({ notify: agentFileShape.notify, guest_defaults: agentFileShape.guest_defaults });
+
+export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value" | "secret">[]): FleetValues {
+  const [pools, problems] = [new Map<string, DeclaredPool>(), [] as string[]];
+  const content: Record<string, object> = {};
+  for (const { key, value, secret } of settings.filter((each) => each.value !== "null")) {
+    const [, section = "", name = ""] = /^(\w+)\.(.*)$/s.exec(key) ?? [];
+    const report = ({ issues: [issue] }: z.ZodError) => problems.push(`${key}: ${issue?.message}`);
+    if (section === "pools") {
+      const parse = z.tuple([poolName, poolSchema]).safeParse([name, parsedJson(value)]);
+      if (parse.success) pools.set(name, { pool: parse.data[1], key: secret?.text });
+      else report(parse.error);
+    } else if (fleetKeys.includes(key)) {
+      const entry = { [name]: (secretKeys.includes(key) ? secret?.text : parsedJson(value)) ?? null };
+      const { error } = sections.safeParse({ [section]: entry });
+      if (error === undefined) content[section] = { ...content[section], ...entry };
+      else report(error);
+    } else problems.push(`${key}: this release has no such fleet setting`);
+  }
+  return { agent: toAgentConfig(sections.parse(content)), pools, problems };
+}
+
+function parsedJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,153 @@
+import { hash, randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { newElement } from "@berth/domain-xml";
+import type { PoolOf } from "@berth/runtime/config/pool";
+import type { StorageHost } from "../backend.ts";
+import { runCephTool } from "../ceph/ceph-tool.ts";
+import { endToolsOn } from "../tool-processes.ts";
+import type { OpenVolume, Space, Volumes } from "./volumes.ts";
+
+export interface CephSnapshot {
+  readonly name: string;
+  readonly timestamp: string;
+}
+
+/** A removal or rollback takes as long as the image is large. */
+const slowMs = 86_400_000;
+
+export class CephVolumes implements Volumes {
+  readonly #pool: PoolOf<"rbd">;
+  readonly #host: StorageHost;
+  readonly #runDir: string;
+
+  /** @param runDir where qemu-img finds the key, which must not be among its arguments */
+  constructor(pool: PoolOf<"rbd">, host: StorageHost, runDir: string) {
+    this.#pool = pool;
+    this.#host = host;
+    this.#runDir = runDir;
+  }
+
+  async space(): Promise<Space | undefined> {
+    // Unlike rbd, this program insists on a configuration file.
+    const conf = this.#pool.configFile !== undefined || existsSync("/etc/ceph/ceph.conf") ? [] : ["--conf=/dev/null"];
+    const report: { pools: { name: string; stats: Record<string, number> }[] } = JSON.parse(
+      await this.#run(["ceph", ...conf, "df", "--format=json"]),
+    );
+    const { stored = 0, max_avail: freeBytes = 0 } =
+      report.pools.find(({ name }) => name === this.#pool.pool.split("/")[0])?.stats ?? {};
+    // A cluster without a manager has no statistics.
+    return stored + freeBytes === 0 ? undefined : { totalBytes: stored + freeBytes, freeBytes };
+  }
+
+  async list(): Promise<readonly string[]> {
+    return JSON.parse(await this.#run(["rbd", "ls", "--format=json", this.#pool.pool]));
+  }
+
+  disk(name: string) {
+    const { auth, configFile } = this.#pool;
+    return newElement("disk", { type: "network", device: "disk" }, [
+      newElement("driver", { name: "qemu", type: "raw", cache: "none", discard: "unmap" }),
+      newElement("source", { protocol: "rbd", name: this.#image(name) }, [
+        ...this.#servers().map(({ host, port }) => newElement("host", { name: host, port })),
+        configFile === undefined ? undefined : newElement("config", { file: configFile }),
+        auth &&
+          newElement("auth", { username: auth.user }, [
+            newElement("secret", { type: "ceph", uuid: auth.uuid, usage: auth.usage }),
+          ]),
+      ]),
+    ]);
+  }
+
+  async create(name: string, bytes: number): Promise<void> {
+    await this.#run(["rbd", "create", `--size=${bytes}B`, this.#image(name)]);
+  }
+
+  /** Ceph has made each flushed write durable already. */
+  async seal(): Promise<void> {}
+
+  async open(name: string): Promise<OpenVolume> {
+    const key = this.#pool.auth && (await this.#host.secret(this.#pool.auth).catch(() => undefined));
+    const keyFile = join(this.#runDir, `ceph-${randomUUID()}.key`);
+    if (key !== undefined) await writeFile(keyFile, key, { mode: 0o600 });
+    return {
+      path: this.#qemuName(name, key !== undefined),
+      format: "raw",
+      options: key === undefined ? [] : ["--object", `secret,id=${this.#keyId(name)},file=${keyFile}`],
+      [Symbol.asyncDispose]: () => rm(keyFile, { force: true }),
+    };
+  }
+
+  async size(name: string): Promise<number> {
+    return JSON.parse(await this.#run(["rbd", "info", "--format=json", this.#image(name)])).size;
+  }
+
+  async grow(name: string, bytes: number): Promise<void> {
+    if ((await this.size(name)) < bytes)
+      await this.#run(["rbd", "resize", "--no-progress", `--size=${bytes}B`, this.#image(name)]);
+  }
+
+  async remove(name: string): Promise<void> {
+    for (const hasKey of [true, false]) await endToolsOn(this.#qemuName(name, hasKey));
+    if (!(await this.list()).includes(name)) return;
+    // An interrupted removal leaves an image that cannot be opened. `rbd rm` reports any snapshot that has stayed.
+    await this.#run(["rbd", "snap", "purge", "--no-progress", this.#image(name)], slowMs).catch(() => {});
+    await this.#run(["rbd", "rm", "--no-progress", this.#image(name)], slowMs);
+  }
+
+  async rename(name: string, to: string): Promise<void> {
+    await this.#run(["rbd", "rename", this.#image(name), this.#image(to)]);
+  }
+
+  /** Oldest first. */
+  async snapshots(name: string): Promise<readonly CephSnapshot[]> {
+    return JSON.parse(await this.#run(["rbd", "snap", "ls", "--format=json", this.#image(name)]));
+  }
+
+  async snapshot(verb: "create" | "rename" | "rollback" | "rm", name: string, ...snapshots: string[]): Promise<void> {
+    const specs = snapshots.map((snapshot) => `${this.#image(name)}@${snapshot}`);
+    await this.#run(["rbd", "snap", verb, ...specs], verb === "rollback" ? slowMs : undefined);
+  }
+
+  #image(name: string): string {
+    return `${this.#pool.pool}/${name}`;
+  }
+
+  #keyId(name: string): string {
+    return `key${hash("sha256", this.#image(name)).slice(0, 8)}`;
+  }
+
+  /** With port 0, Ceph tries its standard ports. */
+  #qemuName(image: string, hasKey: boolean): string {
+    const { auth, configFile: conf } = this.#pool;
+    const [pool, namespace] = this.#pool.pool.split("/");
+    const server = this.#servers().map(({ host, port = "0" }) => ({ host, port }));
+    const file = {
+      driver: "rbd",
+      pool,
+      namespace,
+      image,
+      conf,
+      user: auth?.user,
+      ...(server.length > 0 && { server }),
+    };
+    return `json:${JSON.stringify({ file: { ...file, ...(hasKey && { "key-secret": this.#keyId(image) }) } })}`;
+  }
+
+  #servers() {
+    return this.#pool.servers.map((server) => {
+      const [, bracketed, plain, port] = /^(?:\[(.*)]|([^:]*))(?::(\d+))?$/.exec(server) ?? [];
+      return { host: bracketed ?? plain, port };
+    });
+  }
+
+  #run(command: readonly [string, ...string[]], timeoutMs = 30_000): Promise<string> {
+    return runCephTool(
+      { ...this.#pool, type: "network", protocol: "rbd", place: this.#pool.pool },
+      this.#host,
+      command,
+      { timeoutMs },
+    );
+  }
+}

@@ -1,0 +1,104 @@
+import { diskDevice } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import { classifyDisk, diskHost } from "../classify.ts";
+import * as imageFiles from "../image-files.ts";
+import { mountPointOf } from "../inspect.ts";
+import { runProbe } from "../probe-process.ts";
+import { runTool } from "../run-tool.ts";
+import { asUser, type StorageUser, setStorageUser } from "../storage-user.ts";
+import { endToolsOn } from "../tool-processes.ts";
+import type { Space, Volumes } from "./volumes.ts";
+
+/** Runs as a probe, so that a share which hangs blocks only one process. */
+export async function directorySpace(directory: string): Promise<Space> {
+  const output = await runProbe(mountPointOf(directory, diskHost()), [
+    "stat",
+    "--file-system",
+    "--format=%b %a %S",
+    "--",
+    directory,
+  ]);
+  const [total = 0, free = 0, size] = String(output?.stdout).split(" ").map(Number);
+  if (size === undefined)
+    throw new AgentError("OPERATION_FAILED", output?.stderr.trim() ?? `${directory} does not respond`);
+  return { totalBytes: total * size, freeBytes: free * size };
+}
+
+/** qcow2 images in a directory that all hosts share. */
+export class DirectoryVolumes implements Volumes {
+  readonly #directory: string;
+
+  constructor(directory: string) {
+    this.#directory = directory;
+  }
+
+  /** Finds the user who may write to the directory, for all later work on its images. */
+  async chooseUser(qemu: StorageUser | undefined): Promise<void> {
+    await this.space();
+    if (!(await imageFiles.isReadOnly(this.#directory))) return;
+    const owner = qemu === undefined ? "QEMU's user" : `${qemu.uid}:${qemu.gid}`;
+    const denied = new AgentError(
+      "REFUSED",
+      `neither root nor QEMU may write to ${this.#directory}; on its server, give it to ${owner}`,
+    );
+    if (qemu === undefined) throw denied;
+    await runTool(asUser(qemu, ["sh", "-c", '[ -w "$0" ]', this.#directory])).catch(() => Promise.reject(denied));
+    setStorageUser(this.#directory, qemu);
+  }
+
+  async space(): Promise<Space> {
+    const space = await directorySpace(this.#directory);
+    if (classifyDisk({ type: "file", place: this.#path("any"), servers: [] }, diskHost()).backend.shared) return space;
+    throw new AgentError("OPERATION_FAILED", `no shared storage is mounted at ${this.#directory}`);
+  }
+
+  async list(): Promise<readonly string[]> {
+    await this.space();
+    const names = await runTool([
+      "find",
+      `${this.#directory}/`,
+      "-maxdepth",
+      "1",
+      "-name",
+      "*.qcow2",
+      "-printf",
+      "%f\\0",
+    ]);
+    return names.split(".qcow2\0").slice(0, -1);
+  }
+
+  disk(name: string) {
+    return diskDevice("", this.#path(name), "qcow2");
+  }
+
+  async create(name: string, bytes: number): Promise<void> {
+    if ((await this.list()).includes(name)) throw new AgentError("REFUSED", `${this.#path(name)} already exists`);
+    await imageFiles.createVolume(this.#path(name), bytes);
+  }
+
+  seal(name: string): Promise<void> {
+    return imageFiles.syncWithNames([this.#path(name)]);
+  }
+
+  async open(name: string) {
+    return { path: this.#path(name), format: "qcow2", [Symbol.asyncDispose]: async () => {} };
+  }
+
+  async size(name: string): Promise<number> {
+    return (await imageFiles.sizes(await this.open(name))).bytes;
+  }
+
+  async grow(name: string, bytes: number): Promise<void> {
+    if ((await this.size(name)) < bytes) await imageFiles.grow(await this.open(name), bytes);
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.space();
+    await endToolsOn(this.#path(name));
+    await imageFiles.removeDurably([this.#path(name)]);
+  }
+
+  #path(name: string): string {
+    return `${this.#directory}/${name}.qcow2`;
+  }
+}

@@ -1,0 +1,148 @@
+/** What every kind of pool must do. The guest `db` writes throughout, and begins on a file outside the pool. */
+import { join } from "node:path";
+import { agentClient } from "@berth/agent/api/client";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { checkData, diagnose, liveMigration, nextWrite, powerCut, settle, until } from "../scenarios/scenarios.ts";
+import type { Testbed } from "../scenarios/testbed.ts";
+import type { Host } from "../scenarios/writing-guest.ts";
+
+export interface PoolKind {
+  start(): Promise<Testbed>;
+  /** The arguments of `berth pool add NAME`. */
+  source(): string;
+  /** Arguments that no host can use, and what the refusal must say. */
+  readonly broken: () => readonly [string, RegExp];
+  /** Returns a script in which `work` can open a volume that no guest has open. */
+  withVolume(name: string, work: (image: string) => string): string;
+  readonly format: "raw" | "qcow2";
+  readonly hasSnapshots: boolean;
+}
+
+const backupScript = join(import.meta.dirname, "../../../deploy/examples/backup/backup-guests");
+
+/** The image halts, and its second MiB holds ones. */
+const createImage = String.raw`cd /run; printf '\372\364%508s\125\252' >image.raw; truncate -s 2M image.raw
+  qemu-io -f raw -c 'write -P 1 1M 1M' image.raw; qemu-img convert -O qcow2 image.raw image.qcow2; chmod 600 image.qcow2
+  echo ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)} >key.pub; [ -e /dev/net/tun ] || modprobe tun; ip link add br0 up type bridge`;
+
+export function poolContract(
+  kind: PoolKind,
+  more?: (site: { bed(): Testbed; berth(line: string): Promise<string> }) => void,
+) {
+  let bed: Testbed;
+  const berth = (line: string) => bed.sh("h1", `berth ${line} 2>&1`);
+  const refused = (line: string) => bed.sh("h1", `if berth ${line} 2>&1; then exit 1; fi`);
+  const agent = () => agentClient({ socketPath: bed.socketOf("h1"), deadlineMs: 60_000 });
+  const volumes = async (pattern: string) =>
+    (await agent().volumes("p")).items.map(({ name }) => name).filter((name) => name.includes(pattern));
+  const onVolume = async (pattern: string, work: (image: string) => string) =>
+    bed.sh("h1", kind.withVolume((await volumes(pattern))[0] ?? "none", work));
+  /** Fails unless each range, such as `1 0 1M`, is filled with its byte. */
+  const reads =
+    (...ranges: string[]) =>
+    (image: string) =>
+      `qemu-io -r -f ${kind.format} ${ranges.map((range) => `-c 'read -P ${range}'`).join(" ")} ${image}`;
+  const write = (range: string) =>
+    bed.sh(
+      "h1",
+      `for line in 'write -P ${range}' flush; do virsh qemu-monitor-command web --hmp "qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend \\"$line\\""; done`,
+    );
+  const owner = async (): Promise<Host> => (await nextWrite(bed)).host;
+  const runs = () =>
+    until(
+      "web runs",
+      async () =>
+        (await agent().snapshot()).claims.guests.some(({ guest, phase }) => guest === "web" && phase === "running"),
+      { everyMs: 3_000 },
+    );
+
+  vi.setConfig({ testTimeout: 900_000 });
+  beforeAll(async () => {
+    bed = await kind.start();
+    await bed.sh("h1", createImage);
+    await nextWrite(bed);
+    await berth("policy push /etc/berth/policy --yes --wait");
+  }, 900_000);
+  beforeEach(({ onTestFailed }) => onTestFailed(async () => console.error(await diagnose(bed)), 300_000));
+  afterAll(() => bed?.[Symbol.asyncDispose]());
+
+  it("is checked on its hosts before it is added", async () => {
+    const [source, reason] = kind.broken();
+    expect(await refused(`pool add p ${source}`)).toMatch(reason);
+    expect(await berth(`pool add p ${kind.source()}`)).toMatch(/ready on h1, h2/);
+  });
+
+  it("takes over the disk of a running guest, which no rollback undoes", async () => {
+    await berth("set db --pool p");
+    await checkData(bed, await owner());
+    await berth("policy rollback --yes --wait");
+    expect(await bed.sh(await owner(), "virsh domblklist db --inactive")).toContain("-moved");
+  });
+
+  it("grows and adds disks of a running guest", async () => {
+    await berth("set db --disk 12M");
+    await berth("attach db --disk 4M");
+    const sizes = await bed.sh(await owner(), "virsh domstats --block db | sed -n 's/.*capacity=//p'");
+    expect(sizes.split("\n").map((bytes) => Number(bytes) >> 20)).toEqual([12, 4]);
+    expect(await volumes("db-vda")).toHaveLength(1);
+    await checkData(bed, await owner());
+  });
+
+  it("loses no acknowledged write in a live migration", () => liveMigration(bed));
+  it("loses no acknowledged write in a power cut", () => powerCut(bed));
+
+  more?.({ bed: () => bed, berth });
+
+  it("copies an image for a new guest, and the running guest for a clone", async () => {
+    await settle(bed);
+    await berth("stop db --yes");
+    await bed.sh("h1", `[ -e /run/key.pub ] || { ${createImage}; }`);
+    await berth(
+      "new web --pool p --image /run/image.qcow2 --ssh-key /run/key.pub --disk 4M --memory 64M --cpus 1 --bridge br0 --host h1 --push --yes",
+    );
+    await runs();
+    await write("2 2M 1M");
+    await berth("clone web copy --down");
+    await onVolume("copy", reads("1 1M 1M", "2 2M 1M", "0 3M 1M"));
+  });
+
+  it("restores the recipe's backup, and reverts to a snapshot where it has them", async () => {
+    await bed.sh("h1", `mkdir /run/backup; ${backupScript} /run/backup`);
+    await write("3 2M 1M");
+    if (kind.hasSnapshots) await berth("snapshot create web one");
+    else expect(await refused("snapshot create web one")).toContain("not a file");
+    await write("4 2M 1M");
+    await berth("stop web --yes");
+    if (kind.hasSnapshots) {
+      await berth("snapshot revert web one --yes");
+      await berth("snapshot delete web one --yes");
+      await onVolume("web", reads("3 2M 1M"));
+    }
+    const unpack = "virtnbdrestore -i /run/backup/web/current -o /run/restored; cp /run/restored/*.qcow2";
+    await bed.sh(
+      "h1",
+      `${kind.format === "raw" ? "cp /run/backup/web/current/vda.qcow2" : unpack} /run/vda.qcow2; chmod 644 /run/vda.qcow2`,
+    );
+    await onVolume("web", (image) => `qemu-img convert -n -O ${kind.format} /run/vda.qcow2 ${image}`);
+    await onVolume("web", reads("1 1M 1M", "2 2M 1M"));
+  });
+
+  it("deletes only a guest's own volumes, and shows none of their data in a later one", async () => {
+    await berth("delete copy --disks --yes");
+    expect(await volumes("copy")).toEqual([]);
+    await berth("set web --disk 8M");
+    await berth("clone web again --down");
+    await onVolume("again", reads("2 2M 1M", "0 3M 5M"));
+    expect(await refused(`pool delete-volume p ${await volumes("web")} --yes`)).toContain("web uses it");
+    await berth("delete again --yes");
+    await berth(`pool delete-volume p ${await volumes("again")} --yes`);
+    expect(await volumes("berth-")).toHaveLength(3);
+  });
+
+  it("keeps its guests after its removal", async () => {
+    await berth("pool remove p");
+    await berth("start web");
+    await berth("start db");
+    await checkData(bed, await owner());
+  });
+}
