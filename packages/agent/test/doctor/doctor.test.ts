@@ -129,7 +129,7 @@ test.each([
 
 test("names a missing program and its package, if the host needs it", async () => {
   const of = await findings({ "/proc/drbd": "", "/usr/sbin/drbdadm": "", "/usr/bin/curl": "" });
-  expect(of("programs")).toContain("warning: missing: drbdsetup (package drbd-utils)");
+  expect(of("programs")).toContain("warning: missing: drbdmeta, drbdsetup (package drbd-utils)");
   expect(of("programs").join()).not.toMatch(/curl|xen/);
 });
 

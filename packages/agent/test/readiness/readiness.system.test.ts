@@ -1,5 +1,5 @@
 /** Paths and network devices are checked in the test's own process, not in the private libvirtd's host. */
-import { writeFileSync } from "node:fs";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { EnvironmentPromise, GuestPromise } from "@berth/model";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -43,6 +43,13 @@ it("lists every missing requirement, and clears the obstacle once they are met",
   writeFileSync(iso, "");
   const xml = `<secret><uuid>${secret}</uuid><usage type="ceph"><name>u</name></usage></secret>`;
   await libvirtd.run("sh", "-ec", `echo '${xml}' | virsh -c qemu:///system secret-define /dev/stdin`);
+  await expect.poll(() => why("db")).toMatch(/may not enter.*has no value/);
+  chmodSync(directory, 0o755);
+  await libvirtd.run(
+    "sh",
+    "-ec",
+    `echo a2V5 | head -c 4 | virsh -c qemu:///system secret-set-value ${secret} --file /dev/stdin`,
+  );
   await expect.poll(() => why("db")).toBeUndefined();
 
   await libvirtd.stopDaemon();

@@ -33,7 +33,7 @@ export function define(command: Command, session: Session): void {
       .summary(summary)
       .description(description)
       .requiredOption("--fleet", "on every host; this needs the fleet key")
-      .argument("<key>", "such as notify.mail, notify.webhook, notify.heartbeat or guest_defaults.on_isolated");
+      .argument("<key>", "such as notify.mail, notify.webhook or notify.heartbeat");
   forFleet(
     "set",
     "change a setting of the whole fleet",

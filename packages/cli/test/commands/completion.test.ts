@@ -17,7 +17,7 @@ it.each([
   ["drain --f", "--force"],
   ["drain --no-w", "--no-wait"],
   ["keys ex", "export"],
-  ["config ", "show check help"],
+  ["config ", "show check set unset help"],
   ["get ho", "hosts holds"],
   ["cordon h", "h1 h2 h3"],
   ["fleet key ex", "export"],

@@ -7,13 +7,15 @@ const commands: Record<string, StepKind[]> = {
   "set with two disks": ["grow-disk", "grow-disk", "policy"],
   "attach of a new disk": ["create-disk", "policy"],
   "attach of an image": ["use-disk", "policy"],
+  "set --pool": ["move-disk", "policy"],
+  "pool repair": ["repair-replicas"],
   detach: ["policy"],
   clone: ["clone", "policy"],
   "snapshot create": ["create-snapshot"],
   "snapshot delete": ["delete-snapshot"],
   "snapshot revert": ["revert-snapshot"],
   "snapshot revert with a stop": ["stop", "revert-snapshot", "start"],
-  delete: ["retire", "undefine", "delete-disks", "forget"],
+  delete: ["retire", "undefine", "delete-volumes", "delete-disks", "forget"],
 };
 const faults: Fault[] = ["crash", "error", "stall", "cancel", "refusal"];
 
