@@ -103,7 +103,7 @@ const taskPlan = z.object({
   needsStop: z.boolean().optional(),
 });
 
-const image = z.object({ path: text, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
+const image = z.object({ path, shared: z.boolean(), ids: z.array(text).readonly(), inode: text.exactOptional() });
 const job = z.object({ guest, id: text });
 
 export const guestCalls = {
@@ -135,7 +135,7 @@ export const guestCalls = {
   /** Which guests use these images, apart from `except`. */
   imageUsers: [
     z.object({ except: guest.optional(), images: z.array(image) }),
-    z.object({ items: z.array(z.object({ path: text, guest: text })) }),
+    z.object({ items: z.array(z.object({ path, guest: text })) }),
   ],
 } as const;
 

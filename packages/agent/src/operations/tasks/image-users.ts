@@ -32,7 +32,7 @@ export async function fleetImageUsers(
   if (paths.length === 0) return new Map();
   const images = (await inspect(deps, disks)).map((found, index) => ({
     ...fingerprintOf(found),
-    path: paths[index] as string,
+    path: wirePath(paths[index] as string),
   }));
   const subject = except === undefined ? paths.join(", ") : `the images of ${except}`;
   const ask = (host: string) =>
@@ -44,7 +44,15 @@ export async function fleetImageUsers(
       );
     });
   const answers = await Promise.all(hosts.map(ask));
-  return new Map(answers.flatMap(({ items }) => items.map(({ path, guest }) => [path, guest] as const)));
+  const places = new Map(paths.map((path) => [wirePath(path), path]));
+  return new Map(
+    answers.flatMap(({ items }) => items.map(({ path, guest }) => [places.get(path) ?? path, guest] as const)),
+  );
+}
+
+/** Release 0.3.0 accepts only absolute paths, and the name of a Ceph image is none. */
+function wirePath(place: string): string {
+  return place.startsWith("/") ? place : `//${place}`;
 }
 
 /** Looks at every domain of this host with its snapshots, whether promised or not, and at all records and promises. */
@@ -77,7 +85,8 @@ export async function localImageUsers(
     const use =
       uses[
         found.findIndex(
-          (here, index) => [here.path, uses[index]?.source.place].includes(image.path) || isSameDisk(image, here),
+          (here, index) =>
+            [here.path, wirePath(uses[index]?.source.place ?? "")].includes(image.path) || isSameDisk(image, here),
         )
       ];
     return use === undefined ? [] : { path: image.path, guest: use.guest };

@@ -28,10 +28,13 @@ export async function deleteVolumes(
 ): Promise<PlannedTask> {
   const { epoch = lastEpoch(deps, guest), places: confirmed, foreign = false } = task;
   const candidates = task.pool === undefined ? guestVolumes(deps, guest) : [await leftVolume(deps, task.pool, guest)];
-  const users = await usersOf(deps, candidates, guest, guestHosts(deps));
+  const mayDelete = (place: string) => foreign || volumeNameIn(place) !== undefined;
+  // A volume that is kept anyway needs no answer from other hosts.
+  const deletable = candidates.filter((volume) => mayDelete(placeOf(deps, volume)));
+  const users = await usersOf(deps, deletable, guest, guestHosts(deps));
   const whyKept = (place: string) => {
     if (users.has(place)) return `${users.get(place)} uses it`;
-    return foreign || volumeNameIn(place) ? undefined : "Berth has not created it; --foreign-volumes deletes it too";
+    return mayDelete(place) ? undefined : "Berth has not created it; --foreign-volumes deletes it too";
   };
   const all = candidates.map((volume) => ({
     volume,
