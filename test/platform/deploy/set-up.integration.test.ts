@@ -49,6 +49,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-maintain.timer",
       "/etc/ufw/applications.d/berth",
       "/usr/lib/firewalld/services/berth-direct.xml",
+      "/usr/lib/firewalld/services/berth-drbd.xml",
       "/usr/lib/firewalld/services/berth-status.xml",
       "/usr/lib/firewalld/services/berth.xml",
       "/usr/local/bin/berth",
