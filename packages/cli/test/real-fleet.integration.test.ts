@@ -33,14 +33,18 @@ async function guestsOn(host: string): Promise<readonly GuestItem[]> {
 }
 
 async function locationsOn(host: string): Promise<Record<string, string>> {
-  return Object.fromEntries((await guestsOn(host)).map((guest) => [guest.name, `${guest.state} ${guest.host}`]));
+  // Just after a migration, a guest has two items, until its source has reported that it is gone.
+  const copies = [...Map.groupBy(await guestsOn(host), ({ name }) => name)];
+  return Object.fromEntries(
+    copies.map(([name, items]) => [name, items.map((each) => `${each.state} ${each.host}`).join()]),
+  );
 }
 
 /** Waits until every guest runs and all hosts agree on where. */
 async function allAgree(): Promise<void> {
   await vi.waitFor(async () => {
     const [first, ...others] = await Promise.all(["h1", "h2", "h3"].map(locationsOn));
-    expect(Object.values(first ?? {}).every((location) => location.startsWith("running h"))).toBe(true);
+    expect(Object.values(first ?? {}).every((location) => /^running h\d$/.test(location))).toBe(true);
     for (const other of others) expect(other).toEqual(first);
     for (const host of ["h1", "h2", "h3"]) expect((await statusOn(host)).peers.up).toBe(2);
   }, waitOptions);

@@ -16,6 +16,11 @@ it("`fleet init --watchdog` gives the dead-man softdog, and the fleet time for a
       sed 's|@BERTH@|${berth.directory}|' ${berth.directory}/deploy/systemd/$unit | tee /run/units/$unit >/etc/systemd/system/$unit
     done
     ln -s /etc/systemd/system/berth-dead-man.service.d /run/units`);
+  // The machine shares the test machine's root directory, which may have a container's marker file.
+  const answer = (isContainer: boolean) => host.run(`ln -sf ${isContainer} /usr/bin/systemd-detect-virt`);
+  await answer(true);
+  expect(await host.run("! berth fleet init --watchdog 2>&1", { timeoutMs: 200_000 })).toContain("is a container");
+  await answer(false);
   expect(await host.run("berth fleet init --watchdog 2>&1", { timeoutMs: 400_000 })).toContain("lan-watchdog");
   const device = () => host.run("cd /sys/class/watchdog/watchdog0; echo $(cat state timeout)");
   await expect.poll(device, { timeout: 60_000 }).toBe("active 5");
