@@ -117,10 +117,12 @@ export class RecordExchange {
     run(ports.records.retryFailed());
     const peers = ports.reachablePeers();
     const any = peers[Math.floor(ports.random() * peers.length)];
-    const others = this.#wanted().filter((guest) => ports.guest(guest)?.owned !== true);
+    const views = new Map(this.#wanted().map((guest) => [guest, ports.guest(guest)]));
+    const others = [...views.keys()].filter((guest) => views.get(guest)?.owned !== true);
     const reachable = new Set(peers);
     const bySource = Map.groupBy(this.#withFormerNames(others), (name) => {
-      const owner = ports.guest(this.renames.successorOf(ports.records.get(name)) ?? name)?.claim?.owner ?? "";
+      const current = this.renames.successorOf(ports.records.get(name)) ?? name;
+      const owner = (views.get(current) ?? ports.guest(current))?.claim?.owner ?? "";
       return reachable.has(owner) ? owner : any;
     });
     for (const host of this.#compared.keys()) if (!reachable.has(host)) this.#compared.delete(host);

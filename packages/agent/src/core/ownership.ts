@@ -15,7 +15,7 @@ export class Ownership {
   }
 
   owns(guest: GuestId): boolean {
-    return this.guest(guest)?.owned === true;
+    return this.#machine.owns(guest);
   }
 
   /** Cheaper than `view` because it omits the guests. */
@@ -23,8 +23,8 @@ export class Ownership {
     return this.#machine.summary(this.#clock.now());
   }
 
-  view() {
-    return this.#machine.view(this.#clock.now());
+  view(scope?: "owned") {
+    return this.#machine.view(this.#clock.now(), scope);
   }
 
   /** Returns the gossip entries without tombstones, of which there can be thousands. */

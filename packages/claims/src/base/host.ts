@@ -44,7 +44,8 @@ export interface Host {
   /** Returns the output since the last call; see `ready.ts` for the order of execution. */
   takeReady(): Ready;
   /** Returns a snapshot for `berth status` and the planner. Cheap and free of side effects. */
-  view(now: Now): HostView;
+  view(now: Now, scope?: "owned"): HostView;
+  owns(guest: GuestId): boolean;
   /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
   summary(now: Now): HostSummary;
   guest(guest: GuestId): GuestView | undefined;

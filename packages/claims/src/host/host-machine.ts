@@ -75,8 +75,12 @@ export class HostMachine implements Host {
     return standbyGuests === undefined ? ready : { ...ready, standbyGuests };
   }
 
-  view(now: Now): HostView {
-    return hostView(this.#started, now);
+  view(now: Now, scope?: "owned"): HostView {
+    return hostView(this.#started, now, scope);
+  }
+
+  owns(guest: GuestId): boolean {
+    return this.#agentRun?.guests.context.all.get(guest)?.claim.is === "owned";
   }
 
   summary(now: Now): HostSummary {

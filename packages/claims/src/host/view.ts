@@ -72,8 +72,9 @@ function isOwnerLate({ self, holder, membership }: ControllerContext, { known }:
   return Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc));
 }
 
-export function hostView(agentRun: AgentRun, now: Now): HostView {
-  const guests = [...agentRun.guests.context.all.values()].map((g) => {
+export function hostView(agentRun: AgentRun, now: Now, scope?: "owned"): HostView {
+  const all = [...agentRun.guests.context.all.values()];
+  const guests = (scope === undefined ? all : all.filter(({ claim }) => claim.is === scope)).map((g) => {
     const problem = problemOf(g);
     const view = { ...guestView(agentRun.guests.context, g), ...(problem !== undefined && { trouble: problem }) };
     const left = secondsToDestroy(g, now);

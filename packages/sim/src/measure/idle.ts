@@ -101,6 +101,7 @@ function counted(core: Host, count: IdleCount): Host {
       return ready;
     },
     view: (now) => core.view(now),
+    owns: (guest) => core.owns(guest),
     summary: (now) => core.summary(now),
     placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),

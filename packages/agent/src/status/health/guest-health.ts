@@ -44,7 +44,7 @@ export class GuestHealth {
     const { ownership, home } = this.#context;
     const beganMs = performance.now();
     if (!home.hypervisor || beganMs < this.#pauseUntilMs + (beganMs < this.#activeUntilMs ? 0 : idleMs)) return;
-    const ailing = ownership.view().guests.flatMap((view) => (view.owned ? (this.#conditionOf(view) ?? []) : []));
+    const ailing = ownership.view("owned").guests.flatMap((view) => this.#conditionOf(view) ?? []);
     this.latest = {
       ...(ailing.length > 0 && { ailing: ailing.slice(0, conditionsMax) }),
       ...memoryOutlook(ownership.placement(), home.self),
