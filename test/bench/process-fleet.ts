@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
-import { profiles } from "@berth/claims";
+import { type Profile, profiles } from "@berth/claims";
 import { launcher } from "../support/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
 import { benchGuests, guestPolicy } from "./guest-policy.ts";
@@ -38,10 +38,11 @@ export class ProcessFleet {
     hasRecords = true,
     running = 0,
     onFirst?: number,
+    profile: Profile = profileFor(peers + 1),
   ): Promise<ProcessFleet> {
     const fleet = new ProcessFleet(mkdtempSync(join(directory, "fleet-")));
     try {
-      await fleet.#boot(peers + 1, hasRecords, running, onFirst);
+      await fleet.#boot(peers + 1, profile, hasRecords, running, onFirst);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
@@ -51,6 +52,7 @@ export class ProcessFleet {
 
   async #boot(
     count: number,
+    profile: Profile,
     hasRecords: boolean,
     running: number,
     onFirst = Math.ceil(running / count),
@@ -61,7 +63,7 @@ export class ProcessFleet {
       return { host, stateDir: join(this.#directory, host), listen: [`/ip4/${ownLoopback()}/tcp/7946`] };
     });
     for (const { stateDir } of plans) mkdirSync(stateDir);
-    await makeFleet(plans, { fleet: "idle", profile: profileFor(count) });
+    await makeFleet(plans, { fleet: "idle", profile });
     for (const [index, { stateDir }] of plans.entries()) {
       const init = {
         stateDir,

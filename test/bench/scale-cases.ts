@@ -12,7 +12,7 @@ import { median } from "./fleet-figures.ts";
 import { measureInstalled } from "./installed.ts";
 import { measureAlternately, pauseMax } from "./move.ts";
 import { hostLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
-import { growthCase } from "./scale-growth.ts";
+import { growthCase, widthCase } from "./scale-growth.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
 import { largePolicyCase } from "./scale-policy.ts";
 import { failoverCpuCase, slowStartsCase } from "./scale-starts.ts";
@@ -22,6 +22,7 @@ export const scaleCases: readonly FleetCase[] = [
   { name: "slow-starts", limitSeconds: 900, measure: slowStartsCase },
   { name: "failover-cpu", limitSeconds: 1800, measure: failoverCpuCase },
   { name: "growth", limitSeconds: 2700, measure: growthCase },
+  { name: "width", limitSeconds: 2700, measure: widthCase },
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },
   { name: "push", limitSeconds: 900, measure: pushCase },
   { name: "host-loss", limitSeconds: 2700, measure: hostLossCase },

@@ -1,4 +1,5 @@
 /** Measures how the cost of one host with 30 guests grows with the rest of its fleet. */
+import { type Profile, profiles } from "@berth/claims";
 import type { CaseInit, CaseResult } from "./case-types.ts";
 import type { Target } from "./figures.ts";
 import { median } from "./fleet-figures.ts";
@@ -7,7 +8,7 @@ import { bySize } from "./size.ts";
 import { peakMib, timesOf } from "./usage.ts";
 
 export async function* growthCase(init: CaseInit): AsyncGenerator<CaseResult> {
-  const [guests, hosts] = init.size === "tiny" ? [40, 4] : [1_000, 16];
+  const guests = init.size === "tiny" ? 40 : 1_000;
   const idleSeconds = bySize(init.size, 1, 60, 120);
   const small = await measureHost(init, 3, guests / 10, idleSeconds);
   const large = await measureHost(init, 3, guests, idleSeconds);
@@ -18,18 +19,28 @@ export async function* growthCase(init: CaseInit): AsyncGenerator<CaseResult> {
     { what: `CPU time of berth set, ${guests} guests`, limit: 2.5, seen: large.set / small.set, unit },
   ];
   yield { targets, notes: [small.note, large.note] };
-  const wide = await measureHost(init, hosts, guests, 0);
-  targets.push({
-    what: `CPU time of berth set, ${hosts} hosts`,
-    limit: 1.5,
-    seen: wide.set / large.set,
-    unit: "x at 3",
-  });
-  yield { targets, notes: [small.note, large.note, wide.note] };
 }
 
-async function measureHost({ directory, size }: CaseInit, hosts: number, guests: number, idleSeconds: number) {
-  await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests, size === "tiny" ? 2 : 30);
+/** Both fleets have the profile `wan`. With `lan`, 16 agents on two cores keep losing each other, and adopt no guests. */
+export async function* widthCase(init: CaseInit): AsyncGenerator<CaseResult> {
+  const [guests, hosts, profile] = init.size === "tiny" ? [40, 4, profiles.lan] : [1_000, 16, profiles.wan];
+  const narrow = await measureHost(init, 3, guests, 0, profile);
+  const wide = await measureHost(init, hosts, guests, 0, profile);
+  const what = `CPU time of berth set, ${hosts} hosts`;
+  yield {
+    targets: [{ what, limit: 1.5, seen: wide.set / narrow.set, unit: "x at 3" }],
+    notes: [narrow.note, wide.note],
+  };
+}
+
+async function measureHost(
+  { directory, size }: CaseInit,
+  hosts: number,
+  guests: number,
+  idleSeconds: number,
+  profile?: Profile,
+) {
+  await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests, size === "tiny" ? 2 : 30, profile);
   await fleet.push(guests);
   await fleet.untilRecorded(guests);
   await fleet.untilRecordsNamed();
