@@ -16,10 +16,13 @@ export function disksByTarget(domain: XmlElement): ReadonlyMap<string, XmlElemen
   return new Map(disks.map((disk) => [targetOf(disk), disk]));
 }
 
-export function mapDisks(domain: XmlElement, change: (disk: XmlElement, target: string) => XmlElement): XmlElement {
+export function mapDisks(
+  domain: XmlElement,
+  change: (disk: XmlElement, target: string) => XmlElement | [],
+): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined) return domain;
-  const children = devices.children.map((node) =>
+  const children = devices.children.flatMap((node) =>
     typeof node !== "string" && node.name === "disk" ? change(node, targetOf(node)) : node,
   );
   return withChild(domain, { ...devices, children });

@@ -13,6 +13,7 @@ import {
   imageFormat,
   isMovedVolume,
   isWritableDisk,
+  leftDisks,
   mapDisks,
   sameImage,
   sameImageName,
@@ -44,8 +45,18 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
   const earlier = before && disksByTarget(before);
   const kept = new Map<string, KeptImage>();
   const drift: PolicyDrift[] = [];
+  // One rollback can detach a moved disk, and the next can name the source that it had before the move.
+  const isLeft = (disk: XmlElement, target: string) =>
+    !current.has(target) &&
+    !kept.has(target) &&
+    leftDisks(inactive).some((left) => left.target === target && left.source === describeSource(disk));
   for (const [target, disk] of disksByTarget(wanted)) {
     const image = keptImage(disk, target, earlier, current);
+    if (image === undefined && isLeft(disk, target))
+      drift.push({
+        what: `${target} is not attached, because \`berth set --pool\` has moved it away from ${describeSource(disk)}`,
+        remedy: "state its volume as the source, or give the outdated disk another target",
+      });
     if (image === undefined) continue;
     kept.set(target, image);
     const what = imageDifference(disk, image.current);
@@ -66,11 +77,13 @@ export function keptImages(wanted: XmlElement, before: XmlElement | undefined, i
   }
   const inPolicy = (definition: XmlElement) =>
     mapDisks(definition, (disk, target) => {
+      if (isLeft(disk, target)) return [];
       const image = kept.get(target);
       return image === undefined ? disk : (image.hasMoved ? withImageOf : withLayoutOf)(disk, image.current);
     });
   const inEarlier = (definition: XmlElement) =>
     mapDisks(definition, (disk, target) => {
+      if (isLeft(disk, target)) return [];
       const now = current.get(target);
       return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
     });

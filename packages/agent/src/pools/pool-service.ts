@@ -5,6 +5,7 @@ import { basename, dirname } from "node:path";
 import type { HostId } from "@berth/claims";
 import { readDisk, volumeNameIn } from "@berth/domain-xml";
 import { defineCephSecret, readQemuUser } from "@berth/drivers/libvirt/pool-access";
+import { FillingVolumes } from "@berth/records/jobs/storage/filling-volumes";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { type DeclaredPool, type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
@@ -58,6 +59,7 @@ const restart = "install drbd-utils, lvm2 and curl, and then run `systemctl rest
 export class PoolService implements Service {
   readonly tickMs = 5_000;
   readonly replicas = new LocalReplicas(fencePeer);
+  readonly filling = new FillingVolumes();
   readonly #deps: Dependencies;
   readonly #prepared = new WeakMap<DeclaredPool, Promise<void>>();
   /** The DRBD volumes that have not come up since the agent started, each with the reason once it has failed. */

@@ -97,6 +97,14 @@ export class GuestImages {
     return new LiveMark(this.#libvirt, this.#domain, name);
   }
 
+  /** Sets an element in the metadata of both the running guest and its next start. */
+  setNote({ prefix, namespace }: Readonly<Record<"prefix" | "namespace", string>>, xml: string): Promise<void> {
+    return this.#libvirt.domains.setMetadata(this.#domain, "element", xml, prefix, namespace, {
+      live: true,
+      config: true,
+    });
+  }
+
   /** Waits for calls that libvirt is still executing for a client that has died, by queuing an empty change. */
   awaitEarlierCalls(): Promise<void> {
     return this.#libvirt.domains.setMetadata(this.#domain, "element", null, null, "urn:berth:none", {}, noDeadline);

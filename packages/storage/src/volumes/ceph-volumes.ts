@@ -92,7 +92,10 @@ export class CephVolumes implements Volumes {
     for (const hasKey of [true, false]) await endToolsOn(this.#qemuName(name, hasKey));
     if (!(await this.list()).includes(name)) return;
     // An interrupted removal leaves an image that cannot be opened. `rbd rm` reports any snapshot that has stayed.
-    await this.#run(["rbd", "snap", "purge", "--no-progress", this.#image(name)], slowMs).catch(() => {});
+    // It also refuses an image that a client has open, which must then keep its snapshots.
+    const status = await this.#run(["rbd", "status", "--format=json", this.#image(name)]).catch(() => "{}");
+    if (JSON.parse(status).watchers?.length === 0)
+      await this.#run(["rbd", "snap", "purge", "--no-progress", this.#image(name)], slowMs).catch(() => {});
     await this.#run(["rbd", "rm", "--no-progress", this.#image(name)], slowMs);
   }
 

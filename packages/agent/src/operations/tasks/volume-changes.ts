@@ -3,6 +3,9 @@ import { versionHost } from "@berth/claims";
 import {
   describeSource,
   disksByTarget,
+  leftDisks,
+  leftDisksElement,
+  leftDisksNote,
   readDisk,
   sameSource,
   volumeName,
@@ -99,6 +102,7 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
   return {
     mirror: () =>
       subject.withImages(async (images) => {
+        deps.pools.filling.begin(volume.name);
         await createAndFill(job, [volume], async (filling) => {
           await images.mirrors.begin(volume.target, diskOf(deps, volume));
           await awaitMirror(images, volume, filling);
@@ -108,7 +112,24 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
     endMirror: () => taskOf(() => endMirrors(job, [volume])),
     pause: () => subject.withImages(pause),
     resume: () => taskOf(() => resume(job)),
-    pivot: () => subject.withImages((images) => images.mirrors.end(volume.target, true)),
+    pivot: () =>
+      subject.withImages(async (images) => {
+        // The switch must have nothing left to write, because that could block until the move is recorded.
+        let fraction = 0;
+        const onProgress = (now: number) => {
+          fraction = now || 1;
+        };
+        while (fraction < 1) await awaitMirror(images, volume, { onProgress, signal: job.signal });
+        const { target } = volume;
+        const definition = await images.definition();
+        const source = describeSource(disksByTarget(definition).get(target) ?? definition);
+        deps.pools.filling.switchTo(volume.name);
+        await images.setNote(
+          leftDisksNote,
+          writeInline(leftDisksElement([...leftDisks(definition), { target, source }])),
+        );
+        await images.mirrors.end(target, true);
+      }),
     usesNewVolume: () =>
       taskOf(async () => {
         if ((await promiseOf(subject.ports().locate())) === "elsewhere")
@@ -118,7 +139,7 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
           [source.place, ...backing].includes(placeOf(deps, volume)),
         );
       }),
-    record: () => taskOf(() => subject.record()),
+    record: () => taskOf(() => subject.record().then(() => deps.pools.filling.end(volume.name))),
     removeNewVolume: () => taskOf(() => deps.pools.volumes(volume.pool).remove(volume.name)),
   };
 }

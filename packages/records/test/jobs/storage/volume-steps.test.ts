@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { FillingVolumes } from "../../../src/jobs/storage/filling-volumes.ts";
 import * as steps from "../../../src/jobs/storage/volume-steps.ts";
 import type { Task } from "../../../src/task.ts";
 
@@ -103,4 +104,15 @@ test("a replica is restored only from one that both DRBD and the record take for
   for (const change of [{ disk: "Outdated" }, { hasData: false }])
     expect(() => choose({}, change)).toThrow("not known to be current");
   expect(steps.replicaToRestore([source, { ...source, host: "h2" }], undefined)).toBeUndefined();
+});
+
+test("the target of a move continues without its peer only if the guest never switches to it", () => {
+  const volumes = new FillingVolumes();
+  for (const name of ["early", "late"]) volumes.begin(name);
+  expect(volumes.fencePeer("early")).toEqual({ kind: "recorded" });
+  expect(() => volumes.switchTo("early")).toThrow("lost its other replica");
+  volumes.switchTo("late");
+  expect(volumes.fencePeer("late")).toMatchObject({ kind: "pending" });
+  volumes.end("late");
+  expect(volumes.fencePeer("late")).toBeUndefined();
 });
