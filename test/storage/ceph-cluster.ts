@@ -13,15 +13,19 @@ export const cephUsers = {
 export type CephUser = keyof typeof cephUsers;
 
 interface CephHost {
-  readonly address: string;
   readonly libvirtd: PrivateLibvirtd;
+}
+
+interface CephServer {
+  readonly address: string;
+  readonly libvirtd: { run(program: string, ...args: string[]): Promise<{ stdout: string }> };
 }
 
 export interface CephCluster {
   /** Runs a shell command on the server as Ceph's administrator, and returns its output. */
   run(line: string): Promise<string>;
   /** Defines each user's key as a libvirt secret. The secrets survive a power cut. */
-  defineSecrets(hosts: readonly Pick<CephHost, "libvirtd">[], options?: { isPrivate?: boolean }): Promise<void>;
+  defineSecrets(hosts: readonly CephHost[], options?: { isPrivate?: boolean }): Promise<void>;
   read(image?: string): Promise<DiskRecord>;
 }
 
@@ -32,7 +36,7 @@ export function cephDiskXml(address: string, image = "disk", user: CephUser = "l
 }
 
 /** Starts one monitor and one in-memory OSD with cephx and default timeouts. The cluster stops with its host. */
-export async function startCeph(host: CephHost, directory: string, images = ["disk"]): Promise<CephCluster> {
+export async function startCeph(host: CephServer, directory: string, images = ["disk"]): Promise<CephCluster> {
   writeConfiguration(directory, host.address);
   const run = async (line: string) =>
     (await host.libvirtd.run("sh", "-ec", `cd ${directory}; export CEPH_CONF=$PWD/ceph.conf; ${line}`)).stdout;

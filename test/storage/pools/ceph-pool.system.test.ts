@@ -7,6 +7,7 @@ let ceph: Awaited<ReturnType<typeof startCephServer>>;
 const access = () => `--monitors ${ceph.server.address} --key-file ${ceph.directory}/libvirt.key`;
 
 poolContract({
+  type: "rbd",
   format: "raw",
   hasSnapshots: true,
   source: () => `rbd:rbd ${access()}`,

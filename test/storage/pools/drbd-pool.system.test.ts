@@ -4,10 +4,11 @@ import { enableLvm } from "../lab/iscsi.ts";
 import { type LabStorageSetUp, readSectors, startLabTestbed } from "../scenarios/lab-testbed.ts";
 import { liveMigration, otherThan, settle } from "../scenarios/scenarios.ts";
 import { localDisk } from "./local-disk.ts";
+import { preparation } from "./manual.ts";
 import { poolContract } from "./pool-contract.ts";
 
 /** Each host's disk has other contents of its own, which no volume may show. */
-const createGroup = "yes $(hostname) | head -c 128M >/dev/ubda; vgcreate -qy vg0 /dev/ubda";
+const createGroup = `yes $(hostname) | head -c 128M >/dev/ubda; ${preparation("drbd", "h1").replace("sdb", "ubda")}`;
 
 const setUp: LabStorageSetUp = async (lab, hosts, berth) => {
   await Promise.all(
@@ -31,17 +32,33 @@ poolContract(
   {
     format: "raw",
     hasSnapshots: false,
-    source: () => "drbd:vg0 --hosts h1,h2",
+    type: "drbd",
+    listing: "ls /etc/drbd.d",
     broken: () => ["drbd:other --hosts h1,h2", /On h2: .*"other" not found/],
     withVolume: (name, work) =>
       `drbdadm primary ${name}; ${work(`/dev/drbd/by-res/${name}/0`)}; udevadm settle; drbdadm secondary ${name}`,
     start: () => startLabTestbed(setUp, profiles.standard),
   },
-  ({ bed, berth }) =>
+  ({ bed, berth }) => {
+    it("takes no minor of a handwritten resource that is down on the other host", async () => {
+      const standby = otherThan(await settle(bed()));
+      const volume =
+        '[ -e /sys/block/drbd$n ] || echo "volume $n { device minor $n; disk /dev/own$n; meta-disk internal; }"';
+      const hosts = "on h1 { address 10.78.0.1:7788; } on h2 { address 10.78.0.2:7788; }";
+      await bed().sh(
+        standby,
+        `cd /etc/drbd.d; echo "resource own { $(for n in {400..699}; do ${volume}; done) ${hosts} }" >own.res`,
+      );
+      const output = await bed().sh("h1", "berth attach db --disk 4M 2>&1 || true");
+      await bed().sh(standby, "rm /etc/drbd.d/own.res");
+      expect(output).toContain("ports for DRBD volumes are taken");
+    });
+
     it("fills a replaced disk from the current replicas", async () => {
       const standby = otherThan(await settle(bed()));
       await bed().sh(standby, `drbdadm detach all; vgchange -an vg0; ${createGroup}`);
       expect(await berth("pool repair db")).toContain(`on ${standby} is created anew`);
       await liveMigration(bed());
-    }),
+    });
+  },
 );

@@ -1,15 +1,20 @@
 /** What every kind of pool must do. The guest `db` writes throughout, and begins on a file outside the pool. */
+
 import { join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { checkData, diagnose, liveMigration, nextWrite, powerCut, settle, until } from "../scenarios/scenarios.ts";
 import type { Testbed } from "../scenarios/testbed.ts";
 import type { Host } from "../scenarios/writing-guest.ts";
+import { createImage, documented, interruptedClone, type PoolType, smallGuest } from "./manual.ts";
 
 export interface PoolKind {
   start(): Promise<Testbed>;
-  /** The arguments of `berth pool add NAME`. */
-  source(): string;
+  readonly type: PoolType;
+  /** The arguments of `berth pool add NAME`. @default those of the manual */
+  source?(): string;
+  /** A fast command that lists the volumes, where the agent runs under its unit. */
+  readonly listing?: string;
   /** Arguments that no host can use, and what the refusal must say. */
   readonly broken: () => readonly [string, RegExp];
   /** Returns a script in which `work` can open a volume that no guest has open. */
@@ -20,11 +25,6 @@ export interface PoolKind {
 
 const backupScript = join(import.meta.dirname, "../../../deploy/examples/backup/backup-guests");
 
-/** The image halts, and its second MiB holds ones. */
-const createImage = String.raw`cd /run; printf '\372\364%508s\125\252' >image.raw; truncate -s 2M image.raw
-  qemu-io -f raw -c 'write -P 1 1M 1M' image.raw; qemu-img convert -O qcow2 image.raw image.qcow2; chmod 600 image.qcow2
-  echo ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)} >key.pub; [ -e /dev/net/tun ] || modprobe tun; ip link add br0 up type bridge`;
-
 export function poolContract(
   kind: PoolKind,
   more?: (site: { bed(): Testbed; berth(line: string): Promise<string> }) => void,
@@ -34,7 +34,7 @@ export function poolContract(
   const refused = (line: string) => bed.sh("h1", `if berth ${line} 2>&1; then exit 1; fi`);
   const agent = () => agentClient({ socketPath: bed.socketOf("h1"), deadlineMs: 60_000 });
   const volumes = async (pattern: string) =>
-    (await agent().volumes("p")).items.map(({ name }) => name).filter((name) => name.includes(pattern));
+    (await agent().volumes("main")).items.map(({ name }) => name).filter((name) => name.includes(pattern));
   const onVolume = async (pattern: string, work: (image: string) => string) =>
     bed.sh("h1", kind.withVolume((await volumes(pattern))[0] ?? "none", work));
   /** Fails unless each range, such as `1 0 1M`, is filled with its byte. */
@@ -59,7 +59,7 @@ export function poolContract(
   vi.setConfig({ testTimeout: 900_000 });
   beforeAll(async () => {
     bed = await kind.start();
-    await bed.sh("h1", createImage);
+    await bed.sh("h1", `cd /run; ${createImage}`);
     await nextWrite(bed);
     await berth("policy push /etc/berth/policy --yes --wait");
   }, 900_000);
@@ -68,12 +68,13 @@ export function poolContract(
 
   it("is checked on its hosts before it is added", async () => {
     const [source, reason] = kind.broken();
-    expect(await refused(`pool add p ${source}`)).toMatch(reason);
-    expect(await berth(`pool add p ${kind.source()}`)).toMatch(/ready on h1, h2/);
+    expect(await refused(`pool add main ${source}`)).toMatch(reason);
+    const add = kind.source ? `berth pool add main ${kind.source()}` : documented(kind.type).add[0]?.command;
+    expect(await bed.sh("h1", `${add} 2>&1`)).toMatch(/ready on h1, h2/);
   });
 
   it("takes over the disk of a running guest, which no rollback undoes", async () => {
-    await berth("set db --pool p");
+    await berth("set db --pool main");
     await checkData(bed, await owner());
     await berth("policy rollback --yes --wait");
     expect(await bed.sh(await owner(), "virsh domblklist db --inactive")).toContain("-moved");
@@ -95,16 +96,24 @@ export function poolContract(
 
   it("copies an image for a new guest, and the running guest for a clone", async () => {
     await settle(bed);
+    expect(await bed.sh(await owner(), "virsh dumpxml db --inactive")).toContain("<berth-left:disk target=");
     await berth("stop db --yes");
-    await bed.sh("h1", `[ -e /run/key.pub ] || { ${createImage}; }`);
-    await berth(
-      "new web --pool p --image /run/image.qcow2 --ssh-key /run/key.pub --disk 4M --memory 64M --cpus 1 --bridge br0 --host h1 --push --yes",
-    );
+    await bed.sh("h1", `[ -e /run/key.pub ] || { cd /run; ${createImage}; }`);
+    await bed.sh("h1", `cd /run; ${documented(kind.type).guests[0]?.command} ${smallGuest} --host h1`);
     await runs();
     await write("2 2M 1M");
     await berth("clone web copy --down");
     await onVolume("copy", reads("1 1M 1M", "2 2M 1M", "0 3M 1M"));
   });
+
+  if (kind.listing !== undefined)
+    it("leaves no volume of a clone whose agent was killed", async () => {
+      const outcome = await bed.sh("h1", interruptedClone(kind.listing ?? ""));
+      if (outcome === "done") await berth("delete cut --disks --yes");
+      else expect(outcome).toBe("undone");
+      expect(await volumes("cut")).toEqual([]);
+      await runs();
+    });
 
   it("restores the recipe's backup, and reverts to a snapshot where it has them", async () => {
     await bed.sh("h1", `mkdir /run/backup; ${backupScript} /run/backup`);
@@ -133,14 +142,14 @@ export function poolContract(
     await berth("set web --disk 8M");
     await berth("clone web again --down");
     await onVolume("again", reads("2 2M 1M", "0 3M 5M"));
-    expect(await refused(`pool delete-volume p ${await volumes("web")} --yes`)).toContain("web uses it");
+    expect(await refused(`pool delete-volume main ${await volumes("web")} --yes`)).toContain("web uses it");
     await berth("delete again --yes");
-    await berth(`pool delete-volume p ${await volumes("again")} --yes`);
+    await berth(`pool delete-volume main ${await volumes("again")} --yes`);
     expect(await volumes("berth-")).toHaveLength(3);
   });
 
   it("keeps its guests after its removal", async () => {
-    await berth("pool remove p");
+    await berth("pool remove main");
     await berth("start web");
     await berth("start db");
     await checkData(bed, await owner());
