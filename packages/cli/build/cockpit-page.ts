@@ -1,6 +1,8 @@
 /** cockpit-page.ts DIRECTORY: builds the Cockpit package. deploy/deb.sh installs it as /usr/share/cockpit/berth. */
+
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { assetFiles, componentStyles, pageStyle } from "@berth/agent/api/page/page-assets";
 import { rolldown } from "rolldown";
 import { writeSbom } from "./sbom.ts";
 
@@ -16,18 +18,19 @@ const bundle = await rolldown({
 });
 const { output } = await bundle.write({ dir: directory, format: "esm", minify: true });
 await bundle.close();
-writeSbom(checkout, output[0].moduleIds, directory);
+
+const read = (path: string) => readFileSync(join(checkout, path), "utf8");
+const write = (name: string, parts: readonly string[]) => writeFileSync(join(directory, name), parts.join("\n"));
 
 for (const name of ["index.html", "manifest.json"]) copyFileSync(join(page, name), join(directory, name));
-const concatenated = {
-  "berth.css": [
-    "packages/agent/src/api/page/status-page.css",
-    "node_modules/@xterm/xterm/css/xterm.css",
-    "packages/cockpit/page/cockpit.css",
-  ],
-  "licenses.txt": ["@xterm/xterm/LICENSE", "@novnc/novnc/LICENSE.txt", "@novnc/novnc/vendor/pako/LICENSE"].map(
-    (name) => `node_modules/${name}`,
-  ),
-};
-for (const [name, parts] of Object.entries(concatenated))
-  writeFileSync(join(directory, name), parts.map((part) => readFileSync(join(checkout, part), "utf8")).join("\n"));
+write("berth.css", [
+  pageStyle,
+  componentStyles("CodeBlock", "Form", "ModalBox"),
+  ...["node_modules/@xterm/xterm/css/xterm.css", "packages/cockpit/page/cockpit.css"].map(read),
+]);
+const licenses = ["@xterm/xterm/LICENSE", "@novnc/novnc/LICENSE.txt", "@novnc/novnc/vendor/pako/LICENSE"];
+write(
+  "licenses.txt",
+  licenses.map((name) => read(`node_modules/${name}`)),
+);
+writeSbom(checkout, [...output[0].moduleIds, ...assetFiles], directory);

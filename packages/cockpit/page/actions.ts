@@ -1,81 +1,33 @@
-import { berth, type Invocation, messageOf, read } from "./agent.ts";
-import { button, dialog, element } from "./elements.ts";
-
-/** Shows the command's output as it arrives. @returns whether it succeeded */
-async function runInto(output: HTMLElement, invocation: Invocation): Promise<boolean> {
-  try {
-    await berth(invocation, { err: "out" })
-      .stream((text) => output.append(text))
-      .input();
-    return true;
-  } catch (error) {
-    if (output.textContent === "") output.append(messageOf(error));
-    output.className = "failed";
-    return false;
-  }
-}
-
-/**
- * Shows the dry run of a command, and offers to run it only if that succeeds.
- * @param choice a field that the command depends on; each change repeats the dry run
- */
-export function confirmCommand(title: string, invocationOf: () => Invocation, choice?: HTMLLabelElement): void {
-  const body = element("div");
-  dialog(title, ...(choice ? [choice] : []), body).showModal();
-  const preview = async () => {
-    const { words, operands } = invocationOf();
-    const [plan, status] = [element("pre"), element("p", { role: "status" }, "Checking what would happen…")];
-    const proceed = button(title, async () => {
-      const output = element("pre");
-      choice?.remove();
-      proceed.remove();
-      plan.replaceWith(output);
-      status.textContent = "Running…";
-      status.textContent = (await runInto(output, { words, operands })) ? "Done." : "The command failed.";
-    });
-    Object.assign(proceed, { disabled: true, className: "proceed" });
-    body.replaceChildren(element("code", {}, ["berth", ...words, ...operands].join(" ")), plan, status, proceed);
-    proceed.disabled = !(await runInto(plan, { words: [...words, "--dry-run"], operands }));
-    status.textContent = proceed.disabled ? "This cannot be done now." : "This is a dry run. Nothing has changed yet.";
-  };
-  choice?.addEventListener("change", preview);
-  void preview();
-}
+import { berth, items, messageOf } from "./agent.ts";
+import { confirmCommand } from "./command-dialog.ts";
+import { box, button, dialog, element } from "./elements.ts";
 
 export async function migrate(guest: string): Promise<void> {
-  const hosts: { name: string; state: string; hypervisor: boolean }[] = JSON.parse(
-    await read("administrator", "/v1/hosts"),
-  ).items;
-  const names = hosts.flatMap(({ name, state, hypervisor }) => (hypervisor && state === "up" ? name : []));
-  const to = element(
-    "select",
-    {},
-    element("option", { value: "" }, "the best host"),
-    ...names.map((name) => element("option", {}, name)),
-  );
-  const invocation = () => ({ words: ["move", ...(to.value === "" ? [] : [`--to=${to.value}`])], operands: [guest] });
-  confirmCommand(`Migrate ${guest}`, invocation, element("label", {}, "To ", to));
+  const hosts = await items<{ name: string; state: string; hypervisor: boolean }>("/v1/hosts");
+  const current = (await items<{ name: string; host: string }>("/v1/guests")).find(({ name }) => name === guest)?.host;
+  const others = hosts.filter(({ name, state, hypervisor }) => hypervisor && state === "up" && name !== current);
+  const choices = { "": "The best host", ...Object.fromEntries(others.map(({ name }) => [name, name])) };
+  confirmCommand(`Migrate ${guest}`, () => ({ words: ["move"], operands: [guest] }), [
+    { name: "--to", label: "To", choices },
+  ]);
 }
 
 export async function showSnapshots(guest: string): Promise<void> {
   const change = (label: string, title: string, action: string, nameOf: () => string) =>
     button(label, () => {
       shown.close();
-      confirmCommand(title, () => ({ words: ["snapshot", action, "--yes"], operands: [guest, nameOf()] }));
+      confirmCommand(title, () => ({ words: ["snapshot", action, "--yes"], operands: [guest, nameOf()], isJob: true }));
     });
   const field = element("input", { value: new Date().toISOString().replaceAll(/:|\.\d+/g, "") });
   const list = element("div", { role: "status" }, "Loading…");
   const create = change("Create", `Take a snapshot of ${guest}`, "create", () => field.value);
-  const shown = dialog(
-    `Snapshots of ${guest}`,
-    list,
-    element("p", { className: "actions" }, element("label", {}, "New snapshot ", field), create),
-  );
+  const label = element("label", {}, "New snapshot", box("pf-v6-c-form-control", field));
+  const shown = dialog(`Snapshots of ${guest}`, [list, label], [create]);
   shown.showModal();
   try {
     const text = await berth({ words: ["snapshot", "list", "--output=json"], operands: [guest] }, { err: "message" });
-    const items: { name: string; created_at: string }[] = JSON.parse(text).items;
-    const rows = items.map(({ name, created_at }) =>
+    const snapshots: { name: string; created_at: string }[] = JSON.parse(text).items;
+    const rows = snapshots.map(({ name, created_at }) =>
       element(
         "p",
         { className: "actions" },
@@ -89,4 +41,16 @@ export async function showSnapshots(guest: string): Promise<void> {
   } catch (error) {
     list.textContent = messageOf(error);
   }
+}
+
+export function cancelJob(id: string): void {
+  const status = element("p", { role: "status" }, "The job is undone if that is still safe, and otherwise continues.");
+  const cancel = button("Cancel the job", async () => {
+    cancel.disabled = true;
+    status.textContent = await berth({ words: ["cancel"], operands: [id] }, { err: "message" }).then(
+      () => "The job has ended.",
+      messageOf,
+    );
+  });
+  dialog(`Cancel job ${id}`, [status], [cancel]).showModal();
 }

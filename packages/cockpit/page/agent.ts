@@ -1,14 +1,13 @@
-/**
- * Cockpit does all of this as the user who logged in, so the permissions of the agent's sockets decide what they may
- * do.
- */
+/** The permissions of the agent's sockets, and Cockpit's administrative access, decide what a user may do. */
 const { socket } = cockpit.manifests.berth.config;
 const timeoutMs = 8_000;
+const asRoot = { superuser: "require" } as const;
 
-export type Role = "administrator" | "observer";
+/** `isMember`: the user is in the group berth. `isRoot`: the user has administrative access. */
+let access = { isMember: false, isRoot: false, user: "" };
 
-export async function read(role: Role, path: string): Promise<string> {
-  const request = cockpit.http(role === "administrator" ? socket : `${socket}-ro`).get(path);
+async function get(path: string, options: Parameters<typeof cockpit.http>[0]): Promise<string> {
+  const request = cockpit.http(options).get(path);
   const timer = setTimeout(() => request.close("timeout"), timeoutMs);
   try {
     return await request;
@@ -17,10 +16,29 @@ export async function read(role: Role, path: string): Promise<string> {
   }
 }
 
-export async function findRole(): Promise<Role | undefined> {
-  for (const role of ["administrator", "observer"] as const)
-    if (await read(role, "/healthz").catch(() => "")) return role;
-  return undefined;
+/** A user can turn administrative access on and off at any time. */
+export async function findAccess(): Promise<typeof access> {
+  const opens = (options: object) => get("/healthz", { unix: socket, ...options }).then(Boolean, () => false);
+  const [isMember, isRoot, { name }] = await Promise.all([opens({}), opens(asRoot), cockpit.user()]);
+  access = { isMember, isRoot, user: name };
+  return access;
+}
+
+/** Administrative access is used only where the user's own rights do not suffice. */
+export function rights(needsRoot = false): Rights {
+  return needsRoot || (access.isRoot && !access.isMember) ? asRoot : {};
+}
+
+export function read(path: string): Promise<string> {
+  return get(path, { unix: access.isMember || access.isRoot ? socket : `${socket}-ro`, ...rights() });
+}
+
+/** A form still opens if its choices cannot be read; its dry run then names the reason. */
+export function items<Item>(path: string): Promise<readonly Item[]> {
+  return read(path).then(
+    (text) => JSON.parse(text).items,
+    () => [],
+  );
 }
 
 export interface Invocation {
@@ -28,13 +46,24 @@ export interface Invocation {
   readonly words: readonly string[];
   /** Names, which must never be taken for options. */
   readonly operands: readonly string[];
+  readonly input?: string | undefined;
+  readonly isJob?: true;
+  readonly needsRoot?: true;
 }
 
+/**
+ * Cockpit terminates its child when the page is left, and `berth` would cancel its job for that signal. The shell takes
+ * the signal instead. Its pipe, unlike Cockpit's socket, can also be opened as /dev/stdin.
+ */
+const jobWrapper = ["sh", "-c", 'cat | "$@"', "sh"];
+
 export function berth<Data = string>(
-  { words, operands }: Invocation,
+  { words, operands, isJob, needsRoot }: Invocation,
   options: Parameters<typeof cockpit.spawn>[1],
 ): CockpitProcess<Data> {
-  return cockpit.spawn<Data>(["berth", ...words, "--socket", socket, "--", ...operands], options);
+  const command = [...(isJob ? jobWrapper : []), "berth", ...words, "--socket", socket, "--", ...operands];
+  // The variable makes the audit trail name the user instead of root.
+  return cockpit.spawn<Data>(command, { ...options, ...rights(needsRoot), environ: [`SUDO_USER=${access.user}`] });
 }
 
 export function messageOf(error: unknown): string {

@@ -1,6 +1,6 @@
 import RFB from "@novnc/novnc";
 import { Terminal } from "@xterm/xterm";
-import { berth, messageOf } from "./agent.ts";
+import { berth, messageOf, rights } from "./agent.ts";
 import { button, dialog, element } from "./elements.ts";
 
 const reconnectMs = 1_000;
@@ -12,9 +12,9 @@ function openWindow(title: string, kind: string) {
     element("div", { className: kind }),
     element("p", { role: "status", className: "actions" }),
   ];
-  const shown = dialog(title, screen, status);
-  shown.className = "console";
-  document.querySelector(".harbour")?.append(shown);
+  const shown = dialog(title, [screen], [status]);
+  shown.classList.add("console");
+  document.querySelector(".stack")?.prepend(shown);
   shown.show();
   requestAnimationFrame(() => shown.scrollIntoView({ block: "nearest" }));
   return { shown, screen, status };
@@ -61,6 +61,7 @@ export function openDisplay(guest: string): void {
       status.replaceChildren(
         "Connected.",
         button("Send Ctrl+Alt+Del", () => viewer?.sendCtrlAltDel()),
+        button("Full screen", () => screen.requestFullscreen().then(() => viewer?.focus())),
       ),
     );
     viewer.addEventListener("disconnect", () => {
@@ -87,7 +88,7 @@ export function openDisplay(guest: string): void {
 
 /** Gives a Cockpit channel to a Unix socket the shape of a WebSocket, which noVNC expects. */
 function socketAt(path: string): object {
-  const channel = cockpit.channel({ payload: "stream", unix: path, binary: true });
+  const channel = cockpit.channel({ payload: "stream", unix: path, binary: true, ...rights() });
   const ignore = (_event: object) => {};
   const socket = {
     binaryType: "arraybuffer",

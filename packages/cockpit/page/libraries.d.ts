@@ -13,19 +13,28 @@ interface CockpitChannel {
   addEventListener(type: "close" | "control", listener: (event: Event, options: { command?: string }) => void): void;
 }
 
+interface Rights {
+  readonly superuser?: "require";
+}
+
 declare const cockpit: {
   readonly manifests: { readonly berth: { readonly config: { readonly socket: string } } };
   spawn<Data = string>(
     args: readonly string[],
-    options: { err: "out" | "message"; binary?: true },
+    options: { err: "out" | "message"; binary?: true; environ?: string[] } & Rights,
   ): CockpitProcess<Data>;
-  channel(options: { payload: "stream"; unix: string; binary: true }): CockpitChannel;
-  http(socket: string): { get(path: string): Promise<string> & { close(problem: string): void } };
+  channel(options: { payload: "stream"; unix: string; binary: true } & Rights): CockpitChannel;
+  user(): Promise<{ name: string }>;
+  http(options: { unix: string } & Rights): { get(path: string): Promise<string> & { close(problem: string): void } };
 };
 
 declare module "@berth/agent/api/page/script" {
-  export function show(next: Document): void;
-  export function keepFresh(refresh: () => Promise<void>): void;
+  export function followTheme(chosen: () => string): void;
+  export function keepFresh(page: {
+    load(query: string): Promise<Document>;
+    query(): string;
+    setQuery(query: string): void;
+  }): void;
 }
 
 declare module "@novnc/novnc" {

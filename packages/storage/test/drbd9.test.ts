@@ -46,3 +46,17 @@ it("leaving the fleet warns only of resources that have Berth's handler", () => 
   expect(drbdLeaveWarning([other, drbdResource])).toContain("`drbdadm adjust r0`");
   expect(drbdLeaveWarning([other])).toBeUndefined();
 });
+
+it.each([
+  ["2", true],
+  ["all", true],
+  ["1", false],
+  ["off", false],
+])("doctor objects to a minimum redundancy of %s with two replicas: %s", (value, objects) => {
+  const running = parseRunningOptions(`quorum majority;\nquorum-minimum-redundancy ${value};`);
+  expect(
+    unwiseSettings({ ...drbdResource, peers: ["h1", "h3"] }, running)
+      .join()
+      .includes("needs every replica"),
+  ).toBe(objects);
+});

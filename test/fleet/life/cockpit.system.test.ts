@@ -1,8 +1,10 @@
 /**
  * Drives Debian's Cockpit in Chromium. `BERTH_PICTURES=DIRECTORY` keeps screenshots. The tests depend on their order.
  */
+
 import { writeFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
+import { seriousFaults } from "../../support/browser/accessibility.ts";
 import { Browser } from "../../support/browser/browser.ts";
 import { Site } from "./site.ts";
 
@@ -11,6 +13,8 @@ vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 const site = new Site();
 let browser: Browser;
 
+const address = "http://127.0.0.1:9090/berth";
+const publicKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"A".repeat(43)} root1`;
 const frame = "document.querySelector('iframe[name$=berth]')";
 const find = (selector: string) => `${frame}?.contentDocument.querySelector(${JSON.stringify(selector)})`;
 const soon = (expression: string) => expect.poll(() => browser.value(expression), { timeout: 90_000, interval: 250 });
@@ -30,7 +34,7 @@ async function picture(name: string): Promise<void> {
 async function logIn(user: string): Promise<void> {
   await browser?.close();
   browser = await Browser.open({ width: 1600, height: 1000 }, site.machines.host("h3").pid);
-  await browser.go("http://127.0.0.1:9090/berth");
+  await browser.go(address);
   await soon("document.activeElement.id").toBe("login-user-input");
   await browser.type(user);
   await browser.value("document.getElementById('login-password-input').focus()");
@@ -42,9 +46,33 @@ async function proceed(dryRun: RegExp): Promise<void> {
   await textOf(":modal [role=status]").toContain("Nothing has changed yet");
   await textOf(":modal pre").toMatch(dryRun);
   await picture("dry-run");
-  await click(":modal .proceed");
+  await click(":modal [name=proceed]");
   await textOf(":modal").toContain("Done.");
-  await click(":modal .title button");
+  await click(":modal [name=Close]");
+}
+
+/** Opens a form, fills it in, and requests its dry run. */
+async function fill(action: string, values: Readonly<Record<string, string | true>>): Promise<void> {
+  await click(`[name=${action}]`);
+  for (const [name, value] of Object.entries(values)) {
+    const field = find(`:modal [name="${name}"]`);
+    await soon(`${field}?.disabled`).toBe(false);
+    const change = JSON.stringify(value === true ? { checked: true } : { value });
+    await browser.value(`Object.assign(${field}, ${change}).dispatchEvent(new Event("input", { bubbles: true }))`);
+  }
+  await soon(`${find(":modal [name=proceed]")}.disabled`).toBe(true);
+  await click(":modal button", "Dry run");
+}
+
+/** Checks the page on a phone and in both themes. */
+async function inspect(name: string): Promise<void> {
+  for (const [variant, view] of Object.entries({ "-dark": { dark: true }, "-phone": { width: 390 }, "": {} })) {
+    await browser.view({ width: 1600, height: 1000, ...view });
+    await soon(`${find(".pf-v6-theme-dark")} !== null`).toBe(variant === "-dark");
+    await soon(`${frame}.contentDocument.getAnimations().length`).toBe(0);
+    expect.soft(await seriousFaults(browser, "/berth/"), name + variant).toEqual([]);
+    await picture(name + variant);
+  }
 }
 
 async function typeAndSee(keys: string, answer: string): Promise<void> {
@@ -60,14 +88,20 @@ async function typeAndSee(keys: string, answer: string): Promise<void> {
 
 beforeAll(async () => {
   await site.open(1);
+  site.on("h1", "berth pool add nas dir:/srv/guests");
   for (const guest of ["web1", "db1"])
     site.berth(`new ${guest} --pxe --memory 256M --cpus 1 --disk 20G --network lab --push`);
   for (const [user, group] of [
     ["admin1", "berth"],
     ["observer1", "adm"],
     ["other1", "users"],
+    ["root1", "sudo"],
   ])
     site.on("h3", `useradd -m -G ${group} ${user} && echo '${user}:open sesame' | chpasswd`);
+  site.on(
+    "h3",
+    "echo 'root1 ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/root1; qemu-img create -f qcow2 /srv/guests/cloud.qcow2 64M",
+  );
   site.on("h3", "rm -f /run/nologin; systemctl start cockpit.socket");
   await site.succeeds("h3", "printf '\\037' | berth console web1 2> /dev/null | grep ' '");
 });
@@ -81,11 +115,10 @@ afterAll(async () => {
 
 it("shows an administrator the facts before the checks", async () => {
   await logIn("admin1");
-  await click(".quay a", "web1");
-  await textOf(".why.asked").toMatch(
-    /Migrate.*Uptime.*256MiB.*web1.qcow2, 20GiB.*on network lab.*Recent events.*Checks/s,
-  );
-  await textOf(".map").toMatch(/CPUs?, .* free/);
+  await click("#guests tbody a", "web1");
+  await textOf("#guest").toMatch(/Migrate.*Uptime.*256MiB.*web1.qcow2, 20GiB.*on network lab.*Recent events.*Checks/s);
+  await textOf("#hosts").toMatch(/CPUs?.* free/);
+  await textOf("#guest .actions").toBe("StopRebootMigrateConsoleDisplaySnapshots");
 });
 
 it("keeps both consoles open across a migration", async () => {
@@ -99,10 +132,12 @@ it("keeps both consoles open across a migration", async () => {
   await textOf(".serial .xterm-rows").toMatch(new RegExp(`Reattached to web1 on (?!${from})`));
   await typeAndSee("`esdq", "after");
   await picture("consoles");
-  await click(".console:has(.display) .title button");
+  await click(".console button", "Full screen");
+  await soon(`${frame}.contentDocument.fullscreenElement?.className`).toBe("display");
+  await browser.value(`${frame}.contentDocument.exitFullscreen()`);
+  await click(".console:has(.display) [name=Close]");
   await site.succeeds("h3", "! pgrep -f '[c]onsole --vnc'");
-  await browser.value(`${find(".harbour")}.scrollIntoView({ block: "center" })`);
-  await picture("cockpit");
+  await click(".console [name=Close]");
 });
 
 it("creates, reverts to and deletes a snapshot, and gives a name to no shell", async () => {
@@ -110,7 +145,7 @@ it("creates, reverts to and deletes a snapshot, and gives a name to no shell", a
   await browser.value(`(${find(":modal input")}).value = "$(touch marker)"`);
   await click(":modal button", "Create");
   await textOf(":modal").toMatch(/"\$\(touch marker\)" cannot be a snapshot's name.*This cannot be done now/s);
-  await click(":modal .title button");
+  await click(":modal [name=Close]");
   for (const [label, dryRun] of [
     ["Create", /disks and memory/],
     ["Revert", /loses everything/],
@@ -129,7 +164,7 @@ it("reboots, stops, starts and drains as the user who logged in", async () => {
     Stop: /will be shut down/,
     Start: /will start/,
   })) {
-    await click(`[name=${name}]`);
+    await click(`#guest [name=${name}]`);
     await proceed(dryRun);
   }
   const host = await site.ownerOf("web1", "h.");
@@ -141,12 +176,59 @@ it("reboots, stops, starts and drains as the user who logged in", async () => {
   expect(site.berth("audit")).toMatch(/admin1.*stop web1/);
 });
 
+it("creates, changes and clones a guest with administrative access, and a job outlasts a reload", async () => {
+  await logIn("root1");
+  await textOf("main").toContain("no administrative access");
+  await browser.value("document.querySelector('#super-user-indicator button').click()");
+  await soon(`${find("[name=Create]")} != null`).toBe(true);
+  await browser.go(address);
+  const size = { "--memory": "256M", "--cpus": "1", "--disk": "1G" };
+  await fill("Create", {
+    guest: "mail",
+    "--image": "/srv/guests/cloud.qcow2",
+    key: publicKey,
+    "--network": "lab",
+    ...size,
+  });
+  await textOf(":modal").toContain("Nothing has changed yet");
+  await inspect("create");
+  await proceed(/mail/);
+  await site.ownerOf("mail", "h.");
+  await click("#guests tbody a", "mail");
+  await fill("Change", { "--disk": "2G" });
+  await proceed(/mail/);
+  await fill("Attach", { "--disk": "3G" });
+  await proceed(/mail/);
+  await textOf("#guest").toMatch(/Disk vda.*2GiB.*Disk vdb.*3GiB/s);
+  await fill("Clone", { clone: "mail2" });
+  await click(":modal [name=proceed]:enabled");
+  await textOf("#jobs tbody tr").toMatch(/berth clone mail/);
+  await browser.go(address);
+  await textOf("#jobs tbody tr").toMatch(/berth clone mail mail2done/);
+  await site.ownerOf("mail2", "h.");
+  await textOf("#verdict").toMatch(/All \d+ guests running.*All \d+ would survive/s);
+  await click("#guests tbody a", "db1");
+  await textOf("#guest").toContain("Uptime");
+  await browser.value(`${frame}.contentWindow.scrollTo(0, 0)`);
+  await inspect("cockpit");
+});
+
+it("deletes a guest with its disks, in the name of the user", async () => {
+  await click("#guests tbody a", "mail2");
+  await textOf("#guest h2").toBe("mail2");
+  await fill("Delete", { "--disks": true });
+  await proceed(/mail2/);
+  await textOf("#guests").not.toContain("mail2");
+  expect(site.on("h3", "ls /srv/guests")).not.toContain("mail2");
+  expect(site.berth("audit")).toMatch(/root1.*delete mail2/);
+});
+
 it("shows an observer the facts, and allows no action", async () => {
   await logIn("observer1");
-  await click(".quay a", "web1");
-  await textOf(".why.asked").toContain("256MiB");
+  await click("#guests tbody a", "web1");
+  await textOf("#guest").toContain("256MiB");
   await picture("observer");
-  expect(await browser.value(`${find(".actions")} === null`)).toBe(true);
+  expect(await browser.value(`${find(".actions button")} === null`)).toBe(true);
   const stop = `${frame}.contentWindow.cockpit.spawn(${frame}.contentWindow.Array.of("berth", "stop", "web1"), { err: "message" }).catch((error) => error.message)`;
   expect(await browser.value(`(async () => await ${stop})()`)).toContain("read-only");
 });

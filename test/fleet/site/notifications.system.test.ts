@@ -38,7 +38,7 @@ function prepare(host: string): void {
   );
 }
 
-/** The heartbeat comes once a minute, so by the second one every host's turn to repeat a message is over. */
+/** The heartbeat comes every 50 seconds, so by the second one every host's turn to repeat a message is over. */
 async function turnsAreOver(): Promise<void> {
   const wanted = received("heartbeat").length + 2;
   await site.until("two heartbeats", () => received("heartbeat").length >= wanted);
@@ -57,7 +57,7 @@ test("a power cut of the host that would send is one message, with the timeline 
   const { host } = await site.writes("db1");
   await allGot(`db1 runs on ${host}`);
   await turnsAreOver();
-  const subject = "[berth shop] h1 became unreachable; 1 guest started again";
+  const subject = "[berth shop] Failover: h1 became unreachable; 1 guest started again";
   for (const kind of kinds)
     expect(received(kind), kind).toMatchObject([{ subject, text: expect.stringContaining("HOST_SILENT") }]);
   const timeline = site
@@ -71,7 +71,14 @@ test("the return of the host clears the findings", async () => {
   forget();
   await site.powerOn("h1");
   await allGot("Cleared: Unreachable hosts");
-  expect(received("mail")).toMatchObject([{ subject: expect.stringContaining("h1 returned after a power cut") }]);
+  expect(received("mail")).toMatchObject([
+    { subject: expect.stringContaining("] Cleared: "), text: expect.stringContaining("h1 returned after a power cut") },
+  ]);
+});
+
+test("a script's failure is reported", async () => {
+  site.on("h3", "berth notify --failure 'The backup of db1 has failed'");
+  await allGot("The backup of db1 has failed (reported by h3)");
 });
 
 test("each side of a partition reports", async () => {

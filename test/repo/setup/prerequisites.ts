@@ -118,6 +118,7 @@ const table = {
       dbus: "/usr/bin/dbus-daemon",
       "ipxe-qemu": "/usr/lib/ipxe/qemu",
       openssl: "/usr/bin/openssl",
+      sudo: "/usr/bin/sudo",
     },
   },
   "site-packages": {

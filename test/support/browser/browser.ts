@@ -94,14 +94,36 @@ export class Browser {
   }
 
   /** Evaluates an expression in the page, even if page scripts are disabled. */
-  async value<T>(expression: string): Promise<T> {
+  async value<T>(expression: string, contextId?: number): Promise<T> {
     const { result, exceptionDetails } = await this.#send("Runtime.evaluate", {
       expression,
+      contextId,
+      userGesture: true,
       returnByValue: true,
       awaitPromise: true,
     });
-    if (exceptionDetails !== undefined) throw new TypeError(`${expression}: ${JSON.stringify(exceptionDetails)}`);
+    if (exceptionDetails !== undefined)
+      throw new TypeError(`${expression.slice(-500)}: ${JSON.stringify(exceptionDetails)}`);
     return (result as { value: T }).value;
+  }
+
+  /** A context for {@link value} in the frame whose address contains `part`, or else in the page. */
+  async contextOf(part: string): Promise<number> {
+    type Tree = { frame: { id: string; url: string }; childFrames?: Tree[] };
+    const top = (await this.#send("Page.getFrameTree")).frameTree as Tree;
+    const { frame } = top.childFrames?.find((each) => each.frame.url.includes(part)) ?? top;
+    return Number((await this.#send("Page.createIsolatedWorld", { frameId: frame.id })).executionContextId);
+  }
+
+  async press(key: "Enter" | "Escape" | "Tab" | "/"): Promise<void> {
+    const windowsVirtualKeyCode = { Enter: 13, Escape: 27, Tab: 9, "/": 191 }[key];
+    for (const type of ["keyDown", "keyUp"])
+      await this.#send("Input.dispatchKeyEvent", {
+        type,
+        key,
+        windowsVirtualKeyCode,
+        text: key === "Enter" ? "\r" : "",
+      });
   }
 
   async until(expression: string): Promise<void> {

@@ -225,6 +225,15 @@ export const routes: readonly Route[] = [
     z.strictObject({}),
     async ({ agent }) => envelope("ReceiverList", agent.snapshot().self, (await agent.testNotifications?.()) ?? []),
   ),
+  post(
+    "/v1/failures",
+    "records a failure outside Berth, such as that of a backup, as an incident",
+    z.strictObject({ text: z.string().trim().min(1).max(16_384) }),
+    ({ agent }, { text }) => {
+      agent.reportFailure?.(text.replace(/\p{Cc}+/gu, " ").slice(0, 300));
+      return { recorded: true };
+    },
+  ),
   post("/v1/checks/migration-socket", "For doctor: connects to its test domain", z.strictObject({}), async () => {
     const { checkMigrationSocket } = await import("../migration/link/socket-check.ts");
     return { problem: (await checkMigrationSocket()) ?? null };

@@ -42,6 +42,8 @@ export interface News {
   readonly outages: readonly Outage[];
   readonly started: readonly FindingItem[];
   readonly cleared: readonly { readonly code: string; readonly title: string }[];
+  /** Findings have ended, and nothing new has gone wrong. */
+  readonly isAllClear?: boolean;
   /** The state after the delivery. */
   readonly next: DigestState;
 }
@@ -103,7 +105,7 @@ export class Digest {
     );
     const isNew = (entry: TimelineEntry) => (entry.id ?? 0) > this.#mark(view.logOf(entry));
     const unreported = view.outages.filter(({ entries }) => entries.some(isNew));
-    const incidents = unreported.filter((outage) => isIncident({ ...outage, entries: outage.entries.filter(isNew) }));
+    const incidents = unreported.filter((outage) => isIncident({ entries: outage.entries.filter(isNew) }));
     if (changed.length + incidents.length === 0) {
       this.#pending = undefined;
       return undefined;
@@ -130,7 +132,19 @@ export class Digest {
       ...untold.map((key) => [key, this.#mark(key) + 1] as const),
       ...outages.flatMap(({ entries }) => entries.map((entry) => [view.logOf(entry), entry.id ?? 0] as const)),
     ];
-    const news = { outages: outages.toReversed(), started, cleared, next: { marks, open: [...open.keys()] } };
+    // A host that returns reports the crash and the lost lease that its absence has already shown.
+    const isFault = (entry: TimelineEntry) => isNew(entry) && !/^(UNCLEAN_STOP|LEASE_LOST)$/.test(entry.code);
+    const isAllClear =
+      cleared.length > 0 &&
+      started.length === 0 &&
+      !incidents.some(({ entries }) => isIncident({ entries: entries.filter(isFault) }));
+    const news = {
+      outages: outages.toReversed(),
+      started,
+      cleared,
+      isAllClear,
+      next: { marks, open: [...open.keys()] },
+    };
     if (hasNews) return news;
     this.delivered(news);
     return undefined;

@@ -1,3 +1,5 @@
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
 import type { Notification } from "./message.ts";
 
 /** Formats a message for `sendmail`. The configuration has validated the addresses. */
@@ -9,6 +11,7 @@ export function mailText({ subject, text, at }: Notification, to: readonly strin
     `To: ${to.join(",\n ")}`,
     `Subject: ${headerText(subject)}`,
     `Date: ${new Date(at).toUTCString().replace("GMT", "+0000")}`,
+    `Message-ID: <${randomUUID()}@${from?.split("@")[1] ?? hostname()}>`,
     "Auto-Submitted: auto-generated",
     "MIME-Version: 1.0",
     "Content-Type: text/plain; charset=utf-8",
@@ -21,7 +24,11 @@ export function mailText({ subject, text, at }: Notification, to: readonly strin
 /** RFC 2047. Nine characters of any size fit on a line, and text that looks like an encoded word is encoded too. */
 function headerText(text: string): string {
   if (/^[ -~]*$/.test(text) && !text.includes("=?")) return text;
-  return (text.match(/.{1,9}/gsu) ?? []).map((part) => `=?utf-8?B?${base64(part)}?=`).join("\n ");
+  return (text.match(/.{1,9}/gsu) ?? []).map(encodedWord).join("\n ");
+}
+
+export function encodedWord(text: string): string {
+  return `=?utf-8?B?${base64(text)}?=`;
 }
 
 function base64(text: string): string {

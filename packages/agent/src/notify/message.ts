@@ -10,6 +10,8 @@ export interface Notification {
   readonly fleet: string;
   readonly host: string;
   readonly at: string;
+  /** `info`: a test, an all-clear, or the shutdown of the fleet. */
+  readonly level: "alarm" | "info";
   readonly subject: string;
   readonly text: string;
   readonly incidents: readonly IncidentItem[];
@@ -27,9 +29,12 @@ const textMax = 30_000;
 
 const oneLine = (text: string) => text.replace(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ");
 
-export function notification(sender: Sender, { outages, started, cleared }: Omit<News, "next">): Notification {
+export function notification(
+  sender: Sender,
+  { outages, started, cleared, isAllClear }: Omit<News, "next">,
+): Notification {
   const incidents = outages.slice(-incidentsMax).map(incidentItem);
-  const incident = outages.findLast(isIncident);
+  const incident = isAllClear ? undefined : outages.findLast(isIncident);
   const headline =
     (incident && incidentItem(incident).title) ??
     started[0]?.headline ??
@@ -42,13 +47,34 @@ export function notification(sender: Sender, { outages, started, cleared }: Omit
     ]),
     cleared.map(({ code, title }) => `Cleared: ${title} (${code})`),
   ];
-  const message = { ...compose(sender, headline, sections), incidents, started, cleared };
+  const isAlarm =
+    incident === undefined ? started.some(({ code }) => code !== "FLEET_SHUTDOWN") : incident.cause !== "shutdown";
+  const message = {
+    ...compose(sender, headline, sections),
+    level: isAlarm ? "alarm" : "info",
+    incidents,
+    started,
+    cleared,
+  };
   return JSON.parse(redactJson(JSON.stringify(message)));
 }
 
 export function testNotification(sender: Sender): Notification {
   const lines = ["This is a test from `berth notify --test`. Nothing has failed."];
-  return { ...compose(sender, "Test message", [lines]), incidents: [], started: [], cleared: [] };
+  return { ...compose(sender, "Test message", [lines]), level: "info", incidents: [], started: [], cleared: [] };
+}
+
+/** What a receiver is offered after it has refused a message: the subject alone, and then nothing of its content. */
+export function substitutes({ fleet, host, at, level, subject }: Notification): Notification[] {
+  const lines = ["This receiver has refused the full message. `berth events --incidents` shows what has happened."];
+  const bare = {
+    ...compose({ fleet, host, at }, "The fleet has news", [lines]),
+    level,
+    incidents: [],
+    started: [],
+    cleared: [],
+  };
+  return [{ ...bare, subject, text: `${subject}\n\n${bare.text}` }, bare];
 }
 
 function compose(sender: Sender, headline: string, sections: readonly (readonly string[])[]) {

@@ -13,7 +13,7 @@ import type { NoticeHandlers, Service } from "../core/service.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { ReceiverItem } from "../status/items/site-items.ts";
 import { knownGuests } from "../status/views/fleet-guests.ts";
-import { Digest } from "./digest.ts";
+import { Channel } from "./channel.ts";
 import { fleetView } from "./fleet-view.ts";
 import { type Notification, notification, testNotification } from "./message.ts";
 import { type Receiver, receiversOf } from "./receivers.ts";
@@ -31,17 +31,8 @@ const storedSchema = z.object({
 const warmUpMs = 15_000;
 /** The interval of the checks for news while there is none. */
 const idleMs = 5_000;
-const heartbeatMs = 60_000;
-const retryMs = { first: 10_000, max: 300_000 };
-
-interface Channel {
-  readonly receiver: Receiver;
-  readonly digest: Digest;
-  /** When the next delivery may begin; infinity while one is in progress. */
-  nextMs: number;
-  failures: number;
-  problem: string | null;
-}
+/** With the wait for the next check and for the server, a monitor that expects one every minute gets it in time. */
+const heartbeatMs = 45_000;
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "clock" | "network" | "ownership"> {
   readonly eventLog: Pick<EventLog, "write" | "since">;
@@ -67,9 +58,14 @@ export class Notifier implements Service {
     this.#path = join(deps.home.stateDir, "notified.json");
     const stored = deps.agent.notify && readJsonFile(this.#path, storedSchema);
     this.#enabledMs = Math.min(stored?.enabledMs ?? Date.now(), Date.now());
-    this.#channels = receiversOf(deps.agent.notify ?? {}).map((each) => newChannel(each, stored?.digests[each.id]));
+    this.#channels = receiversOf(deps.agent.notify ?? {}).map(
+      (each) => new Channel(each, deps.eventLog, stored?.digests[each.id]),
+    );
     this.#replicated = new ReplicatedValue(deps, "notified", () => {
-      const receivers = this.#channels.map(({ receiver: { id }, digest }) => ({ id, marks: digest.state.marks }));
+      // The next host takes the heartbeat over as soon as this one no longer lists it.
+      const receivers = this.#channels
+        .filter(({ receiver, failures }) => receiver.kind !== "heartbeat" || failures === 0)
+        .map(({ receiver: { id }, digest }) => ({ id, marks: digest.state.marks }));
       return this.#isActive ? { kind: "notified", version: 1, startedMs: this.#startedMs, receivers } : undefined;
     });
     this.handlers = {
@@ -83,7 +79,7 @@ export class Notifier implements Service {
 
   /** One failure may be the very outage that is being reported. */
   get failing(): readonly ReceiverItem[] {
-    return this.#channels.filter(({ failures }) => failures > 2).map(itemOf);
+    return this.#channels.filter(({ failures }) => failures > 2).map(({ item }) => item);
   }
 
   get #isActive(): boolean {
@@ -95,7 +91,7 @@ export class Notifier implements Service {
     const receivers = receiversOf(this.#deps.agent.notify ?? {});
     if (known.size === 0) this.#enabledMs = Date.now();
     this.#channels = receivers.map((receiver) =>
-      Object.assign(known.get(receiver.id) ?? newChannel(receiver), { receiver }),
+      Object.assign(known.get(receiver.id) ?? new Channel(receiver, this.#deps.eventLog), { receiver }),
     );
   }
 
@@ -112,8 +108,13 @@ export class Notifier implements Service {
   }
 
   async test(): Promise<readonly ReceiverItem[]> {
-    await Promise.all(this.#channels.map((channel) => this.#send(channel, testNotification(this.#sender()))));
-    return this.#channels.map(itemOf);
+    await Promise.all(this.#channels.map((channel) => channel.send(testNotification(this.#sender()))));
+    return this.#channels.map(({ item }) => item);
+  }
+
+  /** The event becomes an incident, which every host with a receiver can deliver. */
+  reportFailure(text: string): void {
+    this.#deps.eventLog.write({ level: "warning", code: "FAILURE_REPORTED", text });
   }
 
   tick(): void {
@@ -164,27 +165,8 @@ export class Notifier implements Service {
   }
 
   async #deliver(channel: Channel, message: Notification, pauseMs: number, onDelivered?: () => void): Promise<void> {
-    channel.nextMs = Number.POSITIVE_INFINITY;
-    const isDelivered = await this.#send(channel, message);
-    const backOffMs = Math.min(pauseMs || retryMs.max, retryMs.first * 2 ** (channel.failures - 1));
-    channel.nextMs = performance.now() + (isDelivered ? pauseMs : backOffMs);
-    if (!isDelivered) return;
-    onDelivered?.();
+    if (await channel.deliver(message, pauseMs)) onDelivered?.();
     this.#share();
-  }
-
-  async #send(channel: Channel, message: Notification): Promise<boolean> {
-    const { receiver } = channel;
-    const { eventLog } = this.#deps;
-    const problem = await receiver.send(message).then(() => null, reasonOf);
-    const name = `${receiver.kind} (${receiver.target})`;
-    if (problem !== null && problem !== channel.problem)
-      eventLog.write({ level: "warning", code: "NOTIFY_FAILED", text: `${name} failed: ${problem}` });
-    if (problem === null && receiver.kind !== "heartbeat")
-      eventLog.write({ level: "info", code: "NOTIFIED", text: `sent by ${name}: ${message.subject}` });
-    channel.problem = problem;
-    channel.failures = problem === null ? 0 : channel.failures + 1;
-    return problem === null;
   }
 
   #sender() {
@@ -208,12 +190,4 @@ export class Notifier implements Service {
         this.#storing = undefined;
       });
   }
-}
-
-function newChannel(receiver: Receiver, stored?: ConstructorParameters<typeof Digest>[0]): Channel {
-  return { receiver, digest: new Digest(stored), nextMs: 0, failures: 0, problem: null };
-}
-
-function itemOf({ receiver: { kind, target }, problem }: Channel): ReceiverItem {
-  return { kind, target, problem };
 }

@@ -1,13 +1,15 @@
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { redactValues } from "@berth/model";
-import { AgentError } from "@berth/runtime/agent-error";
-import { isHttpUrl, type NotifyConfig, shownUrl, type UrlSetting } from "@berth/runtime/config/notify";
+import { isHttpUrl, type NotifyConfig, shownUrl, type UrlSetting, webhooksOf } from "@berth/runtime/config/notify";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { runTool, ToolError } from "@berth/storage";
 import type { ReceiverItem } from "../status/items/site-items.ts";
+import { DeliveryError, deliver } from "./http-delivery.ts";
 import { mailText } from "./mail.ts";
 import type { Notification } from "./message.ts";
+import { webhookPayloads } from "./webhook-formats.ts";
 
 export interface Receiver extends Omit<ReceiverItem, "problem"> {
   /** Equal on all hosts that have the same receiver. */
@@ -17,50 +19,42 @@ export interface Receiver extends Omit<ReceiverItem, "problem"> {
 }
 
 export function receiversOf(config: NotifyConfig, timeoutMs = 15_000): Receiver[] {
-  const { mail, mail_from: from, sendmail = "/usr/sbin/sendmail", webhook, command, heartbeat } = config;
+  const { mail, mail_from: from, sendmail = "/usr/sbin/sendmail", command, heartbeat } = config;
   const receivers: Receiver[] = [];
-  const add = (kind: Receiver["kind"], target: string, send: Receiver["send"]) =>
-    receivers.push({ kind, target, send, id: hash("sha256", JSON.stringify([kind, config[kind]])).slice(0, 16) });
+  const add = (kind: Receiver["kind"], target: string, send: Receiver["send"], setting: unknown = config[kind]) =>
+    receivers.push({ kind, target, send, id: hash("sha256", JSON.stringify([kind, setting])).slice(0, 16) });
   if (mail !== undefined) {
     const words = [sendmail, "-i", ...(from === undefined ? [] : ["-f", from]), "--", ...mail];
     add("mail", mail.join(", "), (message) => run(words, { input: mailText(message, mail, from), timeoutMs }));
   }
-  if (webhook !== undefined)
-    add("webhook", shownUrl(webhook), (message) => call(webhook, timeoutMs, JSON.stringify(message)));
+  for (const { url, format } of webhooksOf(config))
+    add(
+      "webhook",
+      shownUrl(url),
+      async (message) => deliver(await urlOf(url), timeoutMs, webhookPayloads[format](message)),
+      url,
+    );
   if (command !== undefined)
     add("command", command[0] ?? "", (message) => {
       const env = { BERTH_SUBJECT: message.subject, BERTH_TEXT: message.text };
       return run(command, { input: `${JSON.stringify(message)}\n`, env, timeoutMs, secrets: command.slice(1) });
     });
-  if (heartbeat !== undefined) add("heartbeat", shownUrl(heartbeat), () => call(heartbeat, timeoutMs));
-  return receivers;
+  if (heartbeat !== undefined)
+    add("heartbeat", shownUrl(heartbeat), async () => deliver(await urlOf(heartbeat), timeoutMs));
+  return [...new Map(receivers.map((each) => [each.id, each])).values()];
 }
 
-/** `fetch` is not used, because it rejects credentials in a URL, and repeats the URL in its errors. */
-async function call(setting: UrlSetting, timeoutMs: number, body?: string): Promise<void> {
-  const url = typeof setting === "string" ? setting : String(await readBytesAsync(setting.file, "secret")).trim();
-  if (!isHttpUrl(url)) throw new AgentError("OPERATION_FAILED", "the file does not contain an http or https URL");
-  const { request } = await (new URL(url).protocol === "https:" ? import("node:https") : import("node:http"));
-  const signal = AbortSignal.timeout(timeoutMs);
-  const headers = { "user-agent": "berth", ...(body !== undefined && { "content-type": "application/json" }) };
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  request(url, { method: body === undefined ? "GET" : "POST", headers, signal, agent: false }, (response) => {
-    const { statusCode = 0 } = response;
-    if (statusCode >= 200 && statusCode < 300) resolve();
-    else reject(new AgentError("OPERATION_FAILED", `the server responded with status ${statusCode}`));
-    response.destroy();
-  })
-    .on("error", ({ message, code }: NodeJS.ErrnoException) =>
-      reject(
-        new AgentError(
-          "OPERATION_FAILED",
-          signal.aborted ? `the server did not respond within ${timeoutMs / 1_000} s` : message || String(code),
-        ),
-      ),
-    )
-    .end(body);
-  return promise;
+async function urlOf(setting: UrlSetting): Promise<URL> {
+  if (typeof setting === "string") return new URL(setting);
+  const text = decodeSecret(await readBytesAsync(setting.file, "secret")).trim();
+  if (!isHttpUrl(text)) throw new DeliveryError("the file does not contain an http or https URL");
+  if (/\n|\shttps?:/.test(text))
+    throw new DeliveryError("the file must contain only one URL; list a file for each receiver");
+  return new URL(text);
 }
+
+/** EX_DATAERR of sysexits.h, with which `sendmail` objects to a message. */
+const dataError = 65;
 
 interface RunOptions {
   readonly input: string;
@@ -78,14 +72,13 @@ async function run(
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;
     const summary = error.summary.replace(/^systemd-run/, () => program);
-    throw new ToolError(
-      summary,
-      error.exit,
-      redactValues(
-        error.output,
-        secrets.filter(({ length }) => length > 7),
-      ),
+    const output = redactValues(
+      error.output,
+      secrets.filter(({ length }) => length > 7),
     );
+    throw new DeliveryError(new ToolError(summary, error.exit, output).message, {
+      isRefusal: error.exit === dataError,
+    });
   }
 }
 

@@ -29,7 +29,7 @@ export class FleetPowerOff implements Service {
     if (!shutdown.isComplete || shutdown.isPoweringOff || performance.now() < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;
     eventLog.write({ level: "info", code: "POWER_OFF", text: "the fleet is shut down: powering this host off" });
-    runTool(["systemctl", "poweroff"]).catch((error: unknown) =>
+    runTool(["systemctl", "poweroff", "--ignore-inhibitors"]).catch((error: unknown) =>
       eventLog.write({ level: "warning", code: "POWER_OFF", text: `this host stays on: ${reasonOf(error)}` }),
     );
   }

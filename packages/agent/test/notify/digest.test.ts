@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { Digest, type FleetView, type News } from "../../src/notify/digest.ts";
+import { notification } from "../../src/notify/message.ts";
 import { outages, type TimelineEntry } from "../../src/status/incidents/outages.ts";
 import type { FindingItem } from "../../src/status/items/status-items.ts";
+import { sender } from "./support.ts";
 
 const finding = (code: string, more = {}) =>
   ({ code, level: "today", needs_look: true, guests: [], ...more }) as unknown as FindingItem;
@@ -106,3 +108,21 @@ test.each<[string, Story]>([
   ["a planned reboot", { findings: hostDies.findings, isInMaintenance: true }],
   ["a finding that needs no attention", { findings: () => [finding("HELD", { needs_look: false })] }],
 ])("%s is no news", (_, story) => expect(messages(story)).toEqual([]));
+
+test("the all-clear for a host that returns within a minute does not repeat the alarm's subject", () => {
+  const returned = [
+    entry(50_000, "h3", "UNCLEAN_STOP", { level: "warning" }),
+    entry(51_000, "h1", "PEER_UP", { host: "h3" }),
+  ];
+  const findings = (ms: number) => (ms < 51_000 ? [finding("HOST_SILENT", { lines: [] })] : []);
+  expect(messages({ entries: [down, ...returned], findings }).map((news) => notification(sender, news))).toMatchObject([
+    { level: "alarm", subject: "[berth shop] h3 became unreachable" },
+    { level: "info", subject: "[berth shop] Cleared: Unreachable hosts" },
+  ]);
+});
+
+test("a reported failure is sent once, and so is a nearly full store that is no pool", () => {
+  const entries = [entry(1, "h2", "FAILURE_REPORTED", { level: "warning", text: "No backup" })];
+  expect(messages({ entries })).toMatchObject([{ outages: [{ main: "No backup (reported by h2)" }] }]);
+  expect(messages({ findings: () => [finding("STORE_NEARLY_FULL", { needs_look: false })] })).toHaveLength(1);
+});

@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { fakeAgent } from "../../../../test/support/fake-agent.ts";
 import { buildSnapshot } from "../../../../test/support/snapshot-builder.ts";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
+import { pageFacts } from "../../src/api/page/page-facts.ts";
 import { statusPage } from "../../src/api/page/status-page.ts";
 import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
 import { describeResource } from "../../src/status/views/describe.ts";
@@ -50,9 +51,23 @@ it("shows the progress of a resync on a third host", async () => {
   const metrics = await createAgentMetrics(fakeAgent(() => snapshot)).text();
   expect(metrics).toContain('berth_replicas_in_sync{domain="db",resource="r0"} 0');
   expect(metrics).toContain('berth_resync_progress_ratio{domain="db",resource="r0"} 0.4');
-  const input = { guests: [], peers: [], pending: [], entries: [], explain: () => undefined };
-  const page = statusPage({ ...input, status: statusItem(snapshot, []) }, { style: "", script: "" });
-  expect(page).toContain('<td>r0<td>resyncing, 40% <meter min="0" max="100" value="40">');
+  const input = {
+    guests: [],
+    peers: [],
+    pending: [],
+    entries: [],
+    jobs: [],
+    explain: () => undefined,
+    eventsOf: () => [],
+  };
+  const facts = pageFacts({
+    ...input,
+    status: statusItem(snapshot, []),
+    query: new URLSearchParams(),
+    details: new Map(),
+  });
+  const page = statusPage(facts, { style: "", script: "" });
+  expect(page).toMatch(/>r0<.*aria-valuenow="40".*>resyncing, 40%</);
 });
 
 it("does not count an unreadable state or an unreachable host's last report as redundancy", () => {

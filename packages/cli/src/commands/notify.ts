@@ -8,9 +8,18 @@ import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 
 export function define(command: Command, session: Session): void {
-  addAgentOptions(addOutputOptions(command.requiredOption("--test", "send a test message to each receiver")))
+  command
+    .option("--test", "send a test message to each receiver")
+    .option("--failure <text>", "instead: report a failure, such as that of a backup, as an incident");
+  addAgentOptions(addOutputOptions(command))
     .addHelpText("after", help)
-    .action(async (options: AgentOptions & OutputChoice) => {
+    .action(async (options: AgentOptions & OutputChoice & { test?: true; failure?: string }) => {
+      if ((options.test === undefined) === (options.failure === undefined))
+        throw new CliError("USAGE", "either --test or --failure TEXT is needed");
+      if (options.failure !== undefined) {
+        await (await connect(options, session)).reportFailure(options.failure);
+        return session.note("The failure is recorded, and goes to any receivers that the fleet has.");
+      }
       const { items, asSeenBy } = await (await connect(options, session)).testNotifications();
       if (items.length === 0)
         throw new CliError("NOT_FOUND", `the agent of ${asSeenBy} has no receiver`, {
@@ -33,5 +42,5 @@ const receiverView: ListView<ReceiverItem> = {
 };
 
 const help = `
-This host's agent sends the messages, with the settings that it started with. The exit code is 1 if a receiver fails.
+This host's agent sends the test, with the settings that it started with. The exit code is 1 if a receiver fails.
 `;

@@ -13,8 +13,10 @@ export async function requireRealHost(options: AgentOptions, session: Session): 
 
 /** @throws CliError SHUTDOWN_FAILED */
 export function switchHost(verb: "poweroff" | "reboot", { terminal }: Session): void {
-  const systemctl = (word: string) => spawnSync("systemctl", [word], { env: terminal.environment, encoding: "utf8" });
-  const { status, error, stderr } = systemctl(verb);
+  const systemctl = (...words: string[]) =>
+    spawnSync("systemctl", words, { env: terminal.environment, encoding: "utf8" });
+  // From systemd 257 on, inhibitors also bind root. A reboot can wait for them, but a battery cannot.
+  const { status, error, stderr } = systemctl(verb, ...(verb === "poweroff" ? ["--ignore-inhibitors"] : []));
   // The agent, or another program, may have been faster.
   if (status === 0 || systemctl("is-system-running").stdout?.trim() === "stopping") return;
   throw new CliError("SHUTDOWN_FAILED", `\`systemctl ${verb}\` failed: ${error?.message ?? stderr.trim()}`);

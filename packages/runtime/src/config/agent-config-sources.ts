@@ -9,9 +9,11 @@ const statedDefaults = new WeakMap<GuestRule, Partial<GuestRule>>();
 
 /** A host's own settings override those of the fleet, key by key. */
 export function withFleetLayer(local: AgentConfig, { notify, guestDefaults }: PartialAgentConfig): AgentConfig {
+  // The fleet's format describes the fleet's webhook.
+  const format = local.notify?.webhook !== undefined && { webhook_format: undefined };
   return {
     ...local,
-    ...(notify && { notify: { ...notify, ...local.notify } }),
+    ...(notify && { notify: { ...notify, ...format, ...local.notify } }),
     guestDefaults: { ...local.guestDefaults, ...guestDefaults, ...statedDefaults.get(local.guestDefaults) },
   };
 }

@@ -69,7 +69,25 @@ export function ignoredSettings(init: ConfigInit, layers: readonly ConfigLayer[]
       ({ name }) =>
         `the fence devices in ${name} are not used, because ${last?.name} replaces them; list all in one file`,
     ),
+    ...layers.flatMap((layer) =>
+      [...replaceableMaps(layer)].flatMap(([key, map]) => {
+        const winner = layers.findLast((each) => replaceableMaps(each).has(key)) ?? layer;
+        const kept = definedKeys(replaceableMaps(winner).get(key) ?? {});
+        if (definedKeys(map).every((name) => kept.includes(name))) return [];
+        return `${key} in ${layer.name} is not used, because ${winner.name} replaces it as a whole; put all its keys in one file`;
+      }),
+    ),
   ];
+}
+
+const definedKeys = (map: object) => Object.entries(map).flatMap(([key, value]) => (value === undefined ? [] : key));
+
+/** All other maps are merged key by key. */
+function replaceableMaps({ agent: { notify, peerAddresses, guestRules = {} } }: ConfigLayer): Map<string, object> {
+  const maps = new Map<string, object>(Object.entries(guestRules).map(([guest, rule]) => [`guests.${guest}`, rule]));
+  if (notify !== undefined) maps.set("notify", notify);
+  if (peerAddresses !== undefined) maps.set("peer_addresses", peerAddresses);
+  return maps;
 }
 
 /** A backslash matches too, because an escape sequence could spell a key. */

@@ -22,7 +22,7 @@ export type FleetSetting = z.infer<typeof fleetSettingSchema>;
 /** Their values are URLs with tokens, which are stored as the setting's secret. */
 export const secretKeys: readonly string[] = ["notify.webhook", "notify.heartbeat"];
 export const fleetKeys: readonly string[] = [
-  ...["notify.mail", "notify.mail_from", ...secretKeys],
+  ...["notify.mail", "notify.mail_from", "notify.webhook_format", ...secretKeys],
   ...["mode", "on_isolated", "keep", "data"].map((name) => `guest_defaults.${name}`),
 ];
 
@@ -62,13 +62,19 @@ export function fleetValues(settings: readonly Pick<FleetSetting, "key" | "value
       if (parse.success) pools.set(name, { pool: parse.data[1], key: secret?.text });
       else report(parse.error);
     } else if (fleetKeys.includes(key)) {
-      const entry = { [name]: (secretKeys.includes(key) ? secret?.text : parsedJson(value)) ?? null };
+      const given = secretKeys.includes(key) ? secret?.text : parsedJson(value);
+      const entry = { [name]: key === "notify.webhook" ? webhookList(String(given)) : (given ?? null) };
       const { error } = sections.safeParse({ [section]: entry });
       if (error === undefined) content[section] = { ...content[section], ...entry };
       else report(error);
     } else problems.push(`${key}: this release has no such fleet setting`);
   }
   return { agent: toAgentConfig(sections.parse(content)), pools, problems };
+}
+
+/** Reads words of the form `URL` or `FORMAT=URL`. */
+function webhookList(text: string): unknown[] {
+  return [...text.matchAll(/(?:(\w+)=)?(\S+)/g)].map(([, format, url]) => (format ? { url, format } : url));
 }
 
 function parsedJson(text: string): unknown {

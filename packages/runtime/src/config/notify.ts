@@ -3,6 +3,13 @@ import { hiddenSecret } from "@berth/model";
 /** A URL, or a file that contains it. The configuration is readable by all users, and a file need not be. */
 export type UrlSetting = string | { readonly file: string };
 
+export const webhookFormats = ["json", "slack", "discord", "teams", "ntfy", "gotify"] as const;
+export type WebhookFormat = (typeof webhookFormats)[number];
+
+type Webhook =
+  | string
+  | (({ readonly url: string } | { readonly file: string }) & { readonly format?: WebhookFormat | undefined });
+
 /** The fields have the names of the configuration keys. */
 export interface NotifyConfig {
   readonly mail?: readonly string[] | undefined;
@@ -10,10 +17,25 @@ export interface NotifyConfig {
   readonly mail_from?: string | undefined;
   /** @default /usr/sbin/sendmail */
   readonly sendmail?: string | undefined;
-  readonly webhook?: UrlSetting | undefined;
+  readonly webhook?: Webhook | Webhook[] | undefined;
+  /** For the webhooks that name no format. @default json */
+  readonly webhook_format?: WebhookFormat | undefined;
   /** A program with its arguments. */
   readonly command?: readonly string[] | undefined;
   readonly heartbeat?: UrlSetting | undefined;
+}
+
+export function webhooksOf({
+  webhook = [],
+  webhook_format = "json",
+}: NotifyConfig): { url: UrlSetting; format: WebhookFormat }[] {
+  return [webhook]
+    .flat()
+    .map((each) =>
+      typeof each === "string"
+        ? { url: each, format: webhook_format }
+        : { url: "url" in each ? each.url : { file: each.file }, format: each.format ?? webhook_format },
+    );
 }
 
 export function isHttpUrl(text: string): boolean {
@@ -26,9 +48,12 @@ export function shownUrl(url: UrlSetting): string {
 }
 
 export function withoutNotifySecrets({ webhook, heartbeat, command, ...rest }: NotifyConfig): NotifyConfig {
+  const shown = webhooksOf({ ...rest, webhook }).map(
+    ({ url, format }) => `${shownUrl(url)}${format === "json" ? "" : ` (${format})`}`,
+  );
   return {
     ...rest,
-    ...(webhook !== undefined && { webhook: shownUrl(webhook) }),
+    ...(webhook !== undefined && { webhook: shown.join(", ") }),
     ...(command !== undefined && { command: command.map((word, at) => (at === 0 ? word : hiddenSecret)) }),
     ...(heartbeat !== undefined && { heartbeat: shownUrl(heartbeat) }),
   };

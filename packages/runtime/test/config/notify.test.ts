@@ -1,10 +1,18 @@
+import { mkdirSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { resolveAgentConfig, withFleetLayer } from "../../src/config/agent-config-sources.ts";
 import { parseConfigFile } from "../../src/config/config-file.ts";
+import { ignoredSettings, readConfigLayers } from "../../src/config/config-reader.ts";
+import { fleetValues } from "../../src/config/fleet-settings.ts";
+import { webhooksOf } from "../../src/config/notify.ts";
 
 test.each([
   ["mail: -oQ/tmp", "notify.mail: a mail address"],
   ['mail: ["a@example.org\\nBcc: b"]', "a mail address"],
   ["webhook: ftp://ann:s3cret@example.org", "notify.webhook: an http or https URL"],
+  ["webhook_format: irc", "discord"],
+  ["webhook: [{ url: 'http://ann:s3cret@example.org', format: irc }]", "discord"],
   ["heartbeat: { file: relative }", "notify.heartbeat"],
   ["command: page-me now", "absolute path"],
   ["command: []", "absolute path"],
@@ -14,4 +22,32 @@ test.each([
   expect(result).toContain("config.yaml:2:");
   expect(result).toContain(JSON.stringify(problem).slice(1, -1));
   expect(result).not.toContain("s3cret");
+});
+
+test.each([
+  ["notify: { mail: root }", "notify: { heartbeat: 'http://127.0.0.1/' }", ["notify"]],
+  ["notify: { mail: root }", "notify: { mail: ops }", []],
+  ["guests: { a: { mode: gossip } }", "guests: { a: { on_isolated: run }, b: { mode: gossip } }", ["guests.a"]],
+  ["peer_addresses: { h1: [] }", "peer_addresses: { h2: [] }", ["peer_addresses"]],
+])("`%s`, and `%s` in conf.d, warn of %j", async (main, fragment, keys) => {
+  const directory = testDirectory();
+  const init = { file: `${directory}/config.yaml`, env: {} };
+  mkdirSync(`${directory}/conf.d`);
+  writeFileSync(init.file, main);
+  writeFileSync(`${directory}/conf.d/more.yaml`, fragment);
+  const { layers } = await readConfigLayers(init);
+  expect(ignoredSettings(init, layers).map((text) => text.split(" ")[0])).toEqual(keys);
+});
+
+test("the fleet can have several webhooks, and its format does not apply to a host's own", () => {
+  const { agent } = fleetValues([
+    { key: "notify.webhook", value: "true", secret: { salt: "", text: "http://a/?token=1 ntfy=http://b/" } },
+    { key: "notify.webhook_format", value: '"gotify"' },
+  ]);
+  const used = (local: object) => webhooksOf(withFleetLayer(resolveAgentConfig([local]), agent).notify ?? {});
+  expect(used({})).toEqual([
+    { url: "http://a/?token=1", format: "gotify" },
+    { url: "http://b/", format: "ntfy" },
+  ]);
+  expect(used({ notify: { webhook: "http://c/" } })).toEqual([{ url: "http://c/", format: "json" }]);
 });

@@ -86,6 +86,15 @@ export function unwiseSettings(resource: DrbdResource, running: RunningOptions):
     notes.push(
       "its `quorum` needs every node, so the survivor of a failure cannot write: add a diskless third node with `quorum majority`, or set `quorum off`",
     );
+  const { length: replicas } = resource.replicas;
+  const replicasFor = (value: string) =>
+    ({ all: replicas, majority: Math.floor(replicas / 2) + 1 })[value] ?? Number(value);
+  if (!isManaged)
+    refuse(
+      "quorum-minimum-redundancy",
+      (value) => replicasFor(value) >= replicas,
+      "needs every replica, so the survivor of a failure cannot write",
+    );
   const keepsData = /^(?:disconnect|retry-connect)$/;
   for (const name of ["after-sb-0pri", "after-sb-1pri", "after-sb-2pri", "rr-conflict"])
     refuse(name, (policy) => !keepsData.test(policy), "lets DRBD discard the replica that is current");

@@ -1,8 +1,12 @@
 import type { DeferredChange } from "@berth/p2p/agent-notice";
+import type { GuestDetails } from "../../guests/guest-calls.ts";
 import type { DetailsItem } from "../../operations/fleet-details.ts";
+import { policyCauses } from "../../status/findings/policy-causes.ts";
 import type { TimelineEntry } from "../../status/incidents/outages.ts";
+import type { JobItem } from "../../status/items/job-items.ts";
 import type { EventItem, ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
+import { type Survival, survivalOf } from "./survival.ts";
 
 export interface PageInput {
   readonly status: StatusWithFindings;
@@ -12,20 +16,20 @@ export interface PageInput {
   /** Events from this host's event log and from those that peers shared. */
   readonly entries: readonly TimelineEntry[];
   readonly explain: (guest: string) => ExplanationItem | undefined;
-  readonly requestedGuest?: string;
-  readonly details?: readonly DetailsItem[];
+  readonly query: URLSearchParams;
+  readonly jobs: readonly JobItem[];
+  readonly details: ReadonlyMap<string, DetailsItem>;
   /** The events of all hosts that concern a guest, oldest first. */
-  readonly eventsOf?: (guest: string) => readonly EventItem[];
+  readonly eventsOf: (guest: string) => readonly EventItem[];
 }
 
 export interface PageFacts extends PageInput {
   /** Copies of protected guests and of guests in split brain. */
   readonly copies: readonly GuestItem[];
-  readonly names: ReadonlySet<string>;
-  readonly running: ReadonlySet<string>;
+  readonly survival: ReadonlyMap<GuestItem, Survival>;
   /** The findings, most urgent first. */
   readonly findings: readonly FindingItem[];
-  /** The finding shown in the banner. Undefined if all is well. */
+  /** The finding that needs attention most. Undefined if all is well. */
   readonly first: FindingItem | undefined;
 }
 
@@ -35,6 +39,7 @@ export function pageFacts(input: PageInput): PageFacts {
   const copies = input.guests.filter((copy) => copy.protected || copy.duplicate);
   // `berth status` counts some notes as needing attention, and the page must agree with it.
   const findings = input.status.findings
+    .flatMap((finding) => byCause(finding, input.status))
     .map((finding) =>
       finding.level === "note" && finding.needs_look ? { ...finding, level: "today" as const } : finding,
     )
@@ -44,9 +49,25 @@ export function pageFacts(input: PageInput): PageFacts {
     ...input,
     copies,
     findings,
-    // Other notes describe lasting conditions, which must not keep the banner amber.
+    // Other notes describe lasting conditions, which must not ask for attention.
     first: first?.level === "note" ? undefined : first,
-    names: new Set(copies.map(({ name }) => name)),
-    running: new Set(copies.filter(({ state }) => state === "running").map(({ name }) => name)),
+    survival: survivalOf(input.status, copies),
   };
+}
+
+/** Status has one finding for all warnings of the policy, which does not say what they are about. */
+function byCause(finding: FindingItem, { policy }: StatusWithFindings): readonly FindingItem[] {
+  if (finding.code !== "POLICY_FINDINGS" || policy.bad) return [finding];
+  const { command: _, ...common } = finding;
+  return policyCauses(policy.findings).map((cause) => ({ ...common, ...cause }));
+}
+
+export function isOffOnPurpose({ state, stopped, promised }: GuestItem): boolean {
+  if (state === "paused") return promised === "suspended";
+  return state === "off" && (stopped !== undefined || promised === "down" || promised === "delete");
+}
+
+export function usageOf({ name, host }: GuestItem, { details }: PageFacts): GuestDetails | undefined {
+  const found = details.get(name);
+  return found === undefined || "unknown" in found || (host !== null && found.host !== host) ? undefined : found;
 }

@@ -9,9 +9,10 @@ import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { agentStatus } from "../agent-status.ts";
 import { withPeerEvents } from "../event-query.ts";
 import type { RunningAgent } from "../running-agent.ts";
-import { explainedMax } from "./guest-map.ts";
-import { pageScript, pageStyle } from "./page-assets.ts";
-import type { PageInput } from "./page-facts.ts";
+import { selectRows } from "./data-table.ts";
+import { guestTable } from "./guest-table.ts";
+import { pageScript, pageStyleGzip } from "./page-assets.ts";
+import { type PageFacts, type PageInput, pageFacts } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
 
 /** Allows only the page's own script and style sheet, no forms that post elsewhere, and no framing. */
@@ -23,16 +24,11 @@ const historyMs = 24 * 3_600_000;
 /** Anybody may request the page, so its requests must not multiply the work of other hosts. */
 const patience = { maxAgeMs: 5_000, waitMs: 600 };
 
-interface Asset {
-  readonly type: string;
-  readonly text: string;
-}
+/** In a larger fleet, only the guests that are shown are asked for their use of CPU and memory. */
+const detailedMax = 100;
 
-const assets: ReadonlyMap<string, Asset> = new Map([
-  [`page-${digest(pageStyle)}.css`, { type: "text/css", text: pageStyle }],
-  [`page-${digest(pageScript)}.js`, { type: "text/javascript", text: pageScript }],
-]);
-const [style = "", script = ""] = assets.keys();
+const style = `page-${digest(pageStyleGzip)}.css`;
+const script = `page-${digest(pageScript)}.js`;
 
 function digest(text: string): string {
   return hash("sha256", text, "hex").slice(0, 12);
@@ -47,35 +43,51 @@ export async function sendPage(
   response: ServerResponse,
   agent: RunningAgent,
 ): Promise<void> {
-  const asset = assets.get(name);
-  const { type, text } = asset ?? {
-    type: "text/html",
-    text: statusPage(await pageInput(agent, query), { style, script }),
-  };
+  const isCompressed = name === style && /\bgzip\b/.test(String(response.req.headers["accept-encoding"]));
+  const [type, content] =
+    name === style
+      ? ["text/css", await styleSheet(isCompressed)]
+      : name === script
+        ? ["text/javascript", pageScript]
+        : ["text/html", statusPage(await collectFacts(agent, query), { style, script })];
   response.writeHead(200, {
     "content-type": `${type}; charset=utf-8`,
-    "content-length": Buffer.byteLength(text),
-    "cache-control": asset === undefined ? "no-store" : "public, max-age=31536000, immutable",
+    "content-length": Buffer.byteLength(content),
+    ...(isCompressed && { "content-encoding": "gzip", vary: "accept-encoding" }),
+    "cache-control": type === "text/html" ? "no-store" : "public, max-age=31536000, immutable",
     "content-security-policy": contentPolicy,
     "x-content-type-options": "nosniff",
     "referrer-policy": "no-referrer",
     "cross-origin-resource-policy": "same-origin",
   });
-  response.end(text);
+  response.end(content);
 }
 
-async function pageInput(agent: RunningAgent, query: URLSearchParams): Promise<PageInput> {
+async function styleSheet(isCompressed: boolean): Promise<Buffer> {
+  const bytes = Buffer.from(pageStyleGzip, "base64");
+  return isCompressed ? bytes : (await import("node:zlib")).gunzipSync(bytes);
+}
+
+async function collectFacts(agent: RunningAgent, query: URLSearchParams): Promise<PageFacts> {
   const snapshot = agent.snapshot();
+  const facts = pageFacts(pageInput(agent, snapshot, query));
+  const isSortedByUse = /CPU|Memory/.test(query.get("guests") ?? "") || query.get("hosts")?.endsWith("CPU");
+  const needsAll = isSortedByUse || facts.copies.length <= detailedMax;
+  const copies = needsAll ? facts.copies : selectRows(guestTable(facts), query).shown;
+  const selected = guestItemsByName(snapshot).get(query.get("guest") ?? "") ?? [];
+  const names = new Set([...copies, ...selected].map(({ name }) => name));
+  const maxAgeMs = names.size > detailedMax ? 2 * patience.maxAgeMs : patience.maxAgeMs;
+  const details = (await agent.details?.of([...names], snapshot, { ...patience, maxAgeMs })) ?? [];
+  return { ...facts, details: new Map(details.map((each) => [each.name, each])) };
+}
+
+function pageInput(agent: RunningAgent, snapshot: AgentSnapshot, query: URLSearchParams): PageInput {
   const sinceMs = snapshot.wallClockMs - historyMs;
-  const requestedGuest = query.get("guest") ?? "";
-  const known = guestItemsByName(snapshot);
-  const promised = [...known].flatMap(([name, copies]) => (copies[0]?.protected ? name : []));
-  const shown = new Set(
-    [requestedGuest, ...(promised.length <= explainedMax ? promised : [])].filter((name) => known.has(name)),
-  );
   const events = agent.events(0, sinceMs);
   return {
-    details: (await agent.details?.of([...shown], snapshot, patience)) ?? [],
+    query,
+    jobs: agent.jobs?.list.known() ?? snapshot.jobs ?? [],
+    details: new Map(),
     eventsOf: (guest) =>
       withPeerEvents(
         events.filter((event) => event.guest === guest),
@@ -93,7 +105,6 @@ async function pageInput(agent: RunningAgent, query: URLSearchParams): Promise<P
     ],
     entries: timelineEntries(snapshot, events, sinceMs),
     explain: (guest) => explainWhereItIs(snapshot, guest),
-    ...(requestedGuest !== "" && { requestedGuest }),
   };
 }
 

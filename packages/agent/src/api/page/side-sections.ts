@@ -1,49 +1,63 @@
 import { listed } from "../../status/findings/finding.ts";
+import { incidentItem, isIncident } from "../../status/incidents/incidents.ts";
 import { type Outage, outages } from "../../status/incidents/outages.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
-import { counted, formatDuration, html, type Markup } from "./markup.ts";
+import { bar, card, descriptions, heading, label, table } from "./components.ts";
+import { counted, formatDuration, html, type Markup, type Part, prose } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const hourMs = 3_600_000;
-const limits = { stories: 3, beats: 12, changes: 20, grid: 12, resources: 20 };
+const limits = { stories: 8, beats: 20, grid: 12, rows: 20 };
 
+const more = (count: number) => count > 0 && html`<p>and ${count} more</p>`;
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
 export function recentIncidents({ entries, status }: PageFacts): Markup {
   const nowMs = Date.parse(status.at);
   const reported = outages(entries, limits.stories);
-  const [newest] = reported;
-  const isQuiet = newest === undefined || nowMs - newest.endMs > hourMs;
-  const since = newest === undefined ? status.up_seconds : (nowMs - newest.endMs) / 1000;
-  return html`<section id="story" data-part><h2>Recent incidents</h2>${isQuiet && html`<p>No incidents for ${formatDuration(since)}.</p>`}${reported.map((outage, index) => renderOutage(outage, nowMs, index === 0 && !isQuiet))}</section>`;
+  const newest = reported.find((outage) => isIncident(outage) && nowMs - outage.endMs < hourMs);
+  const stories = reported.map((outage) => renderOutage(outage, nowMs, outage === newest));
+  return card(
+    "story",
+    "Incidents and planned work",
+    html`${stories.length === 0 ? "Nothing has happened in the last day." : stories}`,
+  );
 }
 
-function renderOutage(
-  { startMs, endMs, steps: timeline, main, moved }: Outage,
-  nowMs: number,
-  isOpen: boolean,
-): Markup {
+function renderOutage(outage: Outage, nowMs: number, isOpen: boolean): Markup {
+  const { startMs, endMs } = outage;
   const took = endMs - startMs > 999 && ` to ${clock(endMs)}`;
-  const steps = timeline.slice(0, limits.beats).map(({ ms, level, text }) => {
-    return html`<li class="${level}"><time>+${((ms - startMs) / 1000).toFixed(1)} s</time> ${text}`;
-  });
-  return html`<details id="story-${startMs}"${isOpen && html` open`}><summary><b>${main}${moved > 0 && `; ${counted(moved, "guest")} moved`}</b> <small>${formatDuration((nowMs - startMs) / 1000)} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary><ol>${steps}</ol></details>`;
+  const steps = outage.steps
+    .slice(0, limits.beats)
+    .map(({ ms, text }) => [`+${((ms - startMs) / 1000).toFixed(1)} s`, prose(text)] as const);
+  const rest = outage.steps.length - steps.length;
+  return html`<details id="story-${startMs}"${isOpen && html` open`}><summary>${isIncident(outage) && outage.cause !== "shutdown" && label("warning", "incident")}${incidentItem(outage).title} <small>${formatDuration((nowMs - startMs) / 1000)} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary>${descriptions(steps)}${more(rest)}</details>`;
 }
 
-export function connectivity({ peers }: PageFacts): Markup {
+export function connectivity({ peers, status: { lease } }: PageFacts): Markup {
   const misses = new Map<string, string[]>();
   for (const { name, hears } of peers) {
     const unreached = hears.filter(({ up }) => !up).map(({ host }) => host);
     if (unreached.length > 0) misses.set(listed(unreached, 8), [...(misses.get(listed(unreached, 8)) ?? []), name]);
   }
   const unreported = peers.length > 1 ? peers.filter(({ hears }) => hears.length === 0).map(({ name }) => name) : [];
-  const isSmall = peers.length <= limits.grid;
-  const table = isSmall
-    ? grid(peers)
-    : misses.size > 0 &&
-      html`<table class="plain"><thead><tr><th scope="col">Host<th scope="col">Cannot reach<tbody>${[...misses].map(([whom, who]) => html`<tr><td>${listed(who, 3)}<td>${whom}`)}</table>`;
-  return html`<section id="hears" data-part><h2>Connectivity</h2><p>${connectivityText(peers, misses.size, unreported)}${isSmall && peers.length > 1 && " Each row is reported by that host."}</p>${table}</section>`;
+  const links =
+    peers.length <= limits.grid
+      ? grid(peers)
+      : table(
+          "Links",
+          ["Host", "Cannot reach"].map(heading),
+          [...misses].map(([whom, who]) => [listed(who, 3), whom]),
+        );
+  const voters =
+    lease.held &&
+    ` This host's lease has ${lease.voters_heard} of ${counted(lease.voters_total, "voter")}, and needs ${lease.voters_needed}.`;
+  return card(
+    "hears",
+    "Connectivity",
+    html`<p>${connectivityText(peers, misses.size, unreported)}${voters}</p>${misses.size > 0 && links}`,
+  );
 }
 
 function connectivityText(peers: readonly PeerItem[], missing: number, unreported: readonly string[]): string {
@@ -53,24 +67,19 @@ function connectivityText(peers: readonly PeerItem[], missing: number, unreporte
   return `No status from ${listed(unreported)}: ${unreported.length === 1 ? "its connectivity is" : "their connectivity is"} unknown.`;
 }
 
-function grid(peers: readonly PeerItem[]): Markup | false {
-  if (peers.length < 2) return false;
-  const isTight = peers.length > 6 || peers.some(({ name }) => name.length > 4);
-  return html`<table class="grid${isTight && " many"}" aria-label="Connectivity"><thead><tr><th scope="col"><i>reported by</i>${peers.map(({ name }) => html`<th scope="col">${name}`)}<tbody>${peers.map((row) => html`<tr><th scope="row">${row.name}${peers.map((column) => cell(row, column))}`)}</table>`;
-}
-
 const cellLabels = {
-  yes: ["●", "can reach"],
-  no: ["✕", "cannot reach"],
-  lately: ["○", "reached it recently"],
-  dunno: ["?", "unknown"],
-} as const;
+  yes: label("success", "reaches"),
+  no: label("danger", "does not reach"),
+  lately: label("neutral", "reached recently"),
+  dunno: label("neutral", "unknown"),
+};
 
-function cell(row: PeerItem, column: PeerItem): Markup {
-  if (row.name === column.name) return html`<td class="self">`;
-  const kind = reachability(row, column);
-  const [sign, label] = cellLabels[kind];
-  return html`<td class="${kind === "lately" ? "dunno" : kind}"><span aria-hidden="true">${sign}</span><i>${label}</i>`;
+function grid(peers: readonly PeerItem[]): Markup {
+  const rows = peers.map((row) => [
+    row.name,
+    ...peers.map((column) => row !== column && cellLabels[reachability(row, column)]),
+  ]);
+  return table("Links", ["Reported by", ...peers.map(({ name }) => name)].map(heading), rows);
 }
 
 /** A report that predates the loss of contact with the column's host proves only past reachability. */
@@ -87,26 +96,23 @@ function reachability(
 }
 
 export function replication({ status: { replication: items = [] } }: PageFacts): Markup {
-  if (items.length === 0) return html`<section id="replication" data-part hidden></section>`;
-  const rest = items.length - limits.resources;
   const rows = items
     .toSorted((a, b) => Number(a.state === "in-sync") - Number(b.state === "in-sync"))
-    .slice(0, limits.resources)
-    .map((item) => {
-      const bar =
-        item.resync_percent !== undefined && html` <meter min="0" max="100" value="${item.resync_percent}"></meter>`;
-      const details = item.state !== "in-sync" && html`<br><small>${replicasText(item)}</small>`;
-      return html`<tr><th scope="row">${item.guest}<td>${item.resource}<td>${stateText(item)}${bar}${details}`;
-    });
-  return html`<section id="replication" data-part><h2>Replication</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Resource<th scope="col">State<tbody>${rows}</table>${rest > 0 && html`<p>and ${rest} more</p>`}</section>`;
+    .map((item) => [
+      item.guest,
+      item.resource,
+      item.resync_percent === undefined ? stateText(item) : bar(item.resync_percent / 100, stateText(item)),
+      replicasText(item),
+    ]);
+  return shortTable("replication", "Replication", ["Guest", "Resource", "State", "Replicas"], rows);
 }
 
 export function pendingChanges({ pending }: PageFacts): Markup {
-  if (pending.length === 0) return html`<section id="pending" data-part hidden></section>`;
-  const rest = pending.length - limits.changes;
-  return html`<section id="pending" data-part><h2>Pending changes</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Change<th scope="col">Until<tbody>${pending
-    .slice(0, limits.changes)
-    .map(
-      ({ name, what, why, tag }) => html`<tr><th scope="row">${name}<td>${what}<br><small>${why}</small><td>${tag}`,
-    )}</table>${rest > 0 && html`<p>and ${rest} more</p>`}</section>`;
+  const rows = pending.map(({ name, what, why, tag }) => [name, what, why, tag]);
+  return shortTable("pending", "Pending changes", ["Guest", "Change", "Reason", "Until"], rows);
+}
+
+function shortTable(id: string, title: string, headings: readonly string[], rows: readonly Part[][]): Markup {
+  const shown = table(title, headings.map(heading), rows.slice(0, limits.rows));
+  return card(id, title, rows.length > 0 && html`${shown}${more(rows.length - limits.rows)}`);
 }

@@ -3,16 +3,20 @@
  * complete without this script, which only adds dynamic behavior.
  */
 const root = document.documentElement;
-const field = () => document.querySelector(".harbour input");
+const field = () => document.querySelector("[name=search]");
 const everyMs = 2000;
+const typingMs = 200;
 /** Age at which the page counts as stale. It exceeds a lease's duration, after which anything shown may be wrong. */
 const staleMs = 10_000;
 let freshMs = performance.now();
 
+/** A button that now means something else must not keep the focus, nor a section that it is open. */
+const identity = (node) => `${node.nodeName} ${node.id} ${node.nodeName === "BUTTON" && node.name + node.value}`;
+
 /** Updates `old` to match `next`, changing only what differs so that focus, selection and scrolling are kept. */
 function patch(old, next) {
   if (old.isEqualNode(next)) return;
-  if (old.nodeName !== next.nodeName || old.nodeType !== Node.ELEMENT_NODE) {
+  if (identity(old) !== identity(next) || old.nodeType !== Node.ELEMENT_NODE) {
     old.replaceWith(next);
     return;
   }
@@ -21,23 +25,16 @@ function patch(old, next) {
     if (!next.hasAttribute(name) && name !== "open") old.removeAttribute(name);
   }
   for (const { name, value } of next.attributes) if (name !== "open") old.setAttribute(name, value);
-  if (old.childNodes.length !== next.childNodes.length) {
-    old.replaceChildren(...next.childNodes);
-    return;
-  }
-  const children = [...next.childNodes];
-  for (const [at, child] of [...old.childNodes].entries()) patch(child, children[at]);
+  const [before, after] = [[...old.childNodes], [...next.childNodes]];
+  for (const child of before.splice(after.length)) child.remove();
+  old.append(...after.splice(before.length));
+  for (const [at, child] of before.entries()) patch(child, after[at]);
 }
 
-export function show(next) {
-  const focus = document.activeElement?.getAttribute("href");
+function show(next) {
   for (const part of next.querySelectorAll("[data-part]")) patch(document.getElementById(part.id), part);
-  if (focus && document.activeElement === document.body) {
-    document.querySelector(`[href="${CSS.escape(focus)}"]`)?.focus({ preventScroll: true });
-  }
   document.title = next.title;
   freshMs = performance.now();
-  find();
 }
 
 /** Marks the page as stale when refreshes fail, so that an unattended screen does not show an outdated status. */
@@ -51,35 +48,6 @@ function tellAge() {
     : "";
 }
 
-async function fetchPage() {
-  const answer = await fetch(location.pathname + location.search, {
-    cache: "no-store",
-    signal: AbortSignal.timeout(5000),
-  });
-  if (answer.ok) show(new DOMParser().parseFromString(await answer.text(), "text/html"));
-}
-
-async function renew(refresh) {
-  try {
-    await refresh();
-  } catch {
-    // A failed refresh is shown only once the page has become stale.
-  }
-  tellAge();
-  setTimeout(renew, everyMs, refresh);
-}
-
-/** Highlights the guests whose names contain the search text. */
-function find() {
-  const word = field().value.trim().toLowerCase();
-  const map = document.getElementById("map");
-  map.classList.toggle("seek", word !== "");
-  for (const boat of map.querySelectorAll(".quay li")) {
-    boat.classList.toggle("hit", word !== "" && boat.textContent.toLowerCase().includes(word));
-    if (boat.className === "") boat.removeAttribute("class");
-  }
-}
-
 async function copy(button) {
   try {
     await navigator.clipboard.writeText(button.dataset.copy);
@@ -91,33 +59,81 @@ async function copy(button) {
   }
 }
 
-document.addEventListener("click", ({ target }) => {
-  const button = target.closest("[data-copy]");
-  if (button !== null) copy(button);
-  const mark = target.closest(".map.l .quay li");
-  if (mark !== null && mark.querySelector("a") === null) {
-    location.search = `?guest=${encodeURIComponent(mark.textContent.trim())}`;
-  }
-});
-
-document.addEventListener("keydown", (event) => {
-  if (event.target.closest?.("dialog")) return;
-  if (event.key === "Escape") document.querySelector(".why:target .close, .why.asked .close")?.click();
-  if (event.key === "/" && document.activeElement !== field()) {
-    event.preventDefault();
-    field().focus();
-  }
-  const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
-  if (step === undefined || !document.activeElement?.closest(".quay li")) return;
-  const links = [...document.querySelectorAll(".quay a")];
-  links[links.indexOf(document.activeElement) + step]?.focus();
-});
-
-/** The Cockpit page calls this with its own way to reach the agent. */
-export function keepFresh(refresh) {
-  field().addEventListener("input", find);
-  root.classList.add("live");
-  setTimeout(renew, everyMs, refresh);
+function onKey(event) {
+  if (event.target.closest?.("dialog, input")) return;
+  if (event.key === "Escape") document.querySelector("#guest .close")?.click();
+  if (event.key !== "/") return;
+  event.preventDefault();
+  field().focus();
 }
 
-if (field() !== null) keepFresh(fetchPage);
+/** The focus follows a guest into its panel, and back to its row. */
+function moveFocus(before, after) {
+  if (before === after) return;
+  const link = [...document.querySelectorAll("#guests tbody th a")].find(({ textContent }) => textContent === before);
+  (document.querySelector("#guest .close") ?? link)?.focus();
+}
+
+/** The Cockpit page calls this with its own ways to reach the agent and to keep the query. */
+export function keepFresh({ load, query, setQuery }) {
+  const read = (name) => new URLSearchParams(query()).get(name) ?? "";
+  const refresh = async () => {
+    const asked = query();
+    // A failed refresh is shown only once the page has become stale.
+    const next = await load(asked).catch(() => undefined);
+    if (next !== undefined && asked === query()) show(next);
+    tellAge();
+  };
+  const search = () => {
+    const kept = [...new URLSearchParams(query())].filter(([name]) => !/^search$|-page$/.test(name));
+    setQuery(`?${new URLSearchParams([...kept, ["search", field().value]])}`);
+    refresh();
+  };
+  let typing;
+  field().addEventListener("input", () => {
+    clearTimeout(typing);
+    typing = setTimeout(search, typingMs);
+  });
+  field().form.addEventListener("submit", (event) => event.preventDefault());
+  document.addEventListener("keydown", onKey);
+  document.addEventListener("click", async (event) => {
+    if (event.target.matches("[data-copy]")) copy(event.target);
+    const link = event.target.closest("a[href^='?']");
+    if (link === null || event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    const before = read("guest");
+    setQuery(link.getAttribute("href"));
+    field().value = read("search");
+    await refresh();
+    moveFocus(before, read("guest"));
+  });
+  root.classList.add("live");
+  const repeat = () => setTimeout(() => refresh().finally(repeat), everyMs);
+  repeat();
+}
+
+/** @param chosen returns `light`, `dark` or `auto` */
+export function followTheme(chosen) {
+  const system = matchMedia("(prefers-color-scheme: dark)");
+  const apply = () =>
+    root.classList.toggle("pf-v6-theme-dark", chosen() === "auto" ? system.matches : chosen() === "dark");
+  system.addEventListener("change", apply);
+  addEventListener("storage", apply);
+  apply();
+}
+
+if (field() !== null) {
+  followTheme(() => "auto");
+  keepFresh({
+    query: () => location.search,
+    setQuery: (query) => history.replaceState(null, "", query),
+    async load(query) {
+      const answer = await fetch(location.pathname + query, { cache: "no-store", signal: AbortSignal.timeout(5000) });
+      const next = answer.ok ? new DOMParser().parseFromString(await answer.text(), "text/html") : undefined;
+      const script = (page) => page.querySelector("script")?.getAttribute("src");
+      // An upgraded agent may have other sections.
+      if (next !== undefined && script(next) !== script(document)) location.reload();
+      return next;
+    },
+  });
+}

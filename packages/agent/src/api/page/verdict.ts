@@ -1,82 +1,86 @@
-/** The banner that shows whether the operator must act, and the list of further findings below it. */
+/** The top of the page: whether all guests run, whether they would survive a lost host, and what needs attention. */
+import { listed } from "../../status/findings/finding.ts";
 import type { FindingItem } from "../../status/items/status-items.ts";
-import { counted, formatDuration, html, icon, type Markup, prose } from "./markup.ts";
-import type { PageFacts } from "./page-facts.ts";
+import { commandBox, type Tone } from "./components.ts";
+import { linkTo } from "./data-table.ts";
+import { counted, html, icon, type Markup, type Part, prose } from "./markup.ts";
+import { isOffOnPurpose, type PageFacts } from "./page-facts.ts";
 
-const levelLabels: Readonly<Record<FindingItem["level"] | "well", string>> = {
-  now: "Action required",
-  itself: "Recovering automatically",
-  today: "Needs attention",
-  note: "Information",
-  well: "All is well",
+type Level = FindingItem["level"] | "well";
+
+const levels: Readonly<Record<Level, { readonly label: string; readonly sign: string; readonly tone: Tone }>> = {
+  now: { label: "Action required", sign: "✕", tone: "danger" },
+  itself: { label: "Recovering automatically", sign: "◐", tone: "info" },
+  today: { label: "Needs attention", sign: "▲", tone: "warning" },
+  note: { label: "Information", sign: "✓", tone: "info" },
+  well: { label: "All is well", sign: "✓", tone: "success" },
 };
-const levelSigns: Readonly<Record<FindingItem["level"] | "well", string>> = {
-  now: "✕",
-  itself: "◐",
-  today: "▲",
-  note: "✓",
-  well: "✓",
-};
-const shownMax = 4;
 /** Lines shown per finding. `berth status` shows all of them. */
-const linesMax = 3;
+const linesMax = 5;
 
 /** The most important part comes first, because browsers truncate tab titles. */
 export function pageTitle({ first, status: { fleet } }: PageFacts): string {
-  return first === undefined
-    ? `${levelSigns.well} ${levelLabels.well}, ${fleet}`
-    : `${levelSigns[first.level]} ${first.headline}, ${fleet}`;
+  return `${levels[first?.level ?? "well"].sign} ${first?.headline ?? levels.well.label}, ${fleet}`;
 }
 
 export function verdict(facts: PageFacts): Markup {
-  const { first, names, running } = facts;
-  const level = first?.level ?? "well";
-  const areAll = running.size === names.size;
-  const count = areAll ? "All" : `${running.size.toLocaleString("en")} of`;
-  const runs = `${count} ${counted(names.size, "guest")} running`;
-  const title = first === undefined ? `${runs}${areAll ? ", each on one host" : ""}` : first.headline;
-  const beside =
-    first === undefined
-      ? html`<p class="quiet"><b>${formatDuration(quietSeconds(facts))}</b> without an outage</p>`
-      : html`<p>${runs}.</p>`;
-  return html`<section id="verdict" class="verdict ${level}" data-part>${icon(level)}
-<div><div role="status"><p class="level">${levelLabels[level]}</p><h1>${title}</h1></div>${first === undefined ? html`<p>${votersText(facts)}</p>` : reasons(first)}</div>
-<div class="act">${first !== undefined && commandBox(first)}${beside}</div></section>`;
+  return html`<section id="verdict" aria-label="Summary" aria-live="polite" data-part>${running(facts)}${surviving(facts)}${attention(facts)}</section>`;
 }
 
-function votersText({ status: { hosts, lease } }: PageFacts): string {
-  const up = hosts.filter(({ state }) => state === "up").length;
-  const answer = lease.voters_heard === 1 ? "responds" : "respond";
-  const voters = `${lease.voters_heard} of ${counted(lease.voters_total, "voter")} ${answer}, ${lease.voters_needed} needed.`;
-  return `${counted(up, "host")} up.${lease.held ? ` ${voters}` : ""}`;
+function answer(level: Level, title: string, detail: Part): Markup {
+  return html`<div class="pf-v6-c-alert pf-m-inline pf-m-${levels[level].tone}"><div class="pf-v6-c-alert__icon">${icon(level)}</div><h2 class="pf-v6-c-alert__title">${title}</h2><p class="pf-v6-c-alert__description">${detail}</p></div>`;
 }
 
-function reasons({ lines, guests, what_to_do: remedy }: FindingItem): Markup {
-  const shown = lines.slice(0, linesMax);
-  const rest = Math.max(lines.length, guests.length) - shown.length;
-  return html`${shown.map((line) => html`<p>${line}</p>`)}${rest > 0 && html`<p>and ${rest} more</p>`}<p>${prose(remedy)}</p>`;
+const share = (some: number, all: number) => (some === all && all > 1 ? "All" : `${some.toLocaleString("en")} of`);
+const namesOf = (copies: readonly { readonly name: string }[]) => new Set(copies.map(({ name }) => name));
+
+function running({ copies, status, first }: PageFacts): Markup {
+  const wanted = namesOf(copies.filter((copy) => !isOffOnPurpose(copy)));
+  const up = namesOf(copies.filter(({ state }) => state === "running"));
+  const [missing, off] = [[...wanted].filter((name) => !up.has(name)), namesOf(copies).size - wanted.size];
+  const title =
+    wanted.size === 0
+      ? "No guest is meant to run"
+      : `${share(up.size, wanted.size)} ${counted(wanted.size, "guest")} running`;
+  if (status.guests.duplicates.length > 0)
+    return answer("now", title, `On several hosts: ${listed(status.guests.duplicates)}`);
+  if (missing.length > 0)
+    return answer(first?.level === "now" ? "now" : "today", title, `Not seen running: ${listed(missing)}`);
+  const hosts = `${status.hosts.filter(({ state }) => state === "up").length} of ${counted(status.hosts.length, "host")} up`;
+  return answer("well", title, `${hosts}${off === 0 ? "" : `; ${counted(off, "guest")} off on purpose`}`);
 }
 
-export function furtherFindings({ findings, first }: PageFacts): Markup {
-  const rest = findings.filter((finding) => finding !== first);
-  const row = (finding: FindingItem) =>
-    html`<li class="${finding.level}">${icon(finding.level)}<div><h2>${finding.headline}</h2><p><b>${levelLabels[finding.level]}.</b> ${finding.lines.slice(0, 1)}</p><p>${prose(finding.what_to_do)}</p></div>${commandBox(finding)}`;
-  const more = rest.slice(shownMax);
-  return html`<section id="more" data-part>${rest.length > 0 && html`<ul class="finds">${rest.slice(0, shownMax).map(row)}</ul>`}${
-    more.length > 0 &&
-    html`<details id="rest"><summary>${more.length} more</summary><ul class="finds">${more.map(row)}</ul></details>`
-  }</section>`;
+function surviving({ survival, query }: PageFacts): Markup {
+  const having = (wanted: string) => [
+    ...namesOf([...survival].flatMap(([copy, { verdict }]) => (verdict === wanted ? copy : []))),
+  ];
+  const [all, safe] = [namesOf([...survival.keys()]).size, having("yes").length];
+  if (all === 0) return answer("note", "No guest to fail over", "No guest is seen running.");
+  const title = `${share(safe, all)} ${all.toLocaleString("en")} would survive a lost host`;
+  if (safe === all) return answer("well", title, "Another host is ready to start each one.");
+  const line = (word: string, names: readonly string[]) =>
+    names.length > 0 &&
+    html`<a href="${linkTo(query, { search: word.toLowerCase() })}">${word}</a>: ${listed(names, 3)}. `;
+  return answer("today", title, [line("Unprotected", having("no")), line("Unknown", having("unknown"))]);
 }
 
-export function commandBox({ command, on }: Pick<FindingItem, "command" | "on">): Markup | undefined {
-  if (command === undefined) return undefined;
-  return html`<p class="do">${on !== undefined && html`<span>on ${on}</span> `}<code>${command}</code><button type="button" class="copy" data-copy="${command}">Copy</button></p>`;
+function attention({ first, findings }: PageFacts): Markup {
+  if (first === undefined)
+    return answer(
+      "well",
+      "Nothing needs attention",
+      findings.length === 0 ? "The fleet has no findings." : `See ${counted(findings.length, "note")} below.`,
+    );
+  const { length } = findings.filter(({ level }) => level !== "note");
+  return answer(first.level, levels[first.level].label, `See ${counted(length, "finding")} below.`);
 }
 
-/** Seconds since the last warning or error, as far back as the event logs reach. */
-function quietSeconds({ entries, status }: PageFacts): number {
-  const nowMs = Date.parse(status.at);
-  const firstMs = entries.reduce((least, { ms }) => Math.min(least, ms), nowMs - status.up_seconds * 1000);
-  const lastMs = entries.reduce((latest, { ms, level }) => (level === "info" ? latest : Math.max(latest, ms)), firstMs);
-  return (nowMs - lastMs) / 1000;
+/** Each finding takes one line until it is opened. Only one that needs action now is open from the start. */
+export function findingList({ findings, first }: PageFacts): Markup {
+  const rows = findings.map((finding, index) => {
+    const { code, level, headline, lines, what_to_do: remedy } = finding;
+    const rest = lines.length - linesMax;
+    return html`<div class="pf-v6-c-alert pf-m-inline pf-m-plain pf-m-${levels[level].tone}"><div class="pf-v6-c-alert__icon" role="img" aria-label="${levels[level].label}">${icon(level)}</div><details id="${code}-${index}"${finding === first && level === "now" && html` open`}><summary>${headline}</summary>${lines.slice(0, linesMax).map((line) => html`<p>${prose(line)}</p>`)}${rest > 0 && html`<p>and more</p>`}<p>${prose(remedy)}</p>${commandBox(finding)}</details></div>`;
+  });
+  return html`<section id="findings" class="pf-v6-c-card pf-m-compact" aria-label="Findings" data-part${rows.length === 0 && html` hidden`}><div class="pf-v6-c-card__body">${rows}</div></section>`;
 }

@@ -72,6 +72,8 @@ export class JobEngine implements Service {
       this.#busy.delete(job.id);
       throw error;
     }
+    const text = `job ${shortId(job)}, \`berth ${job.command}\`, begins`;
+    this.#deps.eventLog.write({ level: "info", code: "JOB", guest: job.guests[0], text });
     void this.#whileBusy(job.id, () => this.#run(job));
     return job;
   }
@@ -185,9 +187,8 @@ export class JobEngine implements Service {
     } = job;
     const name = `job ${shortId(job)}, \`berth ${job.command}\`,`;
     const { eventLog } = this.#deps;
-    if (phase === "done") {
-      if (job.round > 0) eventLog.write({ level: "info", code: "JOB", guest, text: `${name} is done` });
-    } else if (isFinished(job))
+    if (phase === "done") eventLog.write({ level: "info", code: "JOB", guest, text: `${name} is done` });
+    else if (isFinished(job))
       eventLog.write({
         level: "warning",
         code: "ACT_FAILED",

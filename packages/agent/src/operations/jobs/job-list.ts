@@ -1,6 +1,6 @@
 import { isFinished } from "@berth/records/jobs/job";
 import type { HostContext } from "../../core/host-context.ts";
-import type { JobItem } from "../../status/items/job-items.ts";
+import { isUnderWay, type JobItem } from "../../status/items/job-items.ts";
 import { type GuestJob, type JobProgress, jobItem } from "./job-schema.ts";
 import { type JobStore, listedMs } from "./job-store.ts";
 
@@ -11,6 +11,8 @@ interface Dependencies extends Pick<HostContext, "network" | "home"> {
 /** The fleet's jobs as operators see them. */
 export class JobList {
   readonly #deps: Dependencies;
+  #fetched: readonly JobItem[] = [];
+  #nextFetchMs = 0;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -24,9 +26,31 @@ export class JobList {
 
   /** The open jobs and those of the last day, oldest first. */
   recent(): Promise<JobItem[]> {
+    return Promise.all(this.#recentJobs().map((job) => this.fresh(job)));
+  }
+
+  /** Like {@link recent}, but waits for no peer: the progress is what an earlier call has fetched. */
+  known(): JobItem[] {
+    if (performance.now() >= this.#nextFetchMs) {
+      this.#nextFetchMs = Number.POSITIVE_INFINITY;
+      void this.recent().then((items) => {
+        this.#fetched = items.filter(isUnderWay);
+        this.#nextFetchMs = performance.now() + 1_000;
+      });
+    }
+    return this.#recentJobs()
+      .map((job) => this.#itemOf(job))
+      .map(
+        (item) =>
+          this.#fetched.find(({ id, step, state }) => id === item.id && step === item.step && state === item.state) ??
+          item,
+      );
+  }
+
+  #recentJobs(): GuestJob[] {
     const all = this.#deps.jobStore.replica.all();
     const jobs = all.filter((job) => isOpen(job, all) || Date.now() - job.createdMs < listedMs);
-    return Promise.all(jobs.sort((a, b) => a.createdMs - b.createdMs).map((job) => this.fresh(job)));
+    return jobs.sort((a, b) => a.createdMs - b.createdMs);
   }
 
   /** Asks the job's host for its progress. */

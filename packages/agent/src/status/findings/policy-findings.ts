@@ -1,5 +1,6 @@
 import { formatCount, formatDuration, operands } from "@berth/model";
 import { atMost, type FindingInput, type FindingResult, listed, remark, verb } from "./finding.ts";
+import { policyCauses } from "./policy-causes.ts";
 
 export function policyFindings({ status: { policy, host } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
@@ -29,7 +30,7 @@ export function noPolicy({
 }
 
 function findingLines({ findings }: FindingInput["status"]["policy"]): readonly string[] {
-  return findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
+  return policyCauses(findings).flatMap(({ lines }) => lines);
 }
 
 export function policiesDiffer({ status: { hosts, policy } }: FindingInput): FindingResult | undefined {

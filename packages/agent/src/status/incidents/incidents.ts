@@ -2,7 +2,7 @@ import { formatCount } from "@berth/model";
 import type { AgentEvent } from "../../core/events/event-file.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { IncidentItem } from "../items/site-items.ts";
-import { type Outage, type TimelineEntry, timelineCodes } from "./outages.ts";
+import { isPlanned, type Outage, type TimelineEntry, timelineCodes } from "./outages.ts";
 
 /** Combines this host's `events` with those that its peers have shared since `sinceMs`. */
 export function timelineEntries(
@@ -12,8 +12,12 @@ export function timelineEntries(
 ): readonly TimelineEntry[] {
   const entries: TimelineEntry[] = [];
   // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the status page.
-  const add = ({ id = 0, level, code, guest, host }: Omit<TimelineEntry, "by" | "ms">, by: string, ms: number) => {
-    entries.push({ id, level, code, guest, host, by, ms });
+  const add = (
+    { id = 0, level, code, guest, host, text }: Omit<TimelineEntry, "by" | "ms">,
+    by: string,
+    ms: number,
+  ) => {
+    entries.push({ id, level, code, guest, host, text, by, ms });
   };
   for (const event of events) if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
   for (const [by, shared] of journals ?? [])
@@ -22,7 +26,7 @@ export function timelineEntries(
 }
 
 /** A peer that was away for a moment, as during a restart of its agent, is no incident unless more came of it. */
-export function isIncident({ entries }: Outage): boolean {
+export function isIncident({ entries }: Pick<Outage, "entries">): boolean {
   const hasReturned = (down: TimelineEntry) =>
     entries.some(({ code, host, ms }) => code === "PEER_UP" && host === down.host && ms >= down.ms);
   return entries.some(
@@ -31,10 +35,14 @@ export function isIncident({ entries }: Outage): boolean {
   );
 }
 
-export function incidentItem({ main, startMs, endMs, moved, steps }: Outage): IncidentItem {
+export function incidentItem({ cause, main, startMs, endMs, moved, steps }: Outage): IncidentItem {
   const time = (ms: number) => new Date(ms).toISOString();
   return {
-    title: moved === 0 ? main : `${main}; ${formatCount(moved, "guest")} started again`,
+    title:
+      moved === 0
+        ? main
+        : `${main}; ${formatCount(moved, "guest")} ${isPlanned({ cause }) ? "moved" : "started again"}`,
+    cause,
     start: time(startMs),
     end: time(endMs),
     guests_moved: moved,

@@ -2,17 +2,9 @@
 
 import { listed, verb } from "../findings/finding.ts";
 import type { EventItem } from "../items/status-items.ts";
+import { causeOf, interpreted, type TimelineEntry } from "./causes.ts";
 
-/** An event. `by` is the host that logged it. */
-export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
-  readonly guest?: string | undefined;
-  readonly host?: string | undefined;
-  readonly by: string;
-  /** The event's id in the log of `by`. */
-  readonly id?: number;
-  /** Wall-clock time in milliseconds. */
-  readonly ms: number;
-}
+export type { TimelineEntry };
 
 export interface TimelineStep {
   readonly text: string;
@@ -21,12 +13,11 @@ export interface TimelineStep {
 }
 
 /** A sequence of events with no gap longer than a minute. */
-export interface Outage {
+export interface Outage extends ReturnType<typeof causeOf> {
   readonly startMs: number;
   readonly endMs: number;
   readonly steps: readonly TimelineStep[];
-  /** The headline: the first step above the `info` level, or else the first step. */
-  readonly main: string;
+  /** The guests that were started again or, in planned work, moved. New guests do not count. */
   readonly moved: number;
   readonly entries: readonly TimelineEntry[];
 }
@@ -34,6 +25,7 @@ export interface Outage {
 interface Group {
   readonly code: string;
   readonly byHost: string;
+  readonly text: string;
   level: EventItem["level"];
   readonly ms: number;
   readonly names: Set<string>;
@@ -41,7 +33,7 @@ interface Group {
   readonly about: Set<string>;
 }
 
-type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]>>;
+type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]> & { text: string }>;
 
 const quietMs = 60_000;
 const mergeWindowMs = 5_000;
@@ -49,11 +41,23 @@ const separateHostsMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
 
-/** The step text for each event code. Events with other codes are left out of timelines. */
+const ownText = ({ text }: StepSubjects) => text.replace(/^./, (first) => first.toUpperCase());
+/** Each of these events is a step of its own. */
+const quotedCodes: ReadonlySet<string> = new Set(["JOB", "MAINTENANCE", "FAILURE_REPORTED"]);
+
+/** The step text for each event code; `causes.ts` assigns those in lower case. Other events are left out. */
 const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = {
   LIFE_BEGINS: ({ who }) => `The ${verb(who, "agent", "agents")} of ${listed(who)} started`,
   UNCLEAN_STOP: ({ who }) => `${listed(who)} returned after a power cut or a crash`,
   SHUTDOWN_BEGINS: () => "The fleet began to shut down",
+  SHUTDOWN_ENDS: () => "The shutdown of the fleet ended",
+  JOB: ownText,
+  MAINTENANCE: ownText,
+  FAILURE_REPORTED: ({ text, who }) => `${text} (reported by ${listed(who)})`,
+  STORE_FAILOVER: ({ names, who }) => `${listed(who)} lost the storage of ${guestsText(names)}`,
+  MOVED: ({ names, who }) => `${guestsText(names)} migrated to ${listed(who)}`,
+  "first-claim": ({ names, who }) => `${listed(who)} became the first host of ${guestsText(names)}`,
+  "agent-stopped": ({ about }) => `The ${verb(about, "agent", "agents")} of ${listed(about)} stopped`,
   GUEST_CRASHED: ({ names }) => `${guestsText(names)} crashed`,
   PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
@@ -73,6 +77,8 @@ const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = 
 /** Codes of actions that a host takes on its own guests. These get one step per host. */
 const perHostCodes: ReadonlySet<string> = new Set([
   "CLAIMED",
+  "MOVED",
+  "first-claim",
   "GUEST_RESUMED",
   "GUEST_SUSPENDED",
   "GUEST_DESTROYED",
@@ -86,7 +92,7 @@ export function outages(entries: readonly TimelineEntry[], limit = Number.POSITI
   const selected = entries.filter(({ code }) => timelineCodes.has(code)).sort((a, b) => a.ms - b.ms);
   const timelines: TimelineEntry[][] = [];
   let isRoutine = true;
-  for (const entry of selected) {
+  for (const entry of interpreted(selected)) {
     const timeline = timelines.at(-1) ?? [];
     // A new outage begins after a quiet minute, or at the first warning or error in a sequence of routine events.
     if (
@@ -94,7 +100,8 @@ export function outages(entries: readonly TimelineEntry[], limit = Number.POSITI
       (isRoutine && entry.level !== "info")
     ) {
       timelines.push([entry]);
-      isRoutine = entry.level === "info";
+      // A script's report must not lend its name to a failover that follows.
+      isRoutine = entry.level === "info" || entry.code === "FAILURE_REPORTED";
     } else timeline.push(entry);
   }
   return timelines.reverse().slice(0, limit).map(outage);
@@ -102,12 +109,14 @@ export function outages(entries: readonly TimelineEntry[], limit = Number.POSITI
 
 function outage(entries: readonly TimelineEntry[]): Outage {
   const groups = mergeHosts(grouped(entries));
-  const steps = groups.map(({ code, level, ms, names, who, about }) => {
-    const sorted = { names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
+  const steps = groups.map(({ code, level, ms, names, who, about, text }) => {
+    const sorted = { text, names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
     return { text: stepTexts[code]?.(sorted) ?? code, level, ms };
   });
   const main = steps.find(({ level }) => level !== "info") ?? steps[0];
   const startMs = entries[0]?.ms ?? 0;
+  const named = causeOf(entries, main?.text ?? "");
+  const isMove = (code: string) => code === "CLAIMED" || (code === "MOVED" && isPlanned(named));
   // Claims after an ordinary agent start are initial placements and do not count as moves.
   const isStart = main?.level === "info" && groups[0]?.code === "LIFE_BEGINS";
   return {
@@ -115,19 +124,26 @@ function outage(entries: readonly TimelineEntry[]): Outage {
     endMs: entries.at(-1)?.ms ?? startMs,
     entries,
     steps,
-    main: main?.text ?? "",
-    moved: isStart ? 0 : new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,
+    ...named,
+    moved:
+      isStart || named.cause === "job"
+        ? 0
+        : new Set(groups.flatMap(({ code, names }) => (isMove(code) ? [...names] : []))).size,
   };
+}
+
+export function isPlanned({ cause }: Pick<Outage, "cause">): boolean {
+  return cause === "maintenance" || cause === "job" || cause === "routine";
 }
 
 function grouped(entries: readonly TimelineEntry[]): readonly Group[] {
   const groups: Group[] = [];
   const newest = new Map([...timelineCodes].map((code) => [code, new Map<string, Group>()]));
-  for (const { code, by, ms, level, guest, host } of entries) {
+  for (const { code, by, ms, level, guest, host, text = "" } of entries) {
     const byHost = perHostCodes.has(code) ? by : "";
     let group = newest.get(code)?.get(byHost);
-    if (group === undefined || ms - group.ms >= mergeWindowMs) {
-      group = { code, byHost, level, ms, names: new Set(), who: new Set(), about: new Set() };
+    if (group === undefined || quotedCodes.has(code) || ms - group.ms >= mergeWindowMs) {
+      group = { code, byHost, text, level, ms, names: new Set(), who: new Set(), about: new Set() };
       groups.push(group);
       newest.get(code)?.set(byHost, group);
     }

@@ -23,6 +23,8 @@ export interface MaintenanceItem extends Omit<MaintenanceSlot, "dueAtMs"> {
 
 export interface IncidentItem {
   readonly title: string;
+  /** Absent from releases up to 0.3.0. */
+  readonly cause?: "failover" | "fault" | "maintenance" | "job" | "shutdown" | "routine";
   readonly start: string;
   readonly end: string;
   readonly guests_moved: number;

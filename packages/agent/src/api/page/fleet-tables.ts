@@ -1,0 +1,149 @@
+import { formatBytes } from "@berth/model";
+import { isUnderWay, type JobItem, shortId } from "../../status/items/job-items.ts";
+import type { PoolItem } from "../../status/items/site-items.ts";
+import type { HostItem } from "../../status/items/status-items.ts";
+import { actionSlot, bar, label, type Tone } from "./components.ts";
+import { compareNames, type DataTable } from "./data-table.ts";
+import { counted, formatDuration, html, type Part } from "./markup.ts";
+import { type PageFacts, usageOf } from "./page-facts.ts";
+
+const usedShare = (size: number | null, free: number | null) => (size && free !== null ? 1 - free / size : -1);
+
+function spaceCell(size: number | null, free: number | null): Part {
+  return size && free !== null ? bar(1 - free / size, `${formatBytes(free)} of ${formatBytes(size)} free`) : undefined;
+}
+
+export function hostTable(facts: PageFacts): DataTable<HostItem> {
+  const { status, copies } = facts;
+  const byHost = Map.groupBy(
+    copies.filter(({ state }) => state !== "off"),
+    ({ host }) => host,
+  );
+  const count = ({ name }: HostItem) => byHost.get(name)?.length ?? 0;
+  /** The share of the host's CPUs that its guests use, or -1 unless that of each guest is known. */
+  const load = ({ name, cpus, state }: HostItem) => {
+    const uses = (byHost.get(name) ?? []).map((copy) => usageOf(copy, facts));
+    if (!cpus || state !== "up" || uses.some((use) => use?.cpu_percent === undefined)) return -1;
+    return uses.reduce((sum, use) => sum + (use?.cpu_percent ?? 0) * (use?.vcpus ?? 0), 0) / cpus / 100;
+  };
+  const cpuCell = (host: HostItem) => {
+    const cpus = counted(host.cpus ?? 0, "CPU");
+    return (
+      host.hypervisor &&
+      host.cpus !== null &&
+      (load(host) < 0 ? cpus : bar(load(host), `guests use ${Math.round(100 * load(host))}% of ${cpus}`))
+    );
+  };
+  return {
+    id: "hosts",
+    rows: status.hosts.toSorted(
+      (a, b) => Number(a.state === "up") - Number(b.state === "up") || compareNames(a.name, b.name),
+    ),
+    columns: [
+      { title: "Name", value: ({ name }) => name },
+      {
+        title: "State",
+        value: (host) =>
+          hostStates(host, count(host))
+            .map(([, text]) => text)
+            .join(" "),
+        cell: (host) =>
+          html`${hostStates(host, count(host)).map((each) => label(...each))}<small>${leaseText(host, status)}</small>`,
+      },
+      { title: "Role", value: ({ role, hypervisor }) => (hypervisor || role !== "voter" ? role : "witness") },
+      {
+        title: "Guests",
+        value: count,
+        cell: (host) => host.hypervisor && (host.state === "up" ? count(host) : "unknown"),
+      },
+      { title: "CPU", value: load, cell: cpuCell },
+      {
+        title: "Memory",
+        value: (host) => usedShare(host.memory_bytes, host.memory_free_bytes),
+        cell: (host) => host.state === "up" && spaceCell(host.memory_bytes, host.memory_free_bytes),
+      },
+    ],
+    actions: ({ name, hypervisor, state, draining }) =>
+      actionSlot(name, [hypervisor && state === "up" && (draining ? "Undrain" : "Drain")]),
+  };
+}
+
+function hostStates(host: HostItem, guests: number): readonly (readonly [Tone, string])[] {
+  const held = host.held_until === undefined ? [] : [["warning", "held"] as const];
+  if (host.lease_extended) return [["warning", "no peer connection"], ...held];
+  if (host.state === "incompatible") return [["danger", "incompatible"]];
+  if (host.state !== "up")
+    return [
+      ["danger", host.age_seconds === null ? "never reached" : `unreachable ${formatDuration(host.age_seconds)}`],
+      ...held,
+    ];
+  const notes = [
+    host.leased === false && "no lease",
+    host.cordoned && "cordoned",
+    host.draining && (guests > 0 ? "draining" : "drained"),
+    host.hypervisor_up === false && "libvirt not responding",
+  ];
+  return [
+    ["success", "up"],
+    ...held,
+    ...notes.flatMap((note) => (note && host.hypervisor ? [["warning", note] as const] : [])),
+  ];
+}
+
+/** Leases are renewed every second, so a countdown is shown only for an unreachable host. */
+function leaseText(host: HostItem, { lease, hypervisor_host }: PageFacts["status"]): string {
+  const age = host.age_seconds;
+  if (host.lease_extended) return "keeps its lease";
+  if (host.state === "up" || !host.hypervisor || age === null || host.held_until !== undefined) return "";
+  // A host on the minority side of a partition knows nothing about the other hosts' leases.
+  if (hypervisor_host && !lease.held) return "";
+  const { paused_after_seconds: paused = 0, free_after_seconds: free = 0 } = lease;
+  return age < paused ? `lease expires in ${Math.ceil(paused - age)} s` : age < free ? "lease expired" : "";
+}
+
+export function poolTable({ status: { pools = [] } }: PageFacts): DataTable<PoolItem> {
+  return {
+    id: "pools",
+    rows: pools,
+    columns: [
+      { title: "Name", value: ({ name, declared }) => (declared ? name : "(no pool)") },
+      { title: "Source", value: ({ source }) => source },
+      {
+        title: "Hosts",
+        value: ({ hosts }) => hosts?.join(", ") ?? "all",
+        cell: ({ hosts, problems }) =>
+          html`${hosts?.join(", ") ?? "all"} ${problems.map((problem) => html`<p>${label("danger", "fails")}${problem}</p>`)}`,
+      },
+      {
+        title: "Space",
+        value: (pool) => usedShare(pool.size_bytes, pool.free_bytes),
+        cell: (pool) => spaceCell(pool.size_bytes, pool.free_bytes) ?? "unknown",
+      },
+    ],
+  };
+}
+
+const jobTones = { running: "info", waiting: "warning", done: "success", undone: "neutral", failed: "danger" } as const;
+
+/** The page needs no login, so it does not name a job's operator. */
+export function jobTable({ jobs, status }: PageFacts): DataTable<JobItem> {
+  const age = ({ created_at }: JobItem) => (Date.parse(status.at) - Date.parse(created_at)) / 1_000;
+  const done = ({ steps, step, progress }: JobItem) =>
+    step === null ? 1 : (steps.indexOf(step) + (progress ?? 0)) / steps.length;
+  return {
+    id: "jobs",
+    rows: jobs.toSorted((a, b) => Number(isUnderWay(b)) - Number(isUnderWay(a)) || age(a) - age(b)),
+    columns: [
+      { title: "Command", value: ({ command }) => `berth ${command}` },
+      { title: "State", value: ({ state }) => state, cell: ({ state }) => label(jobTones[state], state) },
+      { title: "Host", value: ({ host }) => host },
+      { title: "Started", value: age, cell: (job) => `${formatDuration(age(job))} ago` },
+      {
+        title: "Progress",
+        value: done,
+        cell: (job) => (isUnderWay(job) ? bar(done(job), job.reason ?? `step: ${job.step}`) : (job.reason ?? "")),
+      },
+    ],
+    actions: (job) => actionSlot(shortId(job), [isUnderWay(job) && "Cancel"]),
+  };
+}

@@ -1,0 +1,99 @@
+import { formatBytes } from "@berth/model";
+import { isStarting } from "../../status/findings/guest-findings.ts";
+import type { GuestItem } from "../../status/items/status-items.ts";
+import { actionSlot, bar, label, type Tone } from "./components.ts";
+import { compareNames, type DataTable, linkTo } from "./data-table.ts";
+import { counted, html, type Part } from "./markup.ts";
+import { isOffOnPurpose, type PageFacts, usageOf } from "./page-facts.ts";
+
+function appearance(copy: GuestItem): readonly [Tone, string] {
+  if (copy.duplicate) return ["danger", "split brain"];
+  if (copy.condition !== undefined && copy.state !== "unknown") return ["danger", copy.condition];
+  if (copy.held_until !== undefined && copy.state === "off") return ["warning", "off, held"];
+  if (isOffOnPurpose(copy)) return ["neutral", copy.stopped === undefined ? copy.state : "stopped"];
+  if (copy.state === "running") return ["success", "running"];
+  if (isStarting(copy)) return ["info", "starting"];
+  return [copy.state === "off" ? "danger" : "warning", copy.state];
+}
+
+const urgency: Readonly<Record<Tone, number>> = { danger: 0, warning: 1, info: 2, success: 3, neutral: 3 };
+const protection = {
+  yes: ["success", "ready"],
+  no: ["warning", "unprotected"],
+  unknown: ["warning", "unknown"],
+} as const;
+
+/** Unless the user sorts the table, guests in trouble come first, so that they are on its first page. */
+export function guestTable(facts: PageFacts): DataTable<GuestItem> {
+  const { query, survival } = facts;
+  const failover = (copy: GuestItem) => {
+    const found = survival.get(copy);
+    return found && { tone: protection[found.verdict][0], word: protection[found.verdict][1], reason: found.reason };
+  };
+  return {
+    id: "guests",
+    rows: facts.copies.toSorted(
+      (a, b) => urgency[appearance(a)[0]] - urgency[appearance(b)[0]] || compareNames(a.name, b.name),
+    ),
+    columns: [
+      {
+        title: "Name",
+        value: ({ name }) => name,
+        cell: ({ name }) => html`<a href="${linkTo(query, { guest: name })}">${name}</a>`,
+      },
+      { title: "State", value: (copy) => appearance(copy)[1], cell: (copy) => label(...appearance(copy)) },
+      { title: "Host", value: ({ host }) => host ?? "none" },
+      {
+        title: "Failover",
+        value: (copy) => failover(copy)?.word ?? "",
+        cell(copy) {
+          const found = failover(copy);
+          return found && html`${label(found.tone, found.word)}<small>${found.reason}</small>`;
+        },
+      },
+      { title: "CPU", value: (copy) => usageOf(copy, facts)?.cpu_percent ?? -1, cell: (copy) => cpuCell(copy, facts) },
+      {
+        title: "Memory",
+        value: (copy) => usageOf(copy, facts)?.memory_bytes ?? -1,
+        cell: (copy) => memoryCell(copy, facts),
+      },
+      { title: "Address", value: ({ addresses = [] }) => addresses.join(" "), cell: ({ addresses }) => addresses?.[0] },
+    ],
+    actions: (copy) =>
+      actionSlot(
+        copy.name,
+        guestActions(copy, facts).filter((name) => name === "Start" || name === "Stop"),
+      ),
+  };
+}
+
+function cpuCell(copy: GuestItem, facts: PageFacts): Part {
+  const { vcpus, cpu_percent: busy } = usageOf(copy, facts) ?? {};
+  if (vcpus === undefined) return undefined;
+  return busy === undefined ? counted(vcpus, "CPU") : bar(busy / 100, `${busy}% of ${counted(vcpus, "CPU")}`);
+}
+
+function memoryCell(copy: GuestItem, facts: PageFacts): Part {
+  const { memory_bytes: size, memory_used_bytes: used } = usageOf(copy, facts) ?? {};
+  if (size === undefined) return undefined;
+  return used === undefined ? formatBytes(size) : bar(used / size, `${formatBytes(used)} of ${formatBytes(size)}`);
+}
+
+/** The actions that apply to a guest as it is now. The dry run of each still decides. */
+export function guestActions(copy: GuestItem, { status }: PageFacts): readonly (string | false)[] {
+  if (!copy.protected) return [];
+  const isLocal = copy.place === undefined;
+  const runs = isLocal && copy.state === "running";
+  const consoles = runs ? ["Console", "Display"] : [];
+  if (status.jobs?.some(({ guests, state }) => state !== "failed" && guests.includes(copy.name))) return consoles;
+  const hasDestination = status.hosts.some(
+    ({ name, state, hypervisor }) => hypervisor && state === "up" && name !== copy.host,
+  );
+  return [
+    copy.stopped !== undefined ? "Start" : copy.promised !== "down" && "Stop",
+    runs && "Reboot",
+    runs && hasDestination && "Migrate",
+    ...consoles,
+    ...(isLocal && copy.state !== "unknown" ? ["Snapshots", "Change", "Attach", "Clone", "Delete"] : []),
+  ];
+}

@@ -1,0 +1,28 @@
+import type { PolicyFinding } from "../items/status-items.ts";
+import { listed, verb } from "./finding.ts";
+
+/** Groups a policy's diagnostics by their cause, and names its files as the operator knows them. */
+export function policyCauses(findings: readonly PolicyFinding[]): readonly { headline: string; lines: string[] }[] {
+  const parsed = findings.map(({ code, place, severity, message }) => {
+    const [, guest = "", disk] = (code === "DISK_NO_FENCE" && /^(.+?) writes to (.+?): /s.exec(message)) || [];
+    const line = `${place.replace(/^.*\/pushed-policy\/files\/\w+\//, "")}: ${severity}: ${message}`;
+    return { code, message, line, guest, store: disk?.replace(/(?<!^|^\/dev)\/[^/]*$/, "") };
+  });
+  return [...Map.groupBy(parsed, ({ code, store }) => `${code} ${store}`).values()].map((same) => {
+    const { store, message, line = "" } = same[0] ?? {};
+    const guests = same.map(({ guest }) => guest);
+    if (store === undefined)
+      return {
+        headline: `${same.length === 1 ? "Policy" : `Policy, in ${same.length} places`}: ${message}`,
+        lines: same.map((each) => each.line),
+      };
+    return {
+      headline: `${store} has no fence against the late writes of a lost host`,
+      lines: [
+        same.length === 1
+          ? line
+          : `${line}. The same holds for the ${verb(guests.slice(1), "disk", "disks")} of ${listed(guests.slice(1))}`,
+      ],
+    };
+  });
+}

@@ -1,0 +1,137 @@
+import { writeFileSync } from "node:fs";
+import type { IncomingHttpHeaders } from "node:http";
+import { join } from "node:path";
+import { text as textOf } from "node:stream/consumers";
+import type { NotifyConfig } from "@berth/runtime/config/notify";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { Channel } from "../../src/notify/channel.ts";
+import { type Receiver, receiversOf } from "../../src/notify/receivers.ts";
+import { alarm, serve } from "./support.ts";
+
+const headline = "größe <!channel> @everyone & ``` is down";
+const short = alarm(headline);
+const long = alarm(headline, Array(2_000).fill("<😀> & db_1"));
+const channelOf = (config: NotifyConfig) => new Channel(receiversOf(config)[0] as Receiver, { write: vi.fn() });
+const problemOf = async (config: NotifyConfig, message = short) => (await channelOf(config).send(message))?.message;
+
+/** Each returns what the service would display, or false if the request breaks one of its documented rules. */
+const services = {
+  slack(body: string) {
+    const { text = "" } = JSON.parse(body);
+    return text.length <= 4_000 && !/[<>]|&(?!amp;|lt;|gt;)/.test(text) && text.split("```").length === 3 && text;
+  },
+  discord(body: string) {
+    const { content = "", allowed_mentions: mentions } = JSON.parse(body);
+    return content.length <= 2_000 && mentions?.parse.length === 0 && content.split("```").length === 3 && content;
+  },
+  teams(body: string) {
+    const { type, attachments: [card] = [] } = JSON.parse(body);
+    const isCard =
+      card?.contentType === "application/vnd.microsoft.card.adaptive" && card.content.type === "AdaptiveCard";
+    return type === "message" && isCard && 2 * body.length <= 28_000 && JSON.stringify(card.content.body);
+  },
+  ntfy: (body: string, { title }: IncomingHttpHeaders) =>
+    Buffer.byteLength(body) < 4_096 && /^=\?utf-8\?B\?[\w+/=]+\?=$/.test(String(title)) && body,
+  gotify(body: string, headers: IncomingHttpHeaders) {
+    const { message, priority } = JSON.parse(body);
+    return headers["content-type"] === "application/json" && Number.isInteger(priority) && message;
+  },
+};
+
+test.each(Object.keys(services) as (keyof typeof services)[])(
+  "%s displays short and long messages in its own format only",
+  async (format) => {
+    const shown: string[] = [];
+    const url = await serve(async (request, response) => {
+      const text = services[format](await textOf(request), request.headers);
+      if (text) shown.push(text);
+      response.writeHead(text ? 200 : 400).end();
+    });
+    expect(await problemOf({ webhook: url })).toContain("400");
+    await problemOf({ webhook: url, webhook_format: format });
+    await problemOf({ webhook: [{ url, format }] }, long);
+    expect(shown).toEqual([
+      expect.stringMatching(/größe.*Sent by h1/s),
+      expect.stringMatching(/größe.*😀.*berth status/s),
+    ]);
+  },
+);
+
+test("a webhook keeps its identity in a list, so that hosts of all releases agree on what it was told", () => {
+  const [one, other] = ["http://127.0.0.1/a", { file: "/b" }];
+  const ids = (webhook: NotifyConfig["webhook"]) => receiversOf({ webhook }).map(({ id }) => id);
+  expect(
+    ids([
+      { url: one, format: "ntfy" },
+      { ...other, format: "slack" },
+    ]),
+  ).toEqual([...ids(one), ...ids(other)]);
+});
+
+test("a refusal has the server's reason, without the URL's secrets", async () => {
+  const webhook = await serve(({ url }, response) => response.writeHead(404).end(`no such\nhook: ${url}`));
+  expect(await problemOf({ webhook })).toBe("the server responded with status 404: no such hook: /***");
+});
+
+test.each([
+  ["webhook", 307, "/next", true],
+  ["webhook", 308, "/next", true],
+  ["webhook", 302, "/login", false],
+  ["webhook", 307, "/T0KEN", false],
+  ["heartbeat", 301, "/next", true],
+  ["heartbeat", 307, "http://localhost:PORT/next", false],
+])("a %s that gets %i to %s is delivered: %s", async (kind, status, target, isDelivered) => {
+  const arrived: unknown[] = [];
+  const url = await serve(({ url: path, method, socket }, response) => {
+    if (path === "/T0KEN") response.writeHead(status, { location: target.replace("PORT", String(socket.localPort)) });
+    else arrived.push(method);
+    response.end();
+  });
+  expect(await problemOf({ [kind]: url })).toEqual(isDelivered ? undefined : expect.stringContaining("not followed"));
+  expect(arrived).toEqual(isDelivered ? [kind === "webhook" ? "POST" : "GET"] : []);
+});
+
+test.each([() => "900", () => new Date(Date.now() + 900_000).toUTCString()])(
+  "the next attempt waits for Retry-After",
+  async (value) => {
+    const channel = channelOf({
+      webhook: await serve((_, response) => response.writeHead(429, { "retry-after": value() }).end()),
+    });
+    expect(await channel.deliver(short)).toBe(false);
+    expect(channel.nextMs - performance.now()).toBeGreaterThan(800_000);
+  },
+);
+
+test.each([
+  ["db_1", "größe"],
+  ["größe", "The fleet has news"],
+  ["version", undefined],
+])("a receiver that refuses any message with %s is told: %s", async (word, subject) => {
+  let accepted: string | undefined;
+  const webhook = await serve(async (request, response) => {
+    const body = await textOf(request);
+    if (!body.includes(word)) accepted = JSON.parse(body).subject;
+    response.writeHead(accepted ? 200 : 413).end();
+  });
+  expect(await channelOf({ webhook }).deliver(long)).toBe(subject !== undefined);
+  expect(accepted).toEqual(subject && expect.stringContaining(subject));
+});
+
+test("a request goes through the host's proxy, unless it is for the loopback", async () => {
+  const proxied: unknown[] = [];
+  const proxy = await serve(({ url }, response) => response.end(String(proxied.push(url))));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("http_proxy", new URL(proxy).host).stubEnv("no_proxy", "");
+  expect(await problemOf({ webhook: "http://chat.localhost:1/hook" })).toBeUndefined();
+  expect(await problemOf({ webhook: await serve((_, response) => response.end()) })).toBeUndefined();
+  expect(proxied).toEqual(["http://chat.localhost:1/hook"]);
+});
+
+test("the file of a URL may come from Windows, but may not have two URLs", async () => {
+  const [file, url] = [join(testDirectory(), "url"), await serve((_, response) => response.end())];
+  writeFileSync(file, `\ufeff${url}\r\n`, "utf16le");
+  expect(await problemOf({ webhook: { file } })).toBeUndefined();
+  writeFileSync(file, `${url}\n${url}\n`);
+  expect(await problemOf({ webhook: { file } })).toContain("only one URL");
+});
