@@ -69,6 +69,7 @@ export function confirmCommand(
   });
   const shown = dialog(title, [form, result, status], [proceed, check]);
   shown.showModal();
+  form.querySelector<HTMLElement>("input, select")?.focus();
   if (fields.every(({ choices, type }) => choices ?? type)) void preview();
   else invite();
 }

@@ -88,8 +88,14 @@ async function typeAndSee(keys: string, answer: string): Promise<void> {
 
 beforeAll(async () => {
   await site.open(1);
-  site.on("h1", "berth pool add nas dir:/srv/guests");
-  for (const guest of ["web1", "db1"])
+  for (const host of site.hosts)
+    site.on(
+      host,
+      "mknod /dev/fuse c 10 229; mkdir -p /share/nas /srv/nas; bindfs -o attr_timeout=0,entry_timeout=0 /share/nas /srv/nas; systemctl restart berth-agent",
+    );
+  site.on("h1", "berth fleet key export /media/stick/shop.key");
+  await site.succeeds("h1", "berth pool add nas dir:/srv/nas");
+  for (const guest of ["web1", "db1", "ldap", "wiki"])
     site.berth(`new ${guest} --pxe --memory 256M --cpus 1 --disk 20G --network lab --push`);
   for (const [user, group] of [
     ["admin1", "berth"],
@@ -187,18 +193,20 @@ it("creates, changes and clones a guest with administrative access, and a job ou
     guest: "mail",
     "--image": "/srv/guests/cloud.qcow2",
     key: publicKey,
+    "--pool": "nas",
     "--network": "lab",
     ...size,
   });
   await textOf(":modal").toContain("Nothing has changed yet");
+  await soon(`${find(':modal [name="--bridge"]')}.checkVisibility()`).toBe(false);
   await inspect("create");
   await proceed(/mail/);
   await site.ownerOf("mail", "h.");
   await click("#guests tbody a", "mail");
   await fill("Change", { "--disk": "2G" });
-  await proceed(/mail/);
+  await proceed(/grows from 1GiB to 2GiB/);
   await fill("Attach", { "--disk": "3G" });
-  await proceed(/mail/);
+  await proceed(/vdb/);
   await textOf("#guest").toMatch(/Disk vda.*2GiB.*Disk vdb.*3GiB/s);
   await fill("Clone", { clone: "mail2" });
   await click(":modal [name=proceed]:enabled");
@@ -209,7 +217,7 @@ it("creates, changes and clones a guest with administrative access, and a job ou
   await textOf("#verdict").toMatch(/All \d+ guests running.*All \d+ would survive/s);
   await click("#guests tbody a", "db1");
   await textOf("#guest").toContain("Uptime");
-  await browser.value(`${frame}.contentWindow.scrollTo(0, 0)`);
+  await browser.value(`${frame}.contentWindow.scrollTo(0, 0); ${frame}.contentDocument.activeElement.blur()`);
   await inspect("cockpit");
 });
 
@@ -219,8 +227,8 @@ it("deletes a guest with its disks, in the name of the user", async () => {
   await fill("Delete", { "--disks": true });
   await proceed(/mail2/);
   await textOf("#guests").not.toContain("mail2");
-  expect(site.on("h3", "ls /srv/guests")).not.toContain("mail2");
-  expect(site.berth("audit")).toMatch(/root1.*delete mail2/);
+  expect(site.on("h3", "ls /srv/nas")).not.toContain("mail2");
+  expect(site.berth("audit")).toMatch(/root1.*delete disks .* of mail2/);
 });
 
 it("shows an observer the facts, and allows no action", async () => {

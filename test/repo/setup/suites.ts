@@ -165,7 +165,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   life: {
     description: "a guest's whole life by command and in Cockpit, with installation by PXE and backups",
     files: ["test/fleet/life/*.test.ts"],
-    needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages", "virtnbdbackup"],
+    needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages", "fuse", "virtnbdbackup"],
     serial: true,
   },
   manual: {

@@ -63,7 +63,7 @@ it("the commands, a live migration and a power cut lose no write", async () => {
     "snapshot create web one",
     "snapshot delete web one",
     "clone web copy --down",
-    "delete copy --disks",
+    "delete copy --disks --yes",
     "move web --to h2",
   ])
     on("h1", `berth ${line}`);

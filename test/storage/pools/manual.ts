@@ -34,7 +34,7 @@ export const createImage = String.raw`printf '\372\364%508s\125\252' >image.raw;
 export const smallGuest = "--disk 4M --memory 64M --cpus 1";
 
 /** Kills the agent once `appeared` shows the volume of a clone, and waits until the next agent has ended that job. */
-export const interruptedClone = (appeared: string) => `berth clone web cut --down >/dev/null 2>&1 &
+export const interruptedClone = (appeared: string) => `berth clone web cut --down --pool main >/dev/null 2>&1 &
   until ${appeared} | grep -q berth-cut; do kill -0 $! || exit 1; sleep 0.2; done
   systemctl kill --kill-whom=main -s KILL berth-agent
   until berth get jobs 2>/dev/null | grep 'clone web cut' | grep -Ewo 'done|undone|failed'; do sleep 3; done | head -n 1`;

@@ -140,12 +140,12 @@ export function poolContract(
     await berth("delete copy --disks --yes");
     expect(await volumes("copy")).toEqual([]);
     await berth("set web --disk 8M");
-    await berth("clone web again --down");
+    await berth("clone web again --down --pool main");
     await onVolume("again", reads("2 2M 1M", "0 3M 5M"));
     expect(await refused(`pool delete-volume main ${await volumes("web")} --yes`)).toContain("web uses it");
     await berth("delete again --yes");
     await berth(`pool delete-volume main ${await volumes("again")} --yes`);
-    expect(await volumes("berth-")).toHaveLength(3);
+    expect(await volumes("-")).toHaveLength(3);
   });
 
   it("keeps its guests after its removal", async () => {

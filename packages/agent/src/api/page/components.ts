@@ -9,10 +9,10 @@ export function label(tone: Tone, text: Part): Markup {
   return html`<span class="pf-v6-c-label pf-m-compact pf-m-${colors[tone]}"><span class="pf-v6-c-label__content">${text}</span></span> `;
 }
 
-export function bar(fraction: number, text: string): Markup {
+export function bar(fraction: number, text: string, isLow = false): Markup {
   const percent = Math.round(100 * Math.max(0, Math.min(1, fraction)));
   // The content policy allows no style attribute, so the indicator's width is that of an image.
-  return html`<div class="pf-v6-c-progress pf-m-sm pf-m-singleline${percent >= 90 && " pf-m-warning"}"><div class="pf-v6-c-progress__bar" role="meter" aria-label="${text}" aria-valuenow="${percent}"><svg class="pf-v6-c-progress__indicator" width="${percent}%" aria-hidden="true"></svg></div></div><small>${text}</small>`;
+  return html`<div class="pf-v6-c-progress pf-m-sm pf-m-singleline${isLow && " pf-m-warning"}"><div class="pf-v6-c-progress__bar" role="meter" aria-label="${text}" aria-valuenow="${percent}"><svg class="pf-v6-c-progress__indicator" width="${percent}%" aria-hidden="true"></svg></div></div><small>${text}</small>`;
 }
 
 /** A card without content stays in the page, hidden, so that a refresh can fill it. */

@@ -10,7 +10,9 @@ import { type PageFacts, usageOf } from "./page-facts.ts";
 const usedShare = (size: number | null, free: number | null) => (size && free !== null ? 1 - free / size : -1);
 
 function spaceCell(size: number | null, free: number | null): Part {
-  return size && free !== null ? bar(1 - free / size, `${formatBytes(free)} of ${formatBytes(size)} free`) : undefined;
+  return size && free !== null
+    ? bar(1 - free / size, `${formatBytes(free)} of ${formatBytes(size)} free`, free < size / 10)
+    : undefined;
 }
 
 export function hostTable(facts: PageFacts): DataTable<HostItem> {

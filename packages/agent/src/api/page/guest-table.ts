@@ -76,7 +76,10 @@ function cpuCell(copy: GuestItem, facts: PageFacts): Part {
 function memoryCell(copy: GuestItem, facts: PageFacts): Part {
   const { memory_bytes: size, memory_used_bytes: used } = usageOf(copy, facts) ?? {};
   if (size === undefined) return undefined;
-  return used === undefined ? formatBytes(size) : bar(used / size, `${formatBytes(used)} of ${formatBytes(size)}`);
+  // The process also has QEMU's own memory.
+  return used === undefined
+    ? formatBytes(size)
+    : bar(used / size, `${formatBytes(Math.min(used, size))} of ${formatBytes(size)}`);
 }
 
 /** The actions that apply to a guest as it is now. The dry run of each still decides. */

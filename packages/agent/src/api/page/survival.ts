@@ -22,7 +22,7 @@ export function survivalOf(status: StatusItem, copies: readonly GuestItem[]): Re
       return { verdict: "unknown", reason: "this host's policy does not say where it may run" };
     const unknown = [...failover.unknown, ...failover.obstacles.flatMap((each) => (each.unknown ? each.host : []))];
     if (failover.ready.length + unknown.length === 0) return no(blockedText(failover) || "no other host may run it");
-    if (failover.ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown)}` };
+    if (failover.ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown, 1)}` };
     const lack = own?.no_room_for;
     if (lack?.largest === name) return no("no other host has enough memory");
     if (lack !== undefined && lack.guests > 1) return { verdict: "unknown", reason: "the other hosts may lack memory" };

@@ -56,7 +56,8 @@ function surviving({ survival, query }: PageFacts): Markup {
   ];
   const [all, safe] = [namesOf([...survival.keys()]).size, having("yes").length];
   if (all === 0) return answer("note", "No guest to fail over", "No guest is seen running.");
-  const title = `${share(safe, all)} ${all.toLocaleString("en")} would survive a lost host`;
+  const verb = having("unknown").length > 0 ? "known to" : "would";
+  const title = `${share(safe, all)} ${all.toLocaleString("en")} ${verb} survive a lost host`;
   if (safe === all) return answer("well", title, "Another host is ready to start each one.");
   const line = (word: string, names: readonly string[]) =>
     names.length > 0 &&

@@ -43,12 +43,13 @@ async function ask(request: EditRequest): Promise<EditResponse> {
   const [response] = await once(worker, "message");
   worker?.unref();
   const isSpent = request.job !== undefined && "push" in response && response.push.bundle.length > largeBundleChars;
-  if (isSpent) dismiss();
+  if (isSpent) await dismiss();
   else idleTimer = setTimeout(dismiss, idleMs).unref();
   return response;
 }
 
-function dismiss(): void {
-  void worker?.terminate();
+async function dismiss(): Promise<void> {
+  const ended = worker?.terminate();
   worker = undefined;
+  await ended;
 }
