@@ -16,9 +16,14 @@ export function setStorageUser(directory: string, user: StorageUser): void {
 /** Returns the command unchanged unless one of its arguments is in such a directory. */
 export function asStorageUser(command: Command): Command {
   for (const [directory, user] of users)
-    if (command[0] !== "setpriv" && command.some((word) => `${word}/`.startsWith(`${directory}/`)))
-      return asUser(user, command);
+    if (command[0] !== "setpriv" && command.some((word) => isIn(directory, word))) return asUser(user, command);
   return command;
+}
+
+/** qemu-img also takes an image's name as JSON. */
+function isIn(directory: string, word: string): boolean {
+  const prefix = `${directory}/`;
+  return word.startsWith("json:") ? word.includes(JSON.stringify(prefix).slice(0, -1)) : `${word}/`.startsWith(prefix);
 }
 
 /** The tool can still read local files, such as an image that only root may read. */

@@ -127,11 +127,7 @@ export function poolContract(
       await berth("snapshot delete web one --yes");
       await onVolume("web", reads("3 2M 1M"));
     }
-    const unpack = "virtnbdrestore -i /run/backup/web/current -o /run/restored; cp /run/restored/*.qcow2";
-    await bed.sh(
-      "h1",
-      `${kind.format === "raw" ? "cp /run/backup/web/current/vda.qcow2" : unpack} /run/vda.qcow2; chmod 644 /run/vda.qcow2`,
-    );
+    await bed.sh("h1", "install -m 644 /run/backup/web/current/vda.qcow2 /run");
     await onVolume("web", (image) => `qemu-img convert -n -O ${kind.format} /run/vda.qcow2 ${image}`);
     await onVolume("web", reads("1 1M 1M", "2 2M 1M"));
   });
