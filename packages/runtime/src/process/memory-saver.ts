@@ -49,8 +49,8 @@ let collectedBytes = 32 * 2 ** 20;
 const garbageBytes = 8 * 2 ** 20;
 
 /** An idle agent allocates so little that V8 would keep garbage for minutes: 80 MiB after starting 1,000 guests. */
-function releaseGarbage(): void {
-  if (oldGenerationBytes() < collectedBytes + garbageBytes) return;
+export function releaseGarbage(leastBytes = garbageBytes): void {
+  if (oldGenerationBytes() < collectedBytes + leastBytes) return;
   globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
   collectedBytes = oldGenerationBytes();
 }
