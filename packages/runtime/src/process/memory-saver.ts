@@ -49,10 +49,15 @@ let collectedBytes = 32 * 2 ** 20;
 const garbageBytes = 8 * 2 ** 20;
 
 /** An idle agent allocates so little that V8 would keep garbage for minutes: 80 MiB after starting 1,000 guests. */
-export function releaseGarbage(leastBytes = garbageBytes): void {
-  if (oldGenerationBytes() < collectedBytes + leastBytes) return;
+function releaseGarbage(): void {
+  if (oldGenerationBytes() < collectedBytes + garbageBytes) return;
   globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
   collectedBytes = oldGenerationBytes();
+}
+
+/** For a moment before much memory is needed. Unlike an idle agent's collection, this one keeps the compiled code. */
+export function makeRoom(): void {
+  if (oldGenerationBytes() >= collectedBytes + 2 * garbageBytes) globalThis.gc?.({ type: "major", execution: "sync" });
 }
 
 function oldGenerationBytes(): number {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { AgentError } from "@berth/runtime/agent-error";
-import { releaseGarbage } from "@berth/runtime/process/memory-saver";
+import { makeRoom } from "@berth/runtime/process/memory-saver";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { CheckedEdit } from "./edit-newest.ts";
 import type { EditRequest, EditResponse } from "./edit-thread.ts";
@@ -11,7 +11,6 @@ import type { EditRequest, EditResponse } from "./edit-thread.ts";
 /** The thread stays for the next request of the same command, which reuses its evaluations. */
 const idleMs = 10_000;
 const heapMib = 1_024;
-const garbageBytes = 16 * 2 ** 20;
 /** After the last edit of a larger policy, the thread returns its memory before the agent evaluates that policy. */
 const largeBundleChars = 50_000;
 
@@ -38,7 +37,7 @@ async function ask(request: EditRequest): Promise<EditResponse> {
   // The thread's file is next to this one, both in the bundle and in the sources.
   const file = new URL(import.meta.url.endsWith(".ts") ? "./edit-thread.ts" : "./edit-thread.mjs", import.meta.url);
   // The thread's heap would otherwise come on top of what the previous change of a large policy has left.
-  if (worker === undefined) releaseGarbage(garbageBytes);
+  if (worker === undefined) makeRoom();
   worker ??= new Worker(file, { resourceLimits: { maxOldGenerationSizeMb: heapMib, maxYoungGenerationSizeMb: 6 } }).on(
     "error",
     dismiss,
