@@ -27,11 +27,12 @@ const removeOlder = {
   achieves: { snapshots: "two after nothing (current)", vda: "1M: 3 3 3", "file $G-0.raw": "1M: 2 2" },
 };
 const clone = { line: "clone $G $Gc --host h2|h3", achieves: { "clone power": "running", "clone vda": "1M: 1" } };
+const newGuest = `new $G --push --image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3`;
 
 export const commands: readonly Command[] = [
   {
     name: "new",
-    line: `new $G --push --image ${nasPath}/base/halt.qcow2 --ssh-key ${nasPath}/base/key.pub --disk 2M --memory 64M --cpus 1 --bridge br0 --host h2|h3`,
+    line: newGuest,
     disks: [],
     achieves: { power: "running", files: "$G.qcow2" },
   },
@@ -51,6 +52,7 @@ export const commands: readonly Command[] = [
     disks: ["raw"],
     achieves: { vda: "1M: 1", "live images": "pool/berth-$G-vda-moved.qcow2", "file $G-0.raw": "1M: 1" },
   },
+  { name: "pool-new", line: `${newGuest} --pool p`, disks: [], achieves: { power: "running" } },
   { name: "pool-attach", line: "attach $G --disk 2M --pool p", disks: ["qcow2"], achieves: { vdb: "2M:" } },
   { name: "pool-clone", ...clone, line: `${clone.line} --pool p`, disks: ["qcow2", "raw"] },
   { name: "snapshot-create-internal", ...create, disks: ["qcow2", "qcow2"] },

@@ -94,7 +94,7 @@ it("backs the guest up from the same timer on all hosts", async () => {
     site.on(
       host,
       `set -e; cd /usr/lib/berth/current/deploy/examples/backup; install backup-guests /usr/local/sbin/
-      cp backup-guests.service backup-guests.timer /etc/systemd/system/; ln -s /share/stick /srv/backup
+      cp backup-guests.* /etc/systemd/system/; ln -s /share/stick /srv/backup
       systemd-analyze verify backup-guests.timer`,
     );
   backUp();

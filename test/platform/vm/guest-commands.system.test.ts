@@ -27,7 +27,7 @@ beforeAll(async () => {
     berth fleet init --profile wan
     cd /usr/lib/berth/current/deploy/examples/backup
     install backup-guests /usr/local/sbin/
-    cp backup-guests.service backup-guests.timer /etc/systemd/system/`);
+    cp backup-guests.* /etc/systemd/system/`);
 }, hourMs);
 
 afterAll(() => lab?.close(), 30_000);

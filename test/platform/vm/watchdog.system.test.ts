@@ -1,0 +1,28 @@
+/** Runs in a machine with its own kernel, because the device resets whatever has it. */
+import { expect, it, onTestFinished } from "vitest";
+import { Lab } from "./lab.ts";
+
+const patience = { timeout: 300_000, interval: 1_000 };
+
+it("`fleet init --watchdog` gives the dead-man softdog, which resets the host when that hangs", {
+  timeout: 3_600_000,
+}, async () => {
+  const lab = new Lab({ guests: [] });
+  onTestFinished(() => lab.close());
+  const host = await lab.machine("h1", {});
+  // The emulated chipset may have a device of its own.
+  await host.must("udevadm settle; modprobe -rq iTCO_wdt; dpkg -i /var/tmp/berth.deb");
+  expect(await host.must("berth fleet init --watchdog 2>&1")).toContain("lan-watchdog");
+  const device = () => host.must("cd /sys/class/watchdog/watchdog0; echo $(cat identity state timeout)");
+  await expect.poll(device, patience).toMatch(/^Software Watchdog active 5$/m);
+
+  // After a boot, the module may be loaded with its default timeout.
+  await host.must(
+    "systemctl stop berth-agent berth-dead-man && rmmod softdog && modprobe softdog && systemctl start berth-dead-man",
+  );
+  await expect.poll(device, patience).toMatch(/^Software Watchdog active 5$/m);
+
+  const before = host.events.length;
+  await host.must("systemctl kill -s STOP berth-dead-man");
+  await expect.poll(() => host.events.slice(before).map(({ event }) => event), patience).toContain("RESET");
+});
