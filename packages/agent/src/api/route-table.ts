@@ -140,12 +140,16 @@ export const routes: readonly Route[] = [
   }),
   // Not for observers: guest definitions may contain passwords.
   get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
-  get(
-    "/v1/rollout",
-    "admin",
-    "the part of the snapshot that shows each host's policy",
-    ({ self, members, peers, rollout }) => encodeSnapshot({ self, members, peers, ...(rollout && { rollout }) }),
-  ),
+  route({
+    method: "GET",
+    path: "/v1/rollout",
+    permission: "admin",
+    summary: "the part of the snapshot that shows each host's policy",
+    handle({ agent }) {
+      const { self, members, peers, rollout } = agent.rollout?.() ?? agent.snapshot();
+      return encodeSnapshot({ self, members, peers, ...(rollout && { rollout }) });
+    },
+  }),
   get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
     encodePlacementSnapshot(books?.() ?? { hosts: [], guests: [] }),
   ),

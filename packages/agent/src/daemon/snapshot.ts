@@ -1,7 +1,12 @@
 import { managedPlaces } from "@berth/runtime/config/managed-place";
 import { release } from "../core/release.ts";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
 import type { Services } from "./services.ts";
+
+/** A push polls this part until every host follows it. Unlike the whole, its cost does not grow with the guests. */
+export function takeRolloutSnapshot({ home, membership, network, rollout }: Services): RolloutSnapshot {
+  return { self: home.self, members: membership.members, peers: network.members(), rollout: rollout.view };
+}
 
 /** Copies the agent's state without waiting for anything. */
 export function takeSnapshot(services: Services, startedMs: number): AgentSnapshot {
@@ -14,19 +19,16 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
   const { space } = services.diskSpace;
   return {
     fleet: home.fleet,
-    self: home.self,
+    ...takeRolloutSnapshot(services),
     release,
     wallClockMs: Date.now(),
     upMs: age(startedMs),
     claims: ownership.view(),
     policy: policy.inForce,
-    rollout: services.rollout.view,
     deadMan: { sign, ...(heartbeat && { heartbeat }) },
     degraded: services.health.degraded,
     leaseChannel: services.leaseChannel.state,
     portFaults: services.ports.faults,
-    members: services.membership.members,
-    peers: network.members(),
     clockSkew: peerStatus.clockSkew.confirmed(),
     counters: network.counters(),
     facts: new Map(

@@ -1,7 +1,7 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { GuestCall } from "../guests/guest-calls.ts";
 import type { CallRequest, CallResponse } from "../migration/calls.ts";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
 import type { ClaimItem, GuestItem, HostItem } from "../status/items/status-items.ts";
 import type { OperationRequest, Plan } from "./check-request.ts";
 import type { DetailsItem } from "./fleet-details.ts";
@@ -10,6 +10,7 @@ import type { PolicySigning } from "./policy-signing.ts";
 /** What guest commands need of an agent. The API of release 0.3.0 offers all of it, so the CLI can run them there. */
 export interface FleetAccess {
   snapshot(): Promise<AgentSnapshot>;
+  rollout(): Promise<RolloutSnapshot>;
   hosts(): Promise<readonly HostItem[]>;
   guests(): Promise<readonly GuestItem[]>;
   claims(): Promise<readonly ClaimItem[]>;

@@ -3,7 +3,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { GuestDetails } from "../guests/guest-calls.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { guestItemsByName } from "../status/views/fleet-guests.ts";
+import { itemsOf, knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import type { TaskDependencies } from "./tasks/task-context.ts";
 
@@ -33,8 +33,14 @@ const searchMs = 10_000;
 /** An earlier answer stands in for a late one for this long. */
 const keptMs = 15_000;
 
+/** The items of all guests would cost a check of each guest against each host. */
+function copiesOf(guest: GuestId, snapshot: AgentSnapshot) {
+  const known = knownGuests(snapshot).get(guest);
+  return known === undefined ? [] : itemsOf(known, snapshot, reachabilityByHost(snapshot));
+}
+
 function isDown(guest: GuestId, snapshot: AgentSnapshot): boolean {
-  return guestItemsByName(snapshot).get(guest)?.[0]?.promised === "down";
+  return copiesOf(guest, snapshot)[0]?.promised === "down";
 }
 
 /** Fetches the details of guests from their hosts on demand, so that gossip does not have to carry them. */
@@ -107,7 +113,7 @@ export class FleetDetails {
   }
 
   #hostOf(guest: GuestId, snapshot: AgentSnapshot): HostId | null {
-    const copies = guestItemsByName(snapshot).get(guest) ?? [];
+    const copies = copiesOf(guest, snapshot);
     const active = copies.find(({ state }) => state === "running" || state === "paused");
     const { records, startCheck } = this.#deps;
     // A guest that has never run may have the name of an earlier one, whose home says nothing about it.

@@ -13,7 +13,7 @@ import { holdAgainst } from "../membership/holds.ts";
 import type { CallRequest } from "../migration/calls.ts";
 import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
 import { awaitStored } from "./await-stored.ts";
 import { authoriseCallTo, checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
@@ -42,6 +42,7 @@ export interface OperationsDependencies extends GuestPowerDependencies {
 
 export interface SnapshotSource {
   snapshot(): AgentSnapshot;
+  rollout?(): RolloutSnapshot;
 }
 
 type Entry = Omit<AuditEntry, "at">;

@@ -70,7 +70,7 @@ export class EditPusher {
 
   async #sign(job: GuestJob): Promise<PushedPolicy> {
     const [config, fleet, { command, operator, origin }] = [this.#config, this.#fleet, job];
-    const [{ stateDir }, { self }] = [config, await fleet.snapshot()];
+    const [{ stateDir }, { self }] = [config, await fleet.rollout()];
     if (self !== origin && (newestDocument(stateDir)?.entry ?? null) === null)
       throw new AgentError(
         "OPERATION_FAILED",
@@ -82,7 +82,7 @@ export class EditPusher {
     const result = { digest, from: self, unchanged: edited.isUnchanged, first_edit: edited.isFirstEdit };
     if (edited.isUnchanged) return { ...result, number: edited.number };
     const signer = await this.signer();
-    await requireDeliverable(edited.push, signer, stateDir, fleet.snapshot);
+    await requireDeliverable(edited.push, signer, stateDir, fleet.rollout);
     const request = { version: 1, act: "policy push", operator, entry, bundle, digest, after } as const;
     const signing =
       signer === undefined
@@ -98,11 +98,11 @@ export class EditPusher {
   }
 
   #catchUp(): Promise<void> {
-    return this.#until(async () => whyOutdated(this.#config.stateDir, await this.#fleet.snapshot()));
+    return this.#until(async () => whyOutdated(this.#config.stateDir, await this.#fleet.rollout()));
   }
 
   async #whyNotSpread(number: number): Promise<string | undefined> {
-    const { peers, rollout } = await this.#fleet.snapshot();
+    const { peers, rollout } = await this.#fleet.rollout();
     const signature = intactDocument(this.#config.stateDir, number)?.signature;
     const behind = peers.find(({ state, member }) => {
       const status = rollout?.hosts.get(member.hostId);

@@ -44,6 +44,7 @@ function ownFleetAccess(
 ): FleetAccess {
   return {
     snapshot: async () => source.snapshot(),
+    rollout: async () => source.rollout?.() ?? source.snapshot(),
     hosts: async () => hostItems(source.snapshot()),
     guests: async () => guestItems(source.snapshot()),
     claims: async () => claimItems(source.snapshot()),
