@@ -83,7 +83,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   bench: {
     description: "each part of the benchmark at a tiny size, without judging its times",
-    files: ["test/bench/bench.system.test.ts"],
+    files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
     needs: ["libvirt", "cfengine", "dpkg", "time"],
   },
   compose: {
@@ -132,7 +132,6 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/fleet/operations/fencing.integration.test.ts",
       "test/fleet/placement/operators.integration.test.ts",
       "test/support/fleet/fleet.system.test.ts",
-      "test/bench/soak.integration.test.ts",
       "packages/agent/test/converge/kill-anywhere.system.test.ts",
       "packages/agent/test/daemon/{agent-failures,hypervisor-away,old-state}.integration.test.ts",
       "packages/agent/test/dead-man/{dead-man,disks}.system.test.ts",
