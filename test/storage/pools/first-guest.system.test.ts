@@ -25,6 +25,8 @@ it.each(["drbd", "dir", "rbd"] as const)("the first guest on %s takes at most 16
 
 it("the documented steps give two guests that can fail over", async () => {
   await machines.open(["h1", "h2", "nas"]);
+  // The test's guests ignore a request to shut down.
+  on("h1", "mkdir -p /etc/berth/conf.d; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/test.yaml");
   const { share } = machines.host("nas");
   for (const host of ["h1", "h2", "nas"]) on(host, `mkdir -p ${share}; mount --bind /share ${share}; ${createImage}`);
   const run = async (...words: string[]) => ({ stdout: on("nas", words.map(shellWord).join(" ")) });
@@ -47,6 +49,26 @@ it("an interrupted clone is completed or leaves no image", () => {
   on("h1", "berth get guests web | grep -Eq '^web +h1' || berth move web --to h1");
   const outcome = on("h1", interruptedClone(`rbd -c ${conf} ls vms`)).trim();
   expect(outcome).toBe(on("h1", "berth pool volumes main").includes("berth-cut") ? "done" : "undone");
+});
+
+it("an imported guest moves into the pool, reverts to a snapshot, and is restored from the recipe's backup", async () => {
+  on("h1", "head -c 1M /dev/urandom | tee data > /srv/guests/old.img");
+  machines.startGuest("h1", "old");
+  await soon("h1", "berth import old --host h1 --push");
+  await soon("h1", "berth set old --pool main");
+  on(
+    "h1",
+    "berth snapshot create old one && mkdir backup && /usr/lib/berth/current/deploy/examples/backup/backup-guests backup",
+  );
+  on("h1", "berth stop old");
+  const image = `rbd:vms/$(rbd -c ${conf} ls vms | grep old-vda):conf=${conf}`;
+  for (const restore of [
+    "berth snapshot revert old one --yes",
+    `qemu-img convert -n -O raw backup/old/current/vda.qcow2 ${image}`,
+  ]) {
+    on("h1", `qemu-io -f raw -c 'write 0 1M' ${image} && ${restore}`);
+    expect(on("h1", `qemu-img compare data ${image}`)).toContain("identical");
+  }
 });
 
 it("the commands, a live migration and a power cut lose no write", async () => {

@@ -46,6 +46,7 @@ test("a moving guest writes only to its recorded disk, and ends up running on on
     };
     const check = () => expect(state.isPaused || state.uses === state.recorded).toBe(true);
     runUpTo(first, steps.moveDisk, effects, check);
+    if (first === 6) expect(state).toMatchObject({ uses: "new", isPaused: false });
     runUpTo(second, steps.recoverMove, effects, check);
     const hasNew = runUpTo(9, steps.recoverMove, effects, check) === "done";
     expect(state).toMatchObject({ uses: hasNew ? "new" : "old", hasNew, isPaused: false, isMirrored: false });
@@ -65,6 +66,7 @@ test("a snapshot gets its name only if its capture has ended, and leaves no draf
     };
     const recover = (ports: never) => steps.recoverNativeSnapshot(ports, state.stage);
     runUpTo(first, steps.takeNativeSnapshot, effects);
+    if (first === 6) expect(state.snapshot).toBe("named");
     runUpTo(second, recover, effects);
     expect([runUpTo(9, recover, effects), state.snapshot, state.isFrozen]).toEqual(
       first < 2 ? ["undone", "none", false] : ["done", "named", false],
@@ -85,6 +87,7 @@ test("a revert changes images only while no host can open them", () => {
     };
     const recover = (ports: never) => steps.recoverNativeRevert(ports, state.stage);
     runUpTo(first, steps.revertNativeSnapshot, effects);
+    if (first === 6) expect(state).toMatchObject({ isReverted: true, isAside: false });
     runUpTo(second, recover, effects);
     const isReverted = runUpTo(9, recover, effects) === "done";
     expect(state).toMatchObject({ isReverted, isAside: false });
