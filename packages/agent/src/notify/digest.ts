@@ -42,7 +42,7 @@ export interface News {
   readonly outages: readonly Outage[];
   readonly started: readonly FindingItem[];
   readonly cleared: readonly { readonly code: string; readonly title: string }[];
-  /** Findings have ended, and nothing new has gone wrong. */
+  /** Findings have ended, and nothing urgent is new. A host that returns brings its standing findings back. */
   readonly isAllClear?: boolean;
   /** The state after the delivery. */
   readonly next: DigestState;
@@ -135,8 +135,9 @@ export class Digest {
     // A host that returns reports the crash and the lost lease that its absence has already shown.
     const isFault = (entry: TimelineEntry) => isNew(entry) && !/^(UNCLEAN_STOP|LEASE_LOST)$/.test(entry.code);
     const isAllClear =
+      !isUrgent &&
       cleared.length > 0 &&
-      started.length === 0 &&
+      started.every(({ level }) => level !== "now") &&
       !incidents.some(({ entries }) => isIncident({ entries: entries.filter(isFault) }));
     const news = {
       outages: outages.toReversed(),

@@ -35,10 +35,11 @@ export function notification(
 ): Notification {
   const incidents = outages.slice(-incidentsMax).map(incidentItem);
   const incident = isAllClear ? undefined : outages.findLast(isIncident);
-  const headline =
-    (incident && incidentItem(incident).title) ??
-    started[0]?.headline ??
-    `Cleared: ${cleared.map(({ title }) => title).join("; ")}`;
+  const titles = (findings: readonly { title: string }[]) => findings.map(({ title }) => title).join("; ");
+  const allClear = `Cleared: ${titles(cleared)}${started.length === 0 ? "" : `. Open: ${titles(started)}`}`;
+  const headline = isAllClear
+    ? allClear
+    : ((incident && incidentItem(incident).title) ?? started[0]?.headline ?? allClear);
   const sections = [
     ...incidents.map(incidentLines),
     ...started.map(({ code, headline, lines, what_to_do }) => [

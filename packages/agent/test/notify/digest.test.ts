@@ -126,3 +126,12 @@ test("a reported failure is sent once, and so is a nearly full store that is no 
   expect(messages({ entries })).toMatchObject([{ outages: [{ main: "No backup (reported by h2)" }] }]);
   expect(messages({ findings: () => [finding("STORE_NEARLY_FULL", { needs_look: false })] })).toHaveLength(1);
 });
+
+test.each([
+  ["today", "Cleared: Unreachable hosts. Open: Other"],
+  ["now", "db1 is off"],
+])("if a finding of the level %s starts as another clears, the subject is: %s", (level, subject) => {
+  const other = finding("OTHER", { level, title: "Other", headline: "db1 is off", lines: [] });
+  const [, ...later] = messages({ findings: (ms) => [ms < 60_000 ? finding("HOST_SILENT") : other] });
+  expect(later.map((news) => notification(sender, news).subject)).toEqual([`[berth shop] ${subject}`]);
+});
