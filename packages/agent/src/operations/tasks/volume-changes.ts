@@ -1,4 +1,5 @@
 /** Moves a disk to a pool, grows a volume, and restores a lost replica. */
+import { setTimeout as delay } from "node:timers/promises";
 import { versionHost } from "@berth/claims";
 import {
   describeSource,
@@ -50,6 +51,8 @@ import {
   volumesIntent,
 } from "./volume-guest.ts";
 
+const catchUpPollMs = 20;
+
 export async function moveToPool(
   subject: DiskGuest,
   { target, id, ...task }: TaskOf<"move-disk">,
@@ -75,6 +78,7 @@ export async function moveToPool(
   return {
     sentences: [
       `The disk ${target} moves to ${placeOf(deps, volume)}, and ${guest} pauses for a moment at the end. ${describeSource(disk.element)} is kept.`,
+      "If the pool hangs or the fleet loses its quorum in that moment, the pause lasts until that is repaired.",
       ...hostsSentence(guest, pool),
       ...(hasCheckpoints ? ["Its backup checkpoints are deleted, so its next backup must be a full one."] : []),
     ],
@@ -112,14 +116,19 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
     endMirror: () => taskOf(() => endMirrors(job, [volume])),
     pause: () => subject.withImages(pause),
     resume: () => taskOf(() => resume(job)),
-    pivot: () =>
+    catchUp: (limitMs) =>
       subject.withImages(async (images) => {
-        // The switch must have nothing left to write, because that could block until the move is recorded.
         let fraction = 0;
         const onProgress = (now: number) => {
           fraction = now || 1;
         };
-        while (fraction < 1) await awaitMirror(images, volume, { onProgress, signal: job.signal });
+        for (const endMs = performance.now() + limitMs; ; await delay(catchUpPollMs)) {
+          await awaitMirror(images, volume, { onProgress, signal: job.signal });
+          if (fraction >= 1 || performance.now() > endMs) return fraction >= 1;
+        }
+      }),
+    pivot: () =>
+      subject.withImages(async (images) => {
         const { target } = volume;
         const definition = await images.definition();
         const source = describeSource(disksByTarget(definition).get(target) ?? definition);

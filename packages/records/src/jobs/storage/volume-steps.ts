@@ -10,6 +10,8 @@ export interface MovePorts {
   pause(): Task;
   /** Ends only a pause of this job. */
   resume(): Task;
+  /** Waits until the copy has nothing left to write, and returns false if that takes longer than `limitMs`. */
+  catchUp(limitMs: number): Task<boolean>;
   pivot(): Task;
   /** Fails unless this host has the guest's current definition. */
   usesNewVolume(): Task<boolean>;
@@ -18,10 +20,20 @@ export interface MovePorts {
   removeNewVolume(): Task;
 }
 
+const catchUpLimitMs = 5_000;
+
 /** The guest writes nothing between the switch and its record, so a failover finds all its data on either disk. */
 export function* moveDisk(ports: MovePorts): Task {
   yield* ports.mirror();
   yield* ports.pause();
+  // The switch must have nothing left to write, because that could block until the move is recorded.
+  if (!(yield* ports.catchUp(catchUpLimitMs))) {
+    // The recovery ends the copy before it resumes the guest, and so would wait for the slow pool too.
+    yield* ports.resume();
+    throw new Refusal(
+      `the pool did not take the guest's last writes within ${catchUpLimitMs / 1000} s; try again when the guest writes less`,
+    );
+  }
   yield* ports.pivot();
   yield* ports.record();
   yield* ports.resume();

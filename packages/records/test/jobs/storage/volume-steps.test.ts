@@ -39,6 +39,7 @@ test("a moving guest writes only to its recorded disk, and ends up running on on
       endMirror: sets({ isMirrored: false }),
       pause: sets({ isPaused: true }),
       resume: sets({ isPaused: false }),
+      catchUp: () => true,
       pivot: sets({ uses: "new", isMirrored: false }),
       usesNewVolume: () => state.uses === "new",
       record: () => sets({ recorded: state.uses })(),
@@ -51,6 +52,15 @@ test("a moving guest writes only to its recorded disk, and ends up running on on
     const hasNew = runUpTo(9, steps.recoverMove, effects, check) === "done";
     expect(state).toMatchObject({ uses: hasNew ? "new" : "old", hasNew, isPaused: false, isMirrored: false });
   }
+});
+
+test("a move whose copy does not catch up resumes the guest on its old disk before it fails", () => {
+  const calls: string[] = [];
+  const effects = Object.fromEntries(
+    ["mirror", "endMirror", "pause", "resume", "pivot", "record"].map((name) => [name, () => calls.push(name)]),
+  );
+  expect(() => runUpTo(9, steps.moveDisk, { ...effects, catchUp: () => false })).toThrow("within 5 s");
+  expect(calls).toEqual(["mirror", "pause", "resume"]);
 });
 
 test("a snapshot gets its name only if its capture has ended, and leaves no draft", () => {
