@@ -21,6 +21,9 @@ const rootPorts = Array.from(
 `,
 ).join("");
 
+/** More would exceed the length that a policy file may have. */
+const guestsPerFile = 1_200;
+
 export function guestPolicy(directory: string, guests: number): string {
   if (guests === 0) return fleetPolicy([]);
   const existing = benchGuests(directory, guests).map((guest) => ({
@@ -28,7 +31,16 @@ export function guestPolicy(directory: string, guests: number): string {
     type: "test",
     state: "create" as const,
   }));
-  return importedPolicy({ existing, environmentHost: "any" });
+  if (guests <= guestsPerFile) return importedPolicy({ existing, environmentHost: "any" });
+  const bundles = Array.from({ length: Math.ceil(guests / guestsPerFile) }, (_, index) => `part${index}`);
+  const inputs = bundles.map((bundle) => {
+    const file = join(directory, `${bundle}.cf`);
+    const text = importedPolicy({ existing: existing.splice(0, guestsPerFile), environmentHost: "any", bundle });
+    writeFileSync(file, text, { mode: 0o600 });
+    return file;
+  });
+  const list = (items: readonly string[]) => `{ "${items.join('", "')}" }`;
+  return `body common control { inputs => ${list(inputs)}; bundlesequence => ${list(bundles)}; }\n`;
 }
 
 /** Creates a disk for each guest, so that records and readiness checks have a file to inspect. */
