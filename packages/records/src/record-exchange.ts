@@ -154,7 +154,14 @@ export class RecordExchange {
     };
     const guests = this.#compared.get(from) ?? [];
     this.#compared.delete(from);
-    this.#requestFrom(from, guests.filter(mayDiffer));
+    // Every peer has every record, so a host that lacks many would otherwise receive each once per peer.
+    const others = new Set(this.#ports.reachablePeers().filter((host) => host !== from));
+    const isLeftToOwner = (guest: GuestId) => others.has(this.#ports.guest(guest)?.claim?.owner ?? "");
+    const differing = guests.filter(mayDiffer);
+    this.#requestFrom(
+      from,
+      differing.length > listedMax ? differing.filter((each) => !isLeftToOwner(each)) : differing,
+    );
   }
 
   /** Returns the guests whose records this host should have. A witness has no policy, so it uses its peers' adverts. */
@@ -248,7 +255,7 @@ export class RecordExchange {
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (this.#isHypervisor && !ports.isPromised(guest) && this.renames.successorOf(record) === undefined) return;
     const held = ports.records.get(guest);
-    // Skip duplicates before parsing, because a returning host receives each record from many peers.
+    // Skip duplicates before parsing, because a returning host can receive a record from many peers.
     if (held !== undefined && compareStateVersions(record, held) === 0 && isComplete(held)) return;
     if (!defines(record))
       return logProblem(`${from} sent a state record of ${guest} whose definition does not match that guest`);

@@ -301,6 +301,17 @@ describe("a host that catches up", () => {
     expect(asked()).toEqual(["state-digests", "state-digests", 18]);
   });
 
+  it.each([
+    [["h1", "h3"], []],
+    [["h1"], [9]],
+  ])("leaves many records to their owner h3 only if it is among the peers %j", (peers, requests) => {
+    const { exchange, world, asked, differs } = catchingUp(9);
+    Object.assign(world, { peers, view: { claim: { owner: "h3" } } });
+    exchange.onPeerUp("h1");
+    differs();
+    expect(asked()).toEqual(["state-digests", ...requests]);
+  });
+
   it("drops its pending request to a peer that has become unreachable", () => {
     const { exchange, world, asked, differs } = catchingUp(9);
     exchange.onPeerUp("h1");
