@@ -85,6 +85,7 @@ it.each([
   await expect.poll(remainingMs, { timeout: 90_000, interval: 500 }).toBeLessThanOrEqual(fleet.profile.fenceMs);
   process.kill(owner.daemon("agent").pid, "SIGUSR2");
   await owner.daemon("agent").ended;
+  expect(owner.daemon("agent").log()).toContain(what === "throws" ? "a bug" : "AGENT_STUCK");
   await runsForTwoLeases(owner);
   await owner.start("agent");
   await incident.finish({ on: [owner.name], undisturbed: ["web"], withinMs: 250_000 });

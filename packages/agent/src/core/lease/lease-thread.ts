@@ -2,6 +2,7 @@
  * Entry point of the lease thread. Once started, the thread touches no file system except the run directory, and shares
  * neither a heap nor libuv's thread pool with the rest of the agent. `lease-thread.system.test.ts` traces it.
  */
+import { write } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import type { ExtenderCommand, Extension, HostId } from "@berth/claims";
 import { LeaseExtender } from "@berth/claims/lease-keeper";
@@ -31,8 +32,7 @@ const extender = new LeaseExtender({
     return taken;
   },
   report: (report) => port.postMessage(report),
-  // A stuck main thread would run no handler for another signal.
-  endAgent: () => void (endsStuckAgent && process.kill(process.pid, "SIGKILL")),
+  endAgent: () => void (endsStuckAgent && endStuckAgent()),
   publish: (lease) => replaceTmpfsFile(leasePath, lease),
   send: (to, request) =>
     to === identity.self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request),
@@ -64,3 +64,13 @@ parentPort?.on("message", ({ peers, listen, probe }: ChannelSettings) => {
 });
 
 notify({ kind: "started" });
+
+function endStuckAgent(): void {
+  // A stuck main thread would run no handler for another signal.
+  const kill = () => process.kill(process.pid, "SIGKILL");
+  const msg = "this agent exits, because its main thread or its state disk has made no progress for a minute";
+  const line = { level: "error", time: new Date(), pid: process.pid, code: "AGENT_STUCK", msg };
+  write(2, `${JSON.stringify(line)}\n`, kill);
+  // The log and the thread pool may be stuck too.
+  setTimeout(kill, 20);
+}
