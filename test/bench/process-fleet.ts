@@ -10,6 +10,7 @@ import { type Profile, profiles } from "@berth/claims";
 import { launcher } from "../support/launcher.ts";
 import { ownLoopback } from "../support/loopback.ts";
 import { benchGuests, guestPolicy } from "./guest-policy.ts";
+import { sum } from "./plateau.ts";
 import { ProcessHost } from "./process-host.ts";
 
 const bootConcurrency = 3;
@@ -76,9 +77,9 @@ export class ProcessFleet {
         hasRecords,
       };
       this.hosts.push(await ProcessHost.boot(init));
-      const areUp = async () => this.hosts.slice(-bootConcurrency).every((host) => host.hasPolicy);
-      if ((index + 1) % bootConcurrency === 0)
-        await this.until(`${index + 1} agents have loaded the policy`, 120_000, areUp);
+      // Handshakes that pile up on two cores time out, and are repeated.
+      const areUp = async () => this.hosts.slice(-bootConcurrency).every((host) => host.peersUp === index);
+      if ((index + 1) % bootConcurrency === 0) await this.until(`${index + 1} agents reach each other`, 120_000, areUp);
     }
     await this.#allLinked();
   }
@@ -90,6 +91,16 @@ export class ProcessFleet {
     for (const host of this.hosts) host.putPolicy(text);
     await this.untilAllRun(guests, 600_000);
     return (performance.now() - began) / 1000;
+  }
+
+  /** Deploys the policy of the running guests to a few hosts at a time, because all at once overwhelm two cores. */
+  async adopt(guests: number): Promise<void> {
+    const [text, loads] = [guestPolicy(this.#directory, guests), await this.loads()];
+    for (let done = 0; done < this.hosts.length; done += bootConcurrency) {
+      const upTo = done + bootConcurrency;
+      for (const host of this.hosts.slice(done, upTo)) host.putPolicy(text);
+      await this.untilRecorded(sum(loads.slice(0, upTo)), this.hosts.slice(0, upTo));
+    }
   }
 
   /** Runs a command on the host that has the fleet key. */
@@ -119,8 +130,8 @@ export class ProcessFleet {
     return (performance.now() - began) / 1000;
   }
 
-  async untilRecorded(guests: number): Promise<void> {
-    const counts = () => this.hosts.map(({ recordCount }) => recordCount);
+  async untilRecorded(guests: number, hosts = this.hosts): Promise<void> {
+    const counts = () => hosts.map(({ recordCount }) => recordCount);
     await this.until(
       "every host has every record",
       1_500_000,
@@ -144,7 +155,7 @@ export class ProcessFleet {
   }
 
   get leasesLost(): number {
-    return this.hosts.reduce((sum, host) => sum + host.leasesLost, 0);
+    return sum(this.hosts.map((host) => host.leasesLost));
   }
 
   loads(): Promise<number[]> {
@@ -161,7 +172,7 @@ export class ProcessFleet {
     let counts: number[] = [];
     const allRun = async () => {
       counts = await this.loads();
-      return counts.reduce((sum, count) => sum + count, 0) === guests;
+      return sum(counts) === guests;
     };
     await this.until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "), this.#pollMs);
   }

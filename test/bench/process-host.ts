@@ -101,10 +101,6 @@ export class ProcessHost {
     renameSync(`${this.#policy}.new`, this.#policy);
   }
 
-  get hasPolicy(): boolean {
-    return this.#count("POLICY_IN_FORCE") > 0;
-  }
-
   get isLeased(): boolean {
     return this.#count("LEASE_HELD") > this.leasesLost;
   }

@@ -104,8 +104,7 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
   if (size !== "tiny") setPriority(-20);
   if (size !== "tiny") await fleet.untilSteady();
   const promisedMs = performance.now();
-  await fleet.promise(guests);
-  await fleet.untilRecorded(guests);
+  await fleet.adopt(guests);
   await fleet.untilAllRun(guests, 300_000);
   const startMs = performance.now() - promisedMs;
   await fleet.untilRecordsNamed();
