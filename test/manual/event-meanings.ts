@@ -120,6 +120,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
   "Agent and host": {
     AGENT_ENDS: "The agent stops because of an error.",
     AGENT_STALLED: "The agent's main thread was blocked.",
+    AGENT_STUCK: "The agent exits after a minute without progress. Only its own log has this entry.",
     DEAD_MAN_ALIVE: "The dead-man is active.",
     DEAD_MAN_SILENT: "The dead-man is not ready, so no guest starts or resumes here.",
     DISK_SET_BACK: "A host's store of votes was rolled back.",
