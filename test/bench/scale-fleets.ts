@@ -1,6 +1,6 @@
 /** The cases of `--only scale` that run many real agents. */
 
-import { setPriority } from "node:os";
+import { availableParallelism, setPriority } from "node:os";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import type { CaseInit, CaseResult } from "./case-types.ts";
 import { median } from "./fleet-figures.ts";
@@ -108,9 +108,14 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
   await fleet.untilAllRun(guests, 300_000);
   const startMs = performance.now() - promisedMs;
   await fleet.untilRecordsNamed();
-  if (size !== "tiny") await fleet.untilSteady();
+  // A saturated fleet also looks steady and settled, but its failover would measure the queue for the CPUs.
+  let idleCores = 0;
+  const hasSpareCpu = async () => {
+    idleCores = sum((await fleet.measure("agent", size === "tiny" ? 1 : 10)).cores);
+    return size === "tiny" || idleCores < availableParallelism() / 2;
+  };
+  await fleet.until("the agents leave half of the CPUs idle", 600_000, hasSpareCpu, () => `${idleCores} cores`);
   const lostAtStart = fleet.leasesLost;
-  const idleCores = sum((await fleet.measure("agent", size === "tiny" ? 1 : 10)).cores);
   // The second host is a voter, which is the harder case.
   const [victim] = fleet.hosts.splice(1, 1);
   const [lostBefore, orphans, beganMs] = [fleet.leasesLost, await victim?.runningGuests(), performance.now()];
