@@ -1,6 +1,7 @@
 /**
  * Entry point of the lease thread. Once started, the thread touches no file system except the run directory, and shares
- * neither a heap nor libuv's thread pool with the rest of the agent. `lease-thread.system.test.ts` traces it.
+ * neither a heap nor libuv's thread pool with the rest of the agent. `lease-thread.system.test.ts` traces it. The only
+ * exception is the log line of a stuck agent.
  */
 import { write } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
