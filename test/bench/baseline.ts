@@ -1,4 +1,8 @@
-/** `--case baseline`: compares idle memory and failover time with those of another checkout, in one run. */
+/**
+ * `--case baseline`: compares idle memory and failover time with those of another checkout, in one run. The memory is
+ * that of all of Berth's processes on a host, with shared pages counted once. The power cuts alternate between the two
+ * fleets, and are spread over the renewal period.
+ */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Fleet } from "../support/fleet/fleet.ts";

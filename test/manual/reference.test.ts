@@ -9,7 +9,7 @@ import { unpackedMax } from "@berth/agent/policy/rollout/policy-bundle";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 import { maxJoinRequestBytes } from "@berth/p2p/schemas/join-schema";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
-import { jsonDepthMax } from "@berth/policy";
+import { jsonDepthMax, policyLengthMax } from "@berth/policy";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { plainDirectory } from "@berth/runtime/config/config-sources";
 import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
@@ -110,6 +110,7 @@ it("docs/api.md has every limit", async () => {
     ["Join request", formatSize(maxJoinRequestBytes)],
     ["Language server message", formatSize(maxMessageBytes)],
     ...Object.values(fileLimits).map(({ subject, bytes }) => [capital(subject), formatSize(bytes)]),
+    ["One policy file", `${policyLengthMax} characters`],
     ["Pushed policy, unpacked", formatSize(unpackedMax)],
     ["Pushed policy, compressed", `${bundleCharsMax / 1e6} MB`],
     ["XML", `${formatSize(xmlLengthMax)}, ${xmlDepthMax} levels`],
