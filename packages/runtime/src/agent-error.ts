@@ -62,6 +62,8 @@ const errorConditions = [
   "ROUTE_UNKNOWN",
   "FIELD_UNKNOWN",
   "FLEET_KEY_ABSENT",
+  /** The request was sent, but its deadline has passed. The agent may only be busy. */
+  "RESPONSE_LATE",
 ] as const;
 
 export type ErrorCondition = (typeof errorConditions)[number];

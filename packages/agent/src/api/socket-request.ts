@@ -103,6 +103,7 @@ function timeoutError({ socketPath, deadlineMs = defaultDeadlineMs }: SocketTarg
     `the agent at ${socketPath} did not respond within ${deadlineMs / 1000} s`,
     {
       remedy: "check its log: journalctl -u berth-agent",
+      condition: "RESPONSE_LATE",
     },
   );
 }

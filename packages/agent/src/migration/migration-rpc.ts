@@ -56,7 +56,8 @@ export function createMigrationRpc(
       return { body: null, refusal: reasonOf(error).slice(0, 1_000), ...(condition && { condition }) };
     },
     decodeOutcome(outcome, host) {
-      if (outcome.kind === "unanswered") throw new AgentError("AGENT_UNREACHABLE", `${host} is not responding`);
+      if (outcome.kind === "unanswered")
+        throw new AgentError("AGENT_UNREACHABLE", `${host} is not responding`, { condition: "RESPONSE_LATE" });
       if (outcome.kind === "dropped") {
         const { reason } = outcome;
         if (reason === "unsupported")

@@ -6,6 +6,7 @@ import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
+import { repeatWhileLate } from "../core/wait-until.ts";
 import { printOutcomes } from "../output/outcomes.ts";
 import { firstEditNote, reportPush, type SignOptions } from "../policy/sign.ts";
 
@@ -47,7 +48,7 @@ export async function followJob(
         `not done within ${formatDuration(timeoutSeconds)}: ${job.reason ?? "the policy is being signed"}; ${continues}`,
       );
     await delay(pollMs);
-    job = await jobs.get(job.id).catch((error: unknown) => {
+    job = await repeatWhileLate(() => jobs.get(job.id), interrupt, 1_000 * timeoutSeconds).catch((error: unknown) => {
       if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE")
         session.note(`The agent is gone, but ${continues}.`);
       throw error;

@@ -36,12 +36,15 @@ export class MoveProgress {
     return items;
   }
 
-  /** An unreachable source host is not an error, because a drain survives an agent restart. */
+  /**
+   * An unreachable source host is not an error, because a drain survives an agent restart. A source that is only late
+   * may still be sending, and a guest in post-copy would not survive its reboot.
+   */
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
     try {
       return (await this.poll(plans)).some((item) => isTransferring(item) || item.phase === "preparing");
     } catch (error) {
-      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return false;
+      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return error.condition === "RESPONSE_LATE";
       throw error;
     }
   }

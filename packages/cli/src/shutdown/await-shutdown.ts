@@ -29,6 +29,7 @@ export async function awaitShutdown(
     const awaited = [...shutdown.guests, ...shutdown.hosts.map((host) => `host ${host}`)];
     return { done: false, left: `Waiting for ${abbreviateList(awaited) || "the hypervisor"}.` };
   };
-  await waitUntil({ poll, timeoutSeconds, what: "the shutdown" }, session);
+  // The poll has its own, shorter limit, because the host may be running on a battery.
+  await waitUntil({ poll, timeoutSeconds, what: "the shutdown", busyMs: 0 }, session);
   return shutdown;
 }
