@@ -29,6 +29,12 @@ describe("findings", () => {
     expect(codes({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
   });
 
+  it("blames the dead-man for a passed deadline only once the hypervisor has listed its domains", () => {
+    const deadMan = { sign: "alive", heartbeat: { expired: true, degraded: [] } } as never;
+    expect(codes({ change: { deadMan } })).toContain("DEAD_MAN now");
+    expect(codes({ change: { deadMan, observation: undefined as never } })).not.toContain("DEAD_MAN now");
+  });
+
   it("names a promised guest that runs nowhere and suggests a command", () => {
     const [first] = findings({ guests: { ...three.guests, db1: null } });
     expect(first).toMatchObject({

@@ -249,8 +249,9 @@ export function unresponsiveHypervisors({ status }: FindingInput): FindingResult
 
 export function deadMan({ status }: FindingInput): FindingResult | undefined {
   const { dead_man: sign, lease, hypervisor_host: runsGuests, host } = status;
-  // Before the first policy is in force, the dead-man gets no deadline and has no guests to stop.
-  const isOverdue = lease.held && sign.expired === true && status.policy.generation > 0;
+  // The dead-man gets its first deadline only once the agent has a policy and a list of domains.
+  const hasDeadline = status.policy.generation > 0 && status.hypervisor.age_seconds !== null;
+  const isOverdue = lease.held && sign.expired === true && hasDeadline;
   if (!runsGuests || (sign.sign === "alive" && !isOverdue)) return undefined;
   return {
     headline: `The dead-man of ${host} ${sign.sign === "alive" ? "is stopping its guests" : `is ${sign.sign}`}`,
