@@ -61,6 +61,11 @@ export class CallQueue {
     return this.#failure === undefined && this.#inFlight.size < callsInFlightMaximum;
   }
 
+  /** The number of calls that the daemon has not answered, including those that have timed out. */
+  get unanswered(): number {
+    return this.#inFlight.size;
+  }
+
   /**
    * Queues a call and sends it when a slot is free. `onResult` runs before any later frame is processed.
    * @throws LibvirtError as a rejection: libvirt's own error, `DEADLINE`, `ABORTED`, `DECODE`, `ENCODE`, or the reason

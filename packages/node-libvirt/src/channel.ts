@@ -27,9 +27,15 @@ export type EventHandler = (reader: XdrReader) => void;
 /** Keepalive messages are dropped above this many unsent bytes, which show that the daemon is not reading. */
 const pongsBytesMaximum = 64 << 10;
 
+/** How long a socket stays open for its last replies, and how much of that time delays {@link Channel.closed}. */
+const [lingerMs, lingerWaitMs] = [60_000, 250];
+
 export class Channel implements Caller {
+  /** Whether the daemon has been asked for events on this connection. */
+  hasCallbacks = false;
+  readonly #closed = Promise.withResolvers<LibvirtError | undefined>();
   /** Resolves when the connection ends: with the error, or with undefined after {@link close}. Never rejects. */
-  readonly closed: Promise<LibvirtError | undefined>;
+  readonly closed: Promise<LibvirtError | undefined> = this.#closed.promise;
   readonly #socket: Socket;
   readonly #splitter = new FrameSplitter();
   readonly #calls: CallQueue;
@@ -38,6 +44,7 @@ export class Channel implements Caller {
   #failure: LibvirtError | undefined;
   #lastReply: FrameHeader | undefined;
   #stream: CallStream | undefined;
+  #lastReplies = 0;
 
   /** Takes ownership of a connected socket. */
   constructor(socket: Socket, deadlineMs: number) {
@@ -49,16 +56,20 @@ export class Channel implements Caller {
     socket.on("data", (chunk) => this.#receive(chunk));
     socket.on("error", (cause) => this.#end(clientError("CONNECTION_LOST", cause.message, { cause })));
     socket.on("end", () => this.#end(this.#lost()));
-    this.closed = new Promise((resolve) => {
-      socket.on("close", () => {
-        this.#end(this.#lost());
-        resolve(this.#failure?.code === "CONNECTION_CLOSED" ? undefined : this.#failure);
-      });
+    socket.on("close", () => {
+      this.#end(this.#lost());
+      this.#reportEnd();
     });
   }
 
-  get free(): boolean {
-    return this.#calls.free;
+  /** Whether the daemon can be asked to close the connection now. */
+  get mayClose(): boolean {
+    return this.#calls.free && !this.#mustLinger;
+  }
+
+  /** libvirtd 9 can crash while it frees the event callbacks of a client that has disconnected during a call. */
+  get #mustLinger(): boolean {
+    return this.hasCallbacks && this.#calls.unanswered > 0;
   }
 
   get ended(): boolean {
@@ -107,13 +118,15 @@ export class Channel implements Caller {
     try {
       for (const frame of this.#splitter.push(chunk)) {
         const header = decodeHeader(frame);
-        if (this.#stream?.owns(header)) this.#stream.receive(header, frame);
+        if (this.ended && header.program !== keepAliveProgram) this.#discard(header);
+        else if (this.#stream?.owns(header)) this.#stream.receive(header, frame);
         else this.#dispatch(header, new XdrReader(frame, headerBytes));
-        if (this.#failure !== undefined) return;
+        if (this.#socket.destroyed) return;
       }
     } catch (error) {
       if (!(error instanceof LibvirtError)) throw error;
       this.#end(error);
+      this.#socket.destroy();
     } finally {
       this.#socket.uncork();
     }
@@ -147,8 +160,28 @@ export class Channel implements Caller {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#keepAlive.stop();
-    this.#socket.destroy();
+    if (this.#mustLinger && ["CONNECTION_CLOSED", "KEEPALIVE_TIMEOUT"].includes(error.code)) this.#linger();
+    else this.#socket.destroy();
     this.#calls.fail(error);
+  }
+
+  #linger(): void {
+    this.#lastReplies = this.#calls.unanswered;
+    const report = setTimeout(() => this.#reportEnd(), lingerWaitMs);
+    const limit = setTimeout(() => this.#socket.destroy(), lingerMs).unref();
+    this.#socket.unref().once("close", () => {
+      clearTimeout(report);
+      clearTimeout(limit);
+    });
+  }
+
+  #discard({ type }: FrameHeader): void {
+    if (type === messageType.reply) this.#lastReplies -= 1;
+    if (this.#lastReplies === 0) this.#socket.destroy();
+  }
+
+  #reportEnd(): void {
+    this.#closed.resolve(this.#failure?.code === "CONNECTION_CLOSED" ? undefined : this.#failure);
   }
 }
 

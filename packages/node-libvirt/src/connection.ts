@@ -165,7 +165,7 @@ function openConnection(
   const watchdogs = new EventHub(channel, domainWatchdog);
   const storage = new SecondaryDriver(channel, { open });
   const close = async () => {
-    if (channel.free) {
+    if (channel.mayClose) {
       // The daemon closes the socket after this call. A failure only means that it is already gone.
       await channel.call(connectionProcedures.close, [], { deadlineMs: closeTimeoutMs }).catch(() => {});
     }

@@ -40,6 +40,7 @@ export class EventHub<Args extends readonly unknown[], Message extends { readonl
 
   /** Registers a listener with the daemon. @throws LibvirtError like any call */
   async subscribe(args: Args, listener: (message: Message) => void): Promise<Subscription> {
+    this.#channel.hasCallbacks = true;
     this.#registering++;
     try {
       const id = await this.#channel.call(this.#kind.register, args, {}, (callbackId) =>

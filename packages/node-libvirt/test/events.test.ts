@@ -22,6 +22,21 @@ describe("events", () => {
     expect(seen[0]).toEqual({ domain, event: "started", detail: "booted" });
   });
 
+  it("keep the socket of a closed connection open until the daemon has answered its calls", async () => {
+    await using server = await ScriptedServer.start(() => {});
+    const connection = await connect(server.uri);
+    const calls = Promise.allSettled([connection.domains.onLifecycle(() => {}), connection.host.hostname()]);
+    await connection.close();
+    expect(await calls).toMatchObject(Array(2).fill({ reason: { code: "CONNECTION_CLOSED" } }));
+
+    const { peer } = server;
+    // These round trips give the server the time to notice a disconnection.
+    await (await connect(server.uri)).close();
+    expect(peer.socket.readableEnded).toBe(false);
+    for (const call of peer.calls) peer.socket.write(good(call));
+    await expect.poll(() => peer.socket.readableEnded).toBe(true);
+  });
+
   it("are dropped if they have no subscriber, or after unsubscribing", async () => {
     await using server = await ScriptedServer.start((call, peer) => {
       if (call.header.procedure === register.number) peer.reply(call, register.result, 5);
