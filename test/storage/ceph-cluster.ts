@@ -94,6 +94,8 @@ function writeConfiguration(directory: string, address: string): void {
     mon_data_avail_crit: 0,
     osd_objectstore: "memstore",
     osd_pool_default_size: 1,
+    // A placement group with one OSD can stay `laggy` forever once its read lease has expired, as during a SIGSTOP.
+    osd_pool_default_read_lease_ratio: 100,
     osd_crush_chooseleaf_type: 0,
   };
   mkdirSync(join(directory, "osd"), { recursive: true });
