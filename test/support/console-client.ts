@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFailed, onTestFinished } from "vitest";
 
 /** Spawns a command with piped streams, captures its output, and terminates it when the test ends. */
 export function startClient(command: string, ...args: readonly string[]) {
@@ -20,5 +20,6 @@ export function startClient(command: string, ...args: readonly string[]) {
   onTestFinished(terminate);
   const shows = (stream: keyof typeof seen, text: string) =>
     expect.poll(() => seen[stream], { timeout: 60_000, interval: 25 }).toContain(text);
+  onTestFailed(() => console.error(`${args.join(" ")} (exit code ${child.exitCode}):\n${seen.stderr}`));
   return { child, seen, exitCode, shows, terminate };
 }

@@ -82,7 +82,7 @@ it("serves the status page at the address that the simulation prints", async () 
   const [address = ""] = /http:\S+/.exec(run("sim status --dir fleet").stdout) ?? [];
   await expect
     .poll(async () => (await fetch(`${address}?guest=one`)).text(), { timeout: 60_000 })
-    .toMatch(/Memory<dd>128MiB.*Checks/);
+    .toMatch(/Memory(<[^>]+>)+128MiB.*Checks/s);
 });
 
 it("pushes a policy above 500 kB, but none above 4 MB", () => {

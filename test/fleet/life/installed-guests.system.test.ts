@@ -136,7 +136,7 @@ it("carries the UEFI variables of a stopped guest whose definition does not name
   await site.succeeds("h3", "berth get claims efi4 | grep h1");
   site.berth("stop efi4");
   // The firmware leaves this part of the file alone.
-  site.on("h1", `printf marker | dd of=${variables} bs=1 seek=$((0x40100)) conv=notrunc && berth cordon`);
+  site.on("h1", `printf marker | dd of=${variables} bs=1 seek=$((0x40100)) conv=notrunc && berth cordon --anyway`);
   site.berth("start efi4");
   site.on(await site.ownerOf("efi4", "h2"), `grep -c marker ${variables} && berth stop efi4`);
 });
