@@ -2,6 +2,7 @@ import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { formatCount } from "@berth/model";
+import { abbreviateList } from "../core/confirm.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { MoveOptions } from "./move-options.ts";
@@ -24,6 +25,12 @@ export async function awaitDrain(
   };
   const quiet = plans.some(({ how }) => how === "live");
   await waitUntil({ poll, timeoutSeconds: options.timeoutSeconds, what: "the drain", quiet }, session);
+  if (progress.unconfirmed.length > 0)
+    session.note(
+      `warning: ${host} cannot be reached, and may still be sending the memory of ${abbreviateList(progress.unconfirmed)}. ` +
+        `A guest in post-copy would crash without it, so check \`virsh list\` on ${host} before you power it off.`,
+      "yellow",
+    );
 }
 
 async function ownedBy(client: AgentClient, host: string): Promise<Progress> {

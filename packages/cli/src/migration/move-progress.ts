@@ -15,6 +15,8 @@ export class MoveProgress {
   readonly #session: Session;
   readonly #format: MoveOptions["progress"];
   readonly #lastShown = new Map<string, string>();
+  readonly #phases = new Map<string, MoveItem["phase"]>();
+  #unconfirmed: readonly string[] = [];
   #drawn = 0;
   #loggedMs = performance.now();
 
@@ -29,6 +31,7 @@ export class MoveProgress {
     const lists = await Promise.all(owners.map((from) => ifSupported(this.#client.move(from, "list", {}))));
     const planned = new Map(plans.map(({ guest, from }) => [guest, from]));
     const items = lists.flatMap((list) => list?.items ?? []).filter(({ guest, from }) => planned.get(guest) === from);
+    for (const { guest, phase } of items) this.#phases.set(guest, phase);
     if (this.#format === "text") this.#show(items);
     else
       for (const item of items)
@@ -41,12 +44,21 @@ export class MoveProgress {
    * may still be sending, and a guest in post-copy would not survive its reboot.
    */
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
+    this.#unconfirmed = [];
     try {
       return (await this.poll(plans)).some((item) => isTransferring(item) || item.phase === "preparing");
     } catch (error) {
-      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return error.condition === "RESPONSE_LATE";
-      throw error;
+      if (!(error instanceof AgentError) || error.code !== "AGENT_UNREACHABLE") throw error;
+      this.#unconfirmed = plans
+        .filter(({ guest, how }) => how === "live" && !["arrived", "boot"].includes(this.#phases.get(guest) ?? ""))
+        .map(({ guest }) => guest);
+      return error.condition === "RESPONSE_LATE";
     }
+  }
+
+  /** The guests whose migration has not been seen to end, if the last `isSending` could not reach their source. */
+  get unconfirmed(): readonly string[] {
+    return this.#unconfirmed;
   }
 
   #show(items: readonly MoveItem[]): void {

@@ -56,3 +56,22 @@ it("does not call a drain complete while its source is late and may still be sen
   await awaitDrain(client as never, "h1", plans as never, { progress: "json", timeoutSeconds: 600 }, sessionWith());
   expect(move).toHaveBeenCalledTimes(2);
 });
+
+it.each([
+  ["warns", "stays unreachable", [], [expect.stringContaining("may still be sending the memory of db. ")]],
+  ["does not warn", "returns", [{ items: [] }], []],
+])("%s at the end of a drain whose source is lost in post-copy and %s", async (_result, _title, later, warnings) => {
+  const items = [
+    { guest: "web", from: "h1", how: "live", phase: "arrived" },
+    { guest: "db", from: "h1", how: "live", phase: "post-copy" },
+  ];
+  const responses = [{ items }, undefined, ...later];
+  const client = {
+    move: async () => responses.shift() ?? Promise.reject(new AgentError("AGENT_UNREACHABLE", "h1 cannot be reached")),
+    list: async () => ({ asSeenBy: "h2", items: [{ name: "db", owner: responses.length > 1 ? "h1" : "h2" }] }),
+  };
+  const notes: string[] = [];
+  const session = Object.assign(sessionWith(), { note: (text: string) => notes.push(text) });
+  await awaitDrain(client as never, "h1", items as never, { progress: "json", timeoutSeconds: 600 }, session);
+  expect(notes).toEqual(warnings);
+});
