@@ -60,8 +60,8 @@ it("an imported guest moves into the pool, reverts to a snapshot, and is restore
     "h1",
     "berth snapshot create old one && mkdir backup && /usr/lib/berth/current/deploy/examples/backup/backup-guests backup",
   );
-  on("h1", "berth stop old");
-  const image = `rbd:vms/$(rbd -c ${conf} ls vms | grep old-vda):conf=${conf}`;
+  expect(on("h1", "berth stop old 2>&1")).toContain("by force, without a clean shutdown: old.");
+  const image = `rbd:vms/$(rbd -c ${conf} ls vms | grep old-vda):mon_host=192.0.2.3:id=libvirt:keyfile=/media/stick/libvirt.key`;
   for (const restore of [
     "berth snapshot revert old one --yes",
     `qemu-img convert -n -O raw backup/old/current/vda.qcow2 ${image}`,

@@ -10,6 +10,7 @@ import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guests/guest-power.ts";
 import { printOutcomes } from "../output/outcomes.ts";
+import { reportForcedGuests } from "../shutdown/forced-guests.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
   readonly for?: string;
@@ -34,6 +35,8 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   const sentence = `${guest} will be shut down, and stays off on every host ${end}.`;
   if (options.dryRun === true) return session.note(sentence);
   await confirmAction([sentence], options, session);
+  const wasOff = (await copiesOf(guest, client)).every(isOff);
+  const sinceMs = Date.now();
   await send();
   const stopped = (await copiesOf(guest, client))[0]?.stopped;
   if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);
@@ -41,6 +44,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
     const copies = await awaitGuest({ guest, isDone: isOver, timeoutSeconds, what: "the shutdown" }, client, session);
     if (!copies.every(isOff))
       throw new CliError("NOT_DONE_YET", `the stop of ${guest} ended before the guest had shut down`);
+    if (!wasOff) await reportForcedGuests(client, [guest], sinceMs, session);
     session.note(`${guest} is off.`);
   }
   const details = { until: stopped?.until ?? null, operator };

@@ -13,7 +13,7 @@ import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { awaitShutdown } from "./await-shutdown.ts";
-import { forcedGuests } from "./forced-guests.ts";
+import { reportForcedGuests } from "./forced-guests.ts";
 import { requireRealHost, switchHost } from "./systemctl.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
@@ -95,12 +95,7 @@ async function shutDown(seconds: number | undefined, options: Options, session: 
   session.note("The guests are off. They start when a host boots, or after `berth fleet shutdown --cancel`.");
   const guests = stopping.map(({ guest }) => guest);
   // The shutdown has succeeded even if the agent is gone by now, as when its host powers off.
-  const forced = await forcedGuests(client, guests, sinceMs).catch((error: unknown) => {
-    session.note(`warning: it is unknown whether a guest was powered off by force: ${reasonOf(error)}`, "yellow");
-    return null;
-  });
-  if (forced?.length)
-    session.note(`warning: powered off by force, without a clean shutdown: ${forced.join(", ")}.`, "yellow");
+  const forced = await reportForcedGuests(client, guests, sinceMs, session);
   const details = { guests, forced, left_out, poweroff, operator };
   await printOutcomes(
     [{ act: "fleet shutdown", target: `fleet/${fleet}`, outcome: "done", details }],
