@@ -25,6 +25,7 @@ export const tiers = {
 
 /** Files of the integration and system tiers that `npm test` leaves out. They run when their tier is named. */
 export const slowFiles: readonly string[] = [
+  "packages/agent/test/api/stalled-agent.integration.test.ts",
   "packages/agent/test/converge/dry-run-wire.system.test.ts",
   "packages/agent/test/converge/masterfiles.system.test.ts",
   "packages/agent/test/converge/resources.system.test.ts",

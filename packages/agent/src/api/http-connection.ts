@@ -18,23 +18,33 @@ export const requestLimits = {
   depth: 16,
 } as const;
 
-/** Clients send their headers immediately. This timeout limits how long an idle client occupies a connection slot. */
-const headersMs = 5_000;
-const requestMs = 10_000;
+/**
+ * How long an idle client may occupy a connection slot. The time also runs while the agent or its client stalls, so the
+ * sockets, which only trusted users can open, allow the longest stall that an agent survives.
+ */
+const timeouts = {
+  port: { headersMs: 5_000, requestMs: 10_000 },
+  socket: { headersMs: 60_000, requestMs: 70_000 },
+} as const;
+const keepAliveMs = 5_000;
 /** Ample for operators, scripts, scrapers and the hooks of starting guests, none of which keeps a connection open. */
 const connectionsMax = 128;
 
-export function limitServer(server: Server): void {
+export type ListenerKind = keyof typeof timeouts;
+
+export function limitServer(server: Server, kind: ListenerKind): void {
+  const { headersMs, requestMs } = timeouts[kind];
   server.headersTimeout = headersMs;
   server.requestTimeout = requestMs;
-  server.keepAliveTimeout = headersMs;
+  server.keepAliveTimeout = keepAliveMs;
   server.maxConnections = connectionsMax;
   server.maxHeadersCount = 64;
-  server.on("clientError", refuseConnection);
+  server.on("clientError", (error, socket) => refuseConnection(error, socket, kind));
 }
 
 /** Responds to a malformed or timed-out request with a JSON error. Node's default responses have no body. */
-function refuseConnection({ code }: NodeJS.ErrnoException, socket: Duplex): void {
+function refuseConnection({ code }: NodeJS.ErrnoException, socket: Duplex, kind: ListenerKind): void {
+  const { headersMs, requestMs } = timeouts[kind];
   const [status, message] =
     code === "HPE_HEADER_OVERFLOW"
       ? [431, `the path, query and headers exceed the limit of ${requestLimits.headerBytes} bytes; shorten them`]
