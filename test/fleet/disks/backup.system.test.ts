@@ -18,7 +18,8 @@ async function restored(): Promise<string> {
   return contentsOf("restored/web.qcow2");
 }
 
-test("an incremental backup continues the chain", async () => {
+test("an incremental backup continues the chain, beside the directories that a power cut has left", async () => {
+  await sh("for name in db we web2; do mkdir -m 700 /var/lib/libvirt/qemu/domain-$(virsh domid web)-$name; done");
   await write("web", 1);
   await backUp();
   const first = await chain();
@@ -63,8 +64,9 @@ test.each([
 test("the manual's restore keeps the old disk, and the lost snapshot is refused", async () => {
   const saved = await restored();
   await write("web", 7, "0 8M");
-  await run("stop web");
-  await sh("mv --backup=numbered restored/web.qcow2 .");
+  expect(await run("stop web")).toContain("powered off by force, without a clean shutdown: web.");
+  expect(await run("stop web")).not.toContain("by force");
+  await sh("chmod --reference=web.qcow2 restored/web.qcow2 && mv --backup=numbered restored/web.qcow2 .");
   await run("start web");
   await runs("web");
   await run("snapshot revert web before --yes", 6);
