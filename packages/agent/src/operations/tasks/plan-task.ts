@@ -99,5 +99,5 @@ export function taskText(guest: GuestId, task: GuestTask): string {
   if (task.kind === "delete-volumes" || task.kind === "repair-replicas")
     return `${task.kind.replace("-", " the ")} of ${guest}`;
   const what = task.kind === "delete-disks" ? (task.paths ?? []).join(" ") : "name" in task ? task.name : task.target;
-  return `${task.kind.replace("-", " ")} ${what} of ${guest}`;
+  return [task.kind.replace("-", " "), what, "of", guest].filter(Boolean).join(" ");
 }
