@@ -141,7 +141,7 @@ async function stallWhilePaused(transport: string): Promise<void> {
   await using _firewall = await firewall(to, "drop");
   await expect
     .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
-    .toMatchObject({ phase: "failed", transport, reason: expect.stringMatching(/ 60 s/) });
+    .toMatchObject({ phase: "failed", transport, reason: expect.stringContaining("paused for 15 s") });
   // The stall alone outlasts the time allowed for the recovery, which therefore counts from here.
   incident.fault();
   await incident.finish({ on: [from.name], mayEnd: [`shared on ${to.name}`], withinMs: 60_000 });
