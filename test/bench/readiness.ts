@@ -2,7 +2,7 @@
  * Measures the CPU time that readiness checks of 1,000 guests add to an idle agent, including child processes. The real
  * service runs against a real libvirtd and real files, without waiting between ticks.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { diskHost, inspectDisks } from "@berth/storage";
@@ -24,6 +24,8 @@ export async function measureReadiness(
   size: Size,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   await using libvirtd = await startLibvirtd();
+  // A disk that QEMU's user cannot reach would block its guest.
+  chmodSync(directory, 0o711);
   const figures: Figure[] = [];
   const guests = size === "tiny" ? 3 : 1_000;
   // The most expensive case is the largest set of blocked guests that is still checked at the highest rate.
@@ -75,7 +77,8 @@ async function measureIdle(uri: string, directory: string, guests: number, block
   await probesEnded();
   const used = cpuSeconds() - before;
   const found = host.service.reports().get("h2")?.obstacles ?? [];
-  if (found.length !== blocked) throw new Error(`${found.length} guests are blocked, not ${blocked}: ${found[0]?.why}`);
+  if (found.length !== blocked)
+    throw new Error(`${found.length} guests are blocked, not ${blocked}: ${found.at(-1)?.why}`);
   return used;
 }
 
