@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Message } from "@berth/claims";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Inbox } from "../../src/transport/inbox.ts";
 
 const head = { fleet: "f", cfg: 1, life: 1 };
@@ -14,10 +14,14 @@ function prepare(count: number, n = 1): Message {
 
 /** Creates an inbox whose listener takes longer than a time slice for each message. */
 function slowHost(isLagging = false) {
+  // A slice that begins late is longer, so only the listener may advance the clock.
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
   const delivered: string[] = [];
   const inbox = new Inbox({ checked: (_from, message) => message, onDropped() {}, isLagging: () => isLagging });
   inbox.listeners.add((from) => {
-    for (const endMs = performance.now() + 6; performance.now() < endMs; );
+    nowMs += 6;
     delivered.push(from);
   });
   return { inbox, heard: delivered };
