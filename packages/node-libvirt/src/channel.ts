@@ -107,8 +107,8 @@ export class Channel implements Caller {
     this.#keepAlive.start(init);
   }
 
-  close(): void {
-    this.#end(clientError("CONNECTION_CLOSED", "the connection was closed by this side"));
+  close(reason = clientError("CONNECTION_CLOSED", "the connection was closed by this side")): void {
+    this.#end(reason);
   }
 
   #receive(chunk: Buffer): void {

@@ -5,7 +5,8 @@ import { Channel, dial } from "./channel.ts";
 import { checkpointProcedures } from "./checkpoint.ts";
 import { type DomainLifecycleEvent, domainLifecycle, domainLifecycleEvent, domainProcedures } from "./domain.ts";
 import { clientError, type LibvirtError } from "./errors.ts";
-import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
+import { EventChannels } from "./event-channels.ts";
+import { type EventRoute, eventLifecycle, eventSubscriber, type Subscription } from "./events.ts";
 import {
   type BlockJobEvent,
   domainBlockJob,
@@ -41,6 +42,12 @@ export interface ConnectOptions {
   readonly deadlineMs?: number;
   /** Keepalive settings, or `false` to send no pings. @default a ping every 5 s, failing after 5 unanswered pings */
   readonly keepAlive?: KeepAliveInit | false;
+  /**
+   * Receives events on a second socket, so that libvirtd 9 does not crash if this process is killed during a call. A
+   * `test:///FILE` URI then has no events, because each socket has its own guests.
+   * @default false
+   */
+  readonly separateEvents?: boolean;
   readonly signal?: AbortSignal;
 }
 
@@ -104,7 +111,7 @@ export async function connect(uri: string, options: ConnectOptions = {}): Promis
   const target = targetOf(uri, options);
   const socketPath = target.socketPaths.find((path) => existsSync(path)) ?? target.socketPaths[0];
   const open = (waitOptions?: CallOptions) => openChannel(socketPath, target, options, waitOptions?.signal);
-  return openConnection(await open(options), open, uri, socketPath);
+  return openConnection(await open(options), open, uri, socketPath, options);
 }
 
 async function openChannel(
@@ -158,19 +165,17 @@ function openConnection(
   open: SecondaryDriverInit["open"],
   uri: string,
   socketPath: string,
+  { separateEvents = false }: ConnectOptions,
 ): Connection {
-  const domainEvents = new EventHub(channel, domainLifecycle);
-  const blockJobs = new EventHub(channel, domainBlockJob);
-  const reboots = new EventHub(channel, domainReboot);
-  const watchdogs = new EventHub(channel, domainWatchdog);
+  const eventChannels = new EventChannels(open);
+  const route: EventRoute = (calls) => (separateEvents ? eventChannels.of(calls) : calls);
+  const onLifecycle = eventSubscriber(domainLifecycle, route);
+  const onBlockJob = eventSubscriber(domainBlockJob, route);
+  const onReboot = eventSubscriber(domainReboot, route);
+  const onWatchdog = eventSubscriber(domainWatchdog, route);
   const storage = new SecondaryDriver(channel, { open });
   const close = async () => {
-    if (channel.mayClose) {
-      // The daemon closes the socket after this call. A failure only means that it is already gone.
-      await channel.call(connectionProcedures.close, [], { deadlineMs: closeTimeoutMs }).catch(() => {});
-    }
-    channel.close();
-    await channel.closed;
+    await Promise.all([...eventChannels.all, channel].map(closeChannel));
   };
   return {
     uri,
@@ -179,12 +184,12 @@ function openConnection(
     domains: {
       ...bind(channel, domainProcedures),
       onLifecycle: (listener, domain) =>
-        domainEvents.subscribe([eventLifecycle, domain], (message) => listener(domainLifecycleEvent(message))),
-      onBlockJob: (listener) => blockJobs.subscribe([eventBlockJob, undefined], listener),
-      onReboot: (listener) => reboots.subscribe([eventReboot, undefined], listener),
-      onWatchdog: (listener) => watchdogs.subscribe([eventWatchdog, undefined], listener),
+        onLifecycle(channel, [eventLifecycle, domain], (message) => listener(domainLifecycleEvent(message))),
+      onBlockJob: (listener) => onBlockJob(channel, [eventBlockJob, undefined], listener),
+      onReboot: (listener) => onReboot(channel, [eventReboot, undefined], listener),
+      onWatchdog: (listener) => onWatchdog(channel, [eventWatchdog, undefined], listener),
     },
-    networks: networkDriver(channel, open),
+    networks: networkDriver(channel, open, route),
     migration: bind(channel, migrationProcedures),
     checkpoints: bind(channel, checkpointProcedures),
     snapshots: bind(channel, snapshotProcedures),
@@ -200,4 +205,13 @@ function openConnection(
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+async function closeChannel(channel: Channel): Promise<void> {
+  if (channel.mayClose) {
+    // The daemon closes the socket after this call. A failure only means that it is already gone.
+    await channel.call(connectionProcedures.close, [], { deadlineMs: closeTimeoutMs }).catch(() => {});
+  }
+  channel.close();
+  await channel.closed;
 }

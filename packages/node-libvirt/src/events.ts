@@ -23,9 +23,28 @@ export function deregistration(name: string, number: number): Procedure<[callbac
   return procedure(name, number, [int32], nothing);
 }
 
+/** Returns the channel that receives events on behalf of one that carries calls. */
+export type EventRoute = (calls: Channel) => Channel | Promise<Channel>;
+
+/** Returns a function that subscribes to one kind of event. */
+export function eventSubscriber<Args extends readonly unknown[], Message extends { readonly callbackId: number }>(
+  kind: EventKind<Args, Message>,
+  route: EventRoute,
+) {
+  const hubs = new WeakMap<Channel, EventHub<Args, Message>>();
+  return async (calls: Channel, args: Args, listener: (message: Message) => void): Promise<Subscription> => {
+    const routed = route(calls);
+    // On a shared channel, the registration must precede the calls that were made after it.
+    const channel = routed instanceof Promise ? await routed : routed;
+    const hub = hubs.get(channel) ?? new EventHub(channel, kind);
+    hubs.set(channel, hub);
+    return hub.subscribe(args, listener);
+  };
+}
+
 const earlyMaximum = 1024;
 
-export class EventHub<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
+class EventHub<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
   readonly #channel: Channel;
   readonly #kind: EventKind<Args, Message>;
   readonly #listeners = new Map<number, (message: Message) => void>();

@@ -1,6 +1,6 @@
 /** Network calls and events that survive a restart of `virtnetworkd`. */
 import type { Channel } from "./channel.ts";
-import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
+import { type EventRoute, eventLifecycle, eventSubscriber, type Subscription } from "./events.ts";
 import type { Network } from "./handle.ts";
 import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, networkProcedures } from "./network.ts";
 import { bind, type Methods } from "./procedure.ts";
@@ -23,10 +23,9 @@ interface Subscriber {
   readonly onGap: (() => void) | undefined;
 }
 
-export function networkDriver(primary: Channel, open: SecondaryDriverInit["open"]): Networks {
+export function networkDriver(primary: Channel, open: SecondaryDriverInit["open"], route: EventRoute): Networks {
   const subscribers = new Set<Subscriber>();
-  const newHub = (channel: Channel) => new EventHub(channel, networkLifecycle);
-  const hubs = new WeakMap<Channel, ReturnType<typeof newHub>>();
+  const subscribe = eventSubscriber(networkLifecycle, route);
   const driver = new SecondaryDriver(primary, {
     open,
     async onReopened(channel) {
@@ -41,11 +40,9 @@ export function networkDriver(primary: Channel, open: SecondaryDriverInit["open"
     async onLifecycle(listener, network, onGap) {
       let current: { subscription?: Subscription } | undefined;
       const register = async (channel: Channel) => {
-        const hub = hubs.get(channel) ?? newHub(channel);
-        hubs.set(channel, hub);
         const own: typeof current = {};
         current = own;
-        own.subscription = await hub.subscribe([eventLifecycle, network], (message) => {
+        own.subscription = await subscribe(channel, [eventLifecycle, network], (message) => {
           if (current === own) listener(networkLifecycleEvent(message));
         });
       };

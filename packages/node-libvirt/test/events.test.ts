@@ -80,3 +80,38 @@ describe("events", () => {
     await expect(connection.closed).resolves.toMatchObject({ code: "DECODE" });
   });
 });
+
+describe("separate events", () => {
+  const { register, number, message } = domainLifecycle;
+  const startServer = () =>
+    ScriptedServer.start((call, peer) => {
+      if (call.header.procedure === register.number) peer.reply(call, register.result, 5);
+      else peer.socket.write(good(call));
+    });
+
+  it("share one socket that carries no other call", async () => {
+    await using server = await startServer();
+    const connection = await connect(server.uri, { separateEvents: true });
+    const seen: unknown[] = [];
+    const { domains, host } = connection;
+    await Promise.all([domains.onLifecycle((event) => seen.push(event)), domains.onReboot(() => {}), host.hostname()]);
+    expect(server.peers.map(({ calls }) => calls.map(({ header }) => header.procedure))).toEqual([
+      [hostname.number],
+      [register.number, register.number],
+    ]);
+    server.peer.event(number, message, { callbackId: 5, domain, event: 2, detail: 0 });
+    await expect.poll(() => seen).toEqual([{ domain, event: "started", detail: "booted" }]);
+    await connection.close();
+    expect(await connection.closed).toBeUndefined();
+    await expect.poll(() => server.peers.map(({ socket }) => socket.destroyed)).toEqual([true, true]);
+  });
+
+  it.each([0, 1])("end with the whole connection if socket %i is lost", async (index) => {
+    await using server = await startServer();
+    const connection = await connect(server.uri, { separateEvents: true });
+    await connection.domains.onLifecycle(() => {});
+    server.peers[index]?.socket.destroy();
+    expect(await connection.closed).toMatchObject({ code: "CONNECTION_LOST" });
+    await expect.poll(() => server.peers.map(({ socket }) => socket.destroyed)).toEqual([true, true]);
+  });
+});

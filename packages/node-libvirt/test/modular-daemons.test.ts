@@ -46,9 +46,9 @@ test.each([
   await expect.poll(daemon.open).toBe(0);
 });
 
-test("network events resume after a restart, even if the daemon was down at first, and onGap is called", async () => {
+test.each([false, true])("network events resume after a slow restart (separate socket: %s)", async (separateEvents) => {
   await using daemon = await startVirtqemud();
-  await using connection = await connect(daemon.server.uri);
+  await using connection = await connect(daemon.server.uri, { separateEvents });
   const [listener, onGap] = [vi.fn(), vi.fn()];
   await connection.networks.onLifecycle(listener, undefined, onGap);
   daemon.restart();

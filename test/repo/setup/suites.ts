@@ -48,6 +48,7 @@ export const slowFiles: readonly string[] = [
   "packages/cli/test/membership/witness.integration.test.ts",
   "packages/cli/test/real-fleet.integration.test.ts",
   "packages/cli/test/simulation/profile-change.integration.test.ts",
+  "packages/drivers/test/libvirt/killed-client.system.test.ts",
   "packages/node-libvirt/test/daemon.system.test.ts",
   "packages/node-libvirt/test/qemu.system.test.ts",
   "packages/p2p/test/discovery/lan-discovery.integration.test.ts",

@@ -48,7 +48,7 @@ const stopsMax = 64;
 
 /** Read-only until the first step. @throws AgentError HYPERVISOR_UNREACHABLE */
 export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
-  const reads = await connect(uri, { readOnly: true }).catch((error: unknown) => {
+  const reads = await connect(uri, { readOnly: true, separateEvents: true }).catch((error: unknown) => {
     throw unreachable(uri, error);
   });
   const hypervisor = new LibvirtHypervisor({ uri, reads });
