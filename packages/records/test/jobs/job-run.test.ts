@@ -116,3 +116,14 @@ test("a job whose policy cannot be pushed waits with the reason, and is complete
   fleet.resume("h3");
   expect(fleet.replica("h1").get("a")).toMatchObject({ phase: "done", host: "h3" });
 });
+
+test("a step that cannot be undone ends the turn, and the job says why it waits", () => {
+  const reasons = Array.from({ length: 30 }, (_, point) => {
+    const fleet = new JobFleet();
+    fleet.effects[0] = 1;
+    fleet.faults.set(point, "error");
+    fleet.begin(jobOf(["new-disk", "policy"], { phase: "backward", at: 1 }));
+    return fleet.replica("h1").get("a")?.waitsFor;
+  });
+  expect(reasons).toContain("error");
+});

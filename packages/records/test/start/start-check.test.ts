@@ -38,6 +38,14 @@ describe("a waiver", () => {
     expect([check.waiver("db1"), seen.accepted]).toEqual([undefined, ["db1"]]);
   });
 
+  it("lets a guest migrate without its shared directory", () => {
+    const xml = "<domain><devices><filesystem><source dir='/files'/><target dir='d'/></filesystem></devices></domain>";
+    const { check, finish } = startingHost(record({ xml }));
+    expect(finish(check.shareObstacle("db1"))?.why).toContain("its shared directory /files is missing");
+    check.accept("db1", "ann", false);
+    expect(finish(check.shareObstacle("db1"))).toBeUndefined();
+  });
+
   it("never ends for disposable data", () => {
     const { check, world } = startingHost();
     world.isDisposable = true;
