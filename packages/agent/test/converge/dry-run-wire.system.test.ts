@@ -139,7 +139,8 @@ test("a dry run calls only read-only procedures, and the real run performs the s
   expect(recorder.procedures.length).toBeGreaterThan(10);
   expect(changingCalls()).toEqual([]);
   const connectOpen = 1;
-  expect(recorder.procedures.filter((procedure) => procedure === connectOpen).length).toBe(2);
+  // The connections are for polls, for events and for the display password.
+  expect(recorder.procedures.filter((procedure) => procedure === connectOpen).length).toBe(3);
   expect(await libvirtd.virsh("list", "--all")).toBe(everythingBefore);
 
   const performed = await host.converge(options);
