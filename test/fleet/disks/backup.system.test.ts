@@ -75,3 +75,16 @@ test("the manual's restore keeps the old disk, and the lost snapshot is refused"
   await backUp();
   expect(await restored()).toBe("08 02 00 03");
 });
+
+test("a backup of images succeeds although libvirt ends its job late", async () => {
+  // A failing `head` selects that method, as root_squash does. This virsh ends the job only after one more query.
+  await sh(`mkdir /run/late; cd /run/late; ln -s /bin/false head
+    echo '#!/bin/sh
+      if [ $1 = domjobabort ] && mkdir /run/late/asked; then exit; fi
+      /usr/bin/virsh "$@" > /run/late/$$ || exit
+      if [ $1 = backup-dumpxml ]; then while /usr/bin/virsh domjobabort web; do :; done; fi
+      cat /run/late/$$' > virsh
+    chmod +x virsh; rm -f /run/backup/web/last; PATH=/run/late:$PATH ${script}`);
+  expect(await contentsOf("/run/backup/web/current/vda.qcow2")).toBe(await contents("web"));
+  expect(await sh("virsh domjobinfo web")).toMatch(/None/);
+});
