@@ -70,8 +70,9 @@ const statesOnly: ReadonlySet<Step["kind"]> = new Set([
 ]);
 
 /**
- * A hypervisor behind libvirtd. Polls use a read-only connection. The first step opens a second, writable connection,
- * so that a long change never delays a poll. A dry run opens that connection only to read a guest's display password.
+ * A hypervisor behind libvirtd. Polls use a read-only connection, whose events arrive on their own socket. The first
+ * step opens a writable connection, so that a long change never delays a poll. A dry run opens that connection only to
+ * read a guest's display password.
  */
 class LibvirtHypervisor implements Hypervisor {
   readonly uri: string;
