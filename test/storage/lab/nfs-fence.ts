@@ -1,6 +1,6 @@
 /** Sets up the NFS fence as the manual describes: sshd on the server, and a key with a forced command. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { addressOf, type HostName, type Machine } from "./machine.ts";
 
@@ -36,7 +36,9 @@ export async function startNfsFence(
     sed -i 's|^root:.*|root:*:0:0::/run:/bin/sh|' /etc/passwd
     /usr/sbin/sshd -f /dev/null -h ${hostKey} -E /run/sshd.log -o AuthorizedKeysFile=/etc/ssh/fence_keys -o PasswordAuthentication=no
     until [ -e /run/sshd.pid ]; do sleep 0.1; done`);
-  const agent = join(scripts, "fence_nfsd");
+  // The agent's unit has a private /tmp, which would hide a checkout in that directory.
+  const agent = join(dirname(server.directory), "fence_nfsd");
+  copyFileSync(join(scripts, "fence_nfsd"), agent);
   const parameters = { ip: server.address, identity_file: key, known_hosts: knownHosts };
   const plugs = Object.fromEntries(hosts.map((host) => [host, { plug: addressOf(host) }]));
   const config = `fencing: ${JSON.stringify({ devices: { nfs: { agent, parameters, hosts: plugs } } })}`;
