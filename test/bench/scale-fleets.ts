@@ -74,6 +74,7 @@ async function measurePushes(fleet: ProcessFleet, guests: number, size: CaseInit
   if (guests > 0) await fleet.push(guests);
   await fleet.untilAllRun(guests, 600_000);
   await fleet.untilRecorded(guests);
+  if (size !== "tiny") await fleet.untilRecordsNamed();
   if (size !== "tiny") await fleet.untilSteady();
   // The first host signs the policy, and so does not receive it.
   const pids = fleet.hosts.slice(1).flatMap(({ daemons }) => daemons.running("agent")?.pid ?? []);
