@@ -4,7 +4,7 @@
  * repeated.
  */
 
-import type { HoldSubject } from "../formats/hold-messages.ts";
+import type { HoldSubject, StopOrder } from "../formats/hold-messages.ts";
 import type { Message } from "../formats/messages.ts";
 import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
@@ -145,6 +145,8 @@ export type HostEvent =
       readonly guest: GuestId;
       readonly fault: "watchdog-reset" | "watchdog-poweroff" | "agent-silent";
     }
+  /** The stop orders from the backups of a rebuilt fleet. They keep their serials, so any later order prevails. */
+  | { readonly kind: "saved-stops"; readonly orders: readonly StopOrder[] }
   /** An action has ended. Its effect counts only once it is observed, except that `failed` allows a retry. */
   | {
       readonly kind: "act-done";

@@ -148,6 +148,9 @@ export class HostMachine implements Host {
       case "recording-disks":
         onWritingRecord(guests.context, event);
         return;
+      case "saved-stops":
+        agentRun.holds.stops.merge(event.orders, now);
+        return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);
         return;
