@@ -16,6 +16,7 @@ import {
   ScsiReservations,
   scsiUnitsOf,
 } from "@berth/storage";
+import { setGuestDiskFinder } from "@berth/storage/volumes";
 
 export interface Request {
   readonly call: keyof typeof calls;
@@ -27,6 +28,7 @@ export interface Request {
   readonly hasClaim?: boolean;
   /** Device nodes that no guest on this host uses anymore. */
   readonly idle?: readonly string[];
+  readonly guestDisks?: readonly string[];
 }
 
 export interface Reply {
@@ -47,6 +49,7 @@ const reservations = new ScsiReservations({
   incarnation: () => ({ host: host.self, inc: request.inc ?? 0 }),
   idleDevices: () => request.idle ?? [],
 });
+setGuestDiskFinder(async () => request.guestDisks ?? []);
 const sourceOf = (place: string) => ({ type: "block", place, servers: [] });
 const classify = (path: string) => classifyDisk(sourceOf(path), diskHost());
 

@@ -114,6 +114,27 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     await h1.run("vgchange -y --systemid '' my-vg");
   });
 
+  it("sees no group inside a guest's disk, whatever the host's own filter accepts", async () => {
+    const configure = (filter: string) => h1.writeFile("/etc/lvm/lvmlocal.conf", `devices { scan_lvs = 1 ${filter} }`);
+    const [inner, given] = ["/dev/inner/data", { guestDisks: ["/dev/own/disk"] }];
+    await configure("");
+    await h1.run("lvchange -ay own/disk; vgcreate --setautoactivation n inner /dev/own/disk");
+    await create("-n data -L 4M inner");
+    await create("-n idle -L 4M own");
+    expect(await call(h1, "inspect", inner)).toMatchObject({ is: "present" });
+    expect(await call(h1, "acquire", inner, given)).toEqual(failure(/inside a guest's disk/));
+    for (const [filter, is] of [
+      ["", "present"],
+      ['filter = ["a|^/dev/|", "r|.*|"]', "present"],
+      ['filter = "r|ubda|"', "missing"],
+    ] as const) {
+      await configure(filter);
+      expect(await call(h1, "inspect", inner, given), filter).toMatchObject({ is: "missing" });
+      expect(await call(h1, "inspect", "/dev/own/idle", given), filter).toMatchObject({ is });
+    }
+    await h1.run("rm /etc/lvm/lvmlocal.conf");
+  });
+
   it("reports a volume as unknown while its disk hangs, and still activates others", async () => {
     await h2.run("lvchange -an own/disk");
     await send(h2, { call: "inspect", paths: ["/dev/own/disk", "/dev/my-vg/other"] });

@@ -8,7 +8,16 @@ export const creationTagName = "berth_created";
  * It is valid only for this name and this fleet, because a promise may be copied to an existing guest, and a policy
  * may outlive its fleet. The value begins with the format's version.
  */
-export function creationTag(guest: string, { fleetKey, rotations }: MemberDocument): string {
-  const firstKey = rotations[0]?.from ?? fleetKey;
-  return `${creationTagName}=1.${hash("sha256", `${firstKey} ${guest}`).slice(0, 12)}`;
+export function creationTag(guest: string, members: MemberDocument): string {
+  return `${creationTagName}=1.${hash("sha256", `${firstKey(members)} ${guest}`).slice(0, 12)}`;
+}
+
+/** Identifies the fleet in its volumes. Two fleets may have one name, but not one key. */
+export function fleetMark(members: MemberDocument): string {
+  return hash("sha256", firstKey(members)).slice(0, 32);
+}
+
+/** The founding key stays in the member list through every rotation, and returns with a backup. */
+function firstKey({ fleetKey, rotations }: MemberDocument): string {
+  return rotations[0]?.from ?? fleetKey;
 }

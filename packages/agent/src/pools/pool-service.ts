@@ -6,6 +6,7 @@ import type { HostId } from "@berth/claims";
 import { readDisk, volumeNameIn } from "@berth/domain-xml";
 import { defineCephSecret, readQemuUser } from "@berth/drivers/libvirt/pool-access";
 import { FillingVolumes } from "@berth/records/jobs/storage/filling-volumes";
+import { type VolumeOwner, volumeOwner } from "@berth/records/jobs/storage/volume-removal";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { type DeclaredPool, type FleetSetting, fleetValues } from "@berth/runtime/config/fleet-settings";
@@ -23,20 +24,23 @@ import {
   replicaCalls,
   resourceDirectory,
   type Space,
+  setGuestDiskFinder,
   type Volumes,
 } from "@berth/storage/volumes";
 import type { HostContext, Membership } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import type { Rpc } from "../core/rpc.ts";
 import type { Service } from "../core/service.ts";
+import { promiseOf, taskOf } from "../core/tasks.ts";
+import { fleetMark } from "../policy/creation-tag.ts";
 import type { SettingsService } from "../settings/settings-service.ts";
-import type { StateRecordStore } from "../storage/records/state-record-store.ts";
+import { type BlockDeviceDependencies, GuestBlockDevices } from "./guest-block-devices.ts";
 import type { poolCalls } from "./pool-calls.ts";
+import { readVolumeHistory } from "./volume-history.ts";
 
-interface Dependencies extends Pick<HostContext, "agent" | "config" | "home"> {
+interface Dependencies extends Pick<HostContext, "agent" | "config">, BlockDeviceDependencies {
   readonly membership: Membership;
   readonly settings: Pick<SettingsService, "values" | "requireAuthentic">;
-  readonly records: Pick<StateRecordStore, "get" | "guests">;
   readonly storageHost: StorageHost;
   readonly jobRpc: Pick<Rpc<typeof poolCalls, "job-call", "job-answer">, "call" | "register">;
 }
@@ -54,11 +58,14 @@ export interface PoolCheck {
 }
 
 const fencePeer = "/usr/lib/berth/current/deploy/drbd-fence-peer";
+/** Each volume's owner takes a process to read. */
+const concurrentReads = 4;
 const restart = "install drbd-utils, lvm2 and curl, and then run `systemctl restart berth-agent`";
 
 export class PoolService implements Service {
   readonly tickMs = 5_000;
-  readonly replicas = new LocalReplicas(fencePeer);
+  readonly fleetMark: string;
+  readonly replicas: LocalReplicas;
   readonly filling = new FillingVolumes();
   readonly #deps: Dependencies;
   readonly #prepared = new WeakMap<DeclaredPool, Promise<void>>();
@@ -68,6 +75,10 @@ export class PoolService implements Service {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+    this.fleetMark = fleetMark(dependencies.home.members);
+    this.replicas = new LocalReplicas(fencePeer, this.fleetMark);
+    const devices = new GuestBlockDevices(dependencies);
+    setGuestDiskFinder(() => devices.nodes());
     for (const call of Object.keys(replicaCalls) as ReplicaCall[])
       dependencies.jobRpc.register({
         [call]: async (from: HostId, request: { pool: PoolOf<"drbd"> }) => {
@@ -125,9 +136,30 @@ export class PoolService implements Service {
     for (const guest of records.guests)
       for (const { source, backing } of records.get(guest)?.disks ?? [])
         for (const place of [source.place, ...backing]) users.set(place, guest);
-    return (await volumes.list())
-      .toSorted()
-      .map((name) => ({ name, guest: users.get(readDisk(volumes.disk(name))?.place) ?? null }));
+    const names = (await volumes.list()).toSorted();
+    const ownerOf = this.ownerReader(volumes);
+    const describe = async (name: string) => ({
+      name,
+      guest: users.get(readDisk(volumes.disk(name))?.place) ?? null,
+      owner: volumeNameIn(name) === name ? await ownerOf(name).catch(() => "unknown" as const) : "unknown",
+    });
+    const items = [];
+    while (names.length > 0) items.push(...(await Promise.all(names.splice(0, concurrentReads).map(describe))));
+    return items;
+  }
+
+  /** The returned function reads the fleet's history at most once. */
+  ownerReader(volumes: Volumes): (name: string) => Promise<VolumeOwner> {
+    const { home, records } = this.#deps;
+    let history: ReturnType<typeof readVolumeHistory> | undefined;
+    return (name) => {
+      const isInHistory = async () => {
+        history ??= readVolumeHistory(home.stateDir, records);
+        return (await history)(readDisk(volumes.disk(name))?.place ?? name);
+      };
+      const ports = { marks: () => taskOf(() => volumes.fleets(name)), isInHistory: () => taskOf(isInHistory) };
+      return promiseOf(volumeOwner(ports, this.fleetMark));
+    };
   }
 
   volumes(pool: PoolOf<"rbd">): CephVolumes;

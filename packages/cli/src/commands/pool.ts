@@ -45,7 +45,7 @@ export function define(command: Command, session: Session): void {
     .action((name: string, options: SettingOptions) => remove(name, options, session));
   addAgentOptions(addOutputOptions(command.command("volumes")))
     .summary("list the volumes of a pool")
-    .description("Lists the volumes of a pool, each with the guest that last ran on it.")
+    .description("Lists the volumes of a pool, each with the guest that last ran on it and the fleet that owns it.")
     .argument("<name>", "its name")
     .action(async (name: string, options: AgentOptions & OutputChoice) => {
       const { items, asSeenBy } = await (await connect(options, session)).volumes(name);
@@ -53,11 +53,13 @@ export function define(command: Command, session: Session): void {
     });
   addChangeOptions(command.command("delete-volume"))
     .summary("delete a volume that no guest uses")
-    .description("Deletes a volume that Berth has created and that no guest uses.")
+    .description("Deletes a volume that this fleet has created and that no guest uses. This needs root.")
     .argument("<name>", "the name of the pool")
     .argument("<volume>", "as in `berth pool volumes`")
-    .action(async (pool: string, guest: string, options: SignOptions) => {
-      await runJob({ kind: "delete-volume", pool, guest }, options, session, async () => {
+    .option("--unknown-owner", "delete it although nothing shows which fleet it belongs to")
+    .action(async (pool: string, guest: string, options: SignOptions & { readonly unknownOwner?: true }) => {
+      const owner = options.unknownOwner && { unknown_owner: true };
+      await runJob({ kind: "delete-volume", pool, guest, ...owner }, options, session, async () => {
         if (options.dryRun !== true) await confirmLoss([], options, session);
       });
     });
@@ -75,6 +77,7 @@ const volumeView: ListView<VolumeItem> = {
   columns: [
     { title: "NAME", cell: ({ name }) => name },
     { title: "GUEST", cell: ({ guest }) => guest ?? "-" },
+    { title: "OWNER", cell: ({ owner }) => owner ?? "unknown" },
   ],
   name: ({ name }) => name,
   json: (item) => item,

@@ -1,4 +1,5 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
+import { neededRight } from "@berth/agent/operations/guest-commands/command-rights";
 import type { GuestCommand } from "@berth/agent/operations/guest-commands/guest-command";
 import type { JobApi, JobPlan } from "@berth/agent/operations/guest-commands/plan-job";
 import { RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
@@ -61,14 +62,13 @@ export async function runJob(
   return plan;
 }
 
-/** Checks that this user and host can change the policy, and returns the proof of that for the agent. */
-async function policyToken(
-  { kind }: GuestCommand,
-  options: SignOptions,
-  session: Session,
-): Promise<string | undefined> {
-  if (/-(?:snapshot|volume|replicas)$/.test(kind)) return undefined;
-  await findSigner(options, session);
-  await catchUp(options, session);
+/** Returns root's token if the command needs it. For a change of policy, first checks that this host can sign. */
+async function policyToken(command: GuestCommand, options: SignOptions, session: Session): Promise<string | undefined> {
+  const right = neededRight(command);
+  if (right === "socket") return undefined;
+  if (right === "policy") {
+    await findSigner(options, session);
+    await catchUp(options, session);
+  }
   return readOrUndefined(policyTokenPath(await stateDirOf(options, session)));
 }

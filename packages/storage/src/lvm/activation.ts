@@ -3,6 +3,8 @@ import type { Acquisition, DiskLocation, StorageHost } from "../backend.ts";
 import { type BlockDevice, type LogicalVolume, readBlockDevice } from "../block-device.ts";
 import { probeDevices } from "../device-probe.ts";
 import { type RunTool, ToolError } from "../run-tool.ts";
+import { configWithoutGuests, lvmTool } from "./device-filter.ts";
+import { guestDevices, kernelNode } from "./guest-devices.ts";
 import { listedGroups, listVolumes } from "./volume-listing.ts";
 import { mapperPathOf } from "./volume-path.ts";
 
@@ -57,6 +59,9 @@ interface Batch {
   readonly done: Promise<void>;
 }
 
+/** The agent may not write to /etc/lvm, and changes no metadata. */
+const noBackup = "backup/backup=0 backup/archive=0";
+
 const pendingBatches = new Map<string, Batch>();
 const running = new Map<string, Promise<unknown>>();
 
@@ -71,7 +76,7 @@ async function change(volume: LogicalVolume, options: readonly string[], run: Ru
     if (!(error instanceof ToolError) || typeof error.exit !== "number") throw error;
     // Retry this volume alone: the error may be another volume's, the group's disks may have changed, or LVM may
     // predate --devices (2.03.12).
-    await lvchange([volume], options, run);
+    await lvchange([volume], [...options, ...(await configWithoutGuests(noBackup))], run);
   }
 }
 
@@ -81,15 +86,23 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
     pendingBatches.delete(key);
     // Without `--devices`, LVM reads every disk of the host, and any hanging disk would keep these guests off too.
     const listed = listedGroups().get(volumes[0]?.group ?? "")?.physical ?? [];
-    const disks = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
+    const known = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
+    // LVM applies no filter to `--devices`, and udev may have activated a guest's own volume under this name.
+    const hidden = await guestDevices();
+    const disks = [...known].filter((disk) => !hidden.has(kernelNode(disk)));
+    if (disks.length === 0 && known.size > 0)
+      throw new AgentError(
+        "REFUSED",
+        `the only volume group ${volumes[0]?.group} here is inside a guest's disk; attach the host's own`,
+      );
     // Probe first, because an lvchange that is blocked on a disk cannot be killed, and each retry would add another.
-    const state = await probeDevices([...disks]);
+    const state = await probeDevices(disks);
     if (state.is === "hangs") {
       // Refresh the listing for the next attempt, because the disk may return under another name.
       void listVolumes();
       throw new AgentError("OPERATION_FAILED", state.why);
     }
-    await lvchange(volumes, [...options, `--devices=${[...disks].join(",")}`], run);
+    await lvchange(volumes, [...options, `--devices=${disks.join(",")}`, `--config=${noBackup}`], run);
   });
   const batch = { volumes, done };
   pendingBatches.set(key, batch);
@@ -99,10 +112,5 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
 
 async function lvchange(volumes: readonly LogicalVolume[], options: readonly string[], run: RunTool): Promise<void> {
   const names = new Set(volumes.map(({ group, name }) => `${group}/${name}`));
-  // The agent may not write to /etc/lvm, and changes no metadata.
-  await run(["lvchange", ...options, "--config=backup/backup=0 backup/archive=0", ...names], {
-    env: { LVM_SUPPRESS_FD_WARNINGS: "1" },
-    timeoutMs: 30_000,
-    package: "lvm2",
-  });
+  await run(["lvchange", ...options, ...names], { ...lvmTool, timeoutMs: 30_000 });
 }

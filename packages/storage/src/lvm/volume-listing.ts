@@ -4,9 +4,11 @@
  * the latest listing.
  */
 import { isDeepStrictEqual } from "node:util";
+import { reasonOf } from "@berth/runtime/agent-error";
 import { type BlockDevice, describeBlockDevice, type LogicalVolume } from "../block-device.ts";
 import { attempt } from "../kernel-files.ts";
 import { runProbe } from "../probe-process.ts";
+import { configWithoutGuests } from "./device-filter.ts";
 import type { VolumeName } from "./volume-path.ts";
 
 export interface VolumeGroup {
@@ -66,7 +68,9 @@ export function listVolumes(maxAgeMs = 0): Promise<string | undefined> {
 }
 
 async function readListing(): Promise<string | undefined> {
-  const output = await runProbe("lvm", command as [string, ...string[]]);
+  const config = await configWithoutGuests().catch(reasonOf);
+  if (typeof config === "string") return `LVM cannot list its volumes: ${config}`;
+  const output = await runProbe("lvm", [...command, ...config] as [string, ...string[]]);
   if (output === undefined) return "LVM does not respond: one of this host's disks hangs";
   const isInstalled = !/^env: .*No such file/.test(output.stderr);
   const listed = isInstalled ? attempt(() => parseListing(String(output.stdout))) : new Map();

@@ -6,7 +6,9 @@ import { newElement } from "@berth/domain-xml";
 import type { PoolOf } from "@berth/runtime/config/pool";
 import type { StorageHost } from "../backend.ts";
 import { runCephTool } from "../ceph/ceph-tool.ts";
+import { ToolError } from "../run-tool.ts";
 import { endToolsOn } from "../tool-processes.ts";
+import { fleetsIn, markText } from "./owner-mark.ts";
 import type { OpenVolume, Space, Volumes } from "./volumes.ts";
 
 export interface CephSnapshot {
@@ -16,6 +18,7 @@ export interface CephSnapshot {
 
 /** A removal or rollback takes as long as the image is large. */
 const slowMs = 86_400_000;
+const markKey = "berth.owner";
 
 export class CephVolumes implements Volumes {
   readonly #pool: PoolOf<"rbd">;
@@ -60,8 +63,17 @@ export class CephVolumes implements Volumes {
     ]);
   }
 
-  async create(name: string, bytes: number): Promise<void> {
+  async create(name: string, bytes: number, fleet: string): Promise<void> {
     await this.#run(["rbd", "create", `--size=${bytes}B`, this.#image(name)]);
+    await this.#run(["rbd", "image-meta", "set", this.#image(name), markKey, markText(fleet)]);
+  }
+
+  async fleets(name: string): Promise<readonly string[]> {
+    return fleetsIn((await this.#run(["rbd", "image-meta", "get", this.#image(name), markKey]).catch(ifMissing)) ?? "");
+  }
+
+  async isIntact(name: string): Promise<boolean> {
+    return (await this.size(name).catch(ifMissing)) !== undefined;
   }
 
   /** Ceph has made each flushed write durable already. */
@@ -153,4 +165,9 @@ export class CephVolumes implements Volumes {
       { timeoutMs },
     );
   }
+}
+
+/** `rbd` exits with the number of its error, which is ENOENT for a missing image or key. */
+function ifMissing(error: unknown): undefined {
+  if (!(error instanceof ToolError && error.exit === 2)) throw error;
 }

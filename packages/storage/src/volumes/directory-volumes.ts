@@ -4,10 +4,14 @@ import { classifyDisk, diskHost } from "../classify.ts";
 import * as imageFiles from "../image-files.ts";
 import { mountPointOf } from "../inspect.ts";
 import { runProbe } from "../probe-process.ts";
-import { runTool } from "../run-tool.ts";
+import { runTool, ToolError } from "../run-tool.ts";
 import { asUser, type StorageUser, setStorageUser } from "../storage-user.ts";
 import { endToolsOn } from "../tool-processes.ts";
+import { fleetsIn, markPath, markText, withMark } from "./owner-mark.ts";
 import type { Space, Volumes } from "./volumes.ts";
+
+/** A share can be slow to respond while a copy saturates it. */
+const busy = { timeoutMs: 60_000 };
 
 /** Runs as a probe, so that a share which hangs blocks only one process. */
 export async function directorySpace(directory: string): Promise<Space> {
@@ -71,9 +75,40 @@ export class DirectoryVolumes implements Volumes {
     return diskDevice("", this.#path(name), "qcow2");
   }
 
-  async create(name: string, bytes: number): Promise<void> {
+  async create(name: string, bytes: number, fleet: string): Promise<void> {
     if ((await this.list()).includes(name)) throw new AgentError("REFUSED", `${this.#path(name)} already exists`);
+    // Another fleet may read the mark as another user.
+    const script = 'rm -f -- "$1" && umask 022 && set -C && cat >"$1" && sync "$1"';
+    await runTool(["sh", "-c", script, "sh", markPath(this.#directory, name)], {
+      input: markText(fleet),
+      timeoutMs: 600_000,
+    });
     await imageFiles.createVolume(this.#path(name), bytes);
+  }
+
+  async fleets(name: string): Promise<readonly string[]> {
+    // Only this error shows that there is no mark.
+    const text = await runTool(["cat", markPath(this.#directory, name)], busy).catch((error: unknown) => {
+      if (error instanceof ToolError && error.output.includes("No such file")) return "";
+      throw error;
+    });
+    return fleetsIn(text);
+  }
+
+  async isIntact(name: string): Promise<boolean> {
+    return (await this.list()).includes(name);
+  }
+
+  /** Asks for QEMU's write lock, which also the users of a backing image deny. It writes nothing. */
+  isOpen(name: string): Promise<boolean> {
+    return runTool(["qemu-io", "-f", "raw", "-c", "quit", this.#path(name)], { ...busy, package: "qemu-utils" }).then(
+      () => false,
+      (error: unknown) => {
+        if (error instanceof ToolError && typeof error.exit === "number")
+          return /Failed to get .* lock/.test(error.output);
+        throw error;
+      },
+    );
   }
 
   seal(name: string): Promise<void> {
@@ -95,7 +130,7 @@ export class DirectoryVolumes implements Volumes {
   async remove(name: string): Promise<void> {
     await this.space();
     await endToolsOn(this.#path(name));
-    await imageFiles.removeDurably([this.#path(name)]);
+    await imageFiles.removeDurably(withMark(this.#path(name)));
   }
 
   #path(name: string): string {

@@ -1,4 +1,5 @@
 /** The resource file of a DRBD volume. It is the only record of the volume's port, minor and secret. */
+import { existsSync, readdirSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { volumeNameIn } from "@berth/domain-xml";
 import { poolSchema } from "@berth/runtime/config/pool";
@@ -35,6 +36,11 @@ export function resourcePath(name: string): string {
 /** A minor is used again after a removal, but this link never names another guest's data. */
 export function devicePath(name: string): string {
   return `/dev/drbd/by-res/${name}/0`;
+}
+
+export function resourceNames(): readonly string[] {
+  const files = existsSync(resourceDirectory) ? readdirSync(resourceDirectory) : [];
+  return files.flatMap((file) => (file.endsWith(".res") && volumeNameIn(file.slice(0, -4))) || []);
 }
 
 export function readResource(name: string): VolumeResource | undefined {

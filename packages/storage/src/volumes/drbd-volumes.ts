@@ -7,6 +7,8 @@ import type { PoolOf } from "@berth/runtime/config/pool";
 import { runTool } from "../run-tool.ts";
 import { devicePath, slots, type VolumeResource } from "./drbd-resource-file.ts";
 import {
+  afterUdev,
+  allocatedBytes,
   deviceBytes,
   drbdadm,
   type ReplicaCall,
@@ -51,6 +53,7 @@ export class DrbdVolumes implements Volumes {
     ]);
   }
 
+  /** Each host marks its replica with its own fleet. */
   async create(name: string, bytes: number): Promise<void> {
     const pool = this.#pool;
     const surveys = await this.#onBoth("surveyReplicas", { pool });
@@ -72,25 +75,29 @@ export class DrbdVolumes implements Volumes {
     await drbdadm("primary", name);
   }
 
+  async fleets(name: string): Promise<readonly string[]> {
+    return (await this.replicas(name)).flatMap(({ fleet }) => fleet ?? []);
+  }
+
+  async isIntact(name: string): Promise<boolean> {
+    return (await this.replicas(name)).some(({ hasData }) => hasData);
+  }
+
   async seal(name: string, isInUse: boolean): Promise<void> {
     await runTool(["sync", devicePath(name)], { timeoutMs: 600_000 });
     await drbdadm("disk-options", "--fencing=resource-and-stonith", name);
     await until(requireResource(name), inSync, "its replicas are not in sync");
-    if (!isInUse) await demote(name);
+    if (!isInUse) await afterUdev("secondary", name);
   }
 
   /** Promotes this replica for the time, which DRBD refuses if the other is primary. */
   async open(name: string): Promise<OpenVolume> {
-    const resource = requireResource(name);
-    const state = replicaState(resource);
-    if (!inSync.test(state))
-      throw new AgentError("OPERATION_FAILED", `the replicas of ${name} are not in sync (${state || "it is down"})`);
-    const wasPrimary = state.includes("ro:Primary");
+    const wasPrimary = requireInSync(requireResource(name)).includes("ro:Primary");
     if (!wasPrimary) await drbdadm("primary", name);
     return {
       path: devicePath(name),
       format: "raw",
-      [Symbol.asyncDispose]: async () => (wasPrimary ? undefined : demote(name)),
+      [Symbol.asyncDispose]: async () => (wasPrimary ? undefined : afterUdev("secondary", name)),
     };
   }
 
@@ -98,12 +105,30 @@ export class DrbdVolumes implements Volumes {
     return deviceBytes(requireResource(name));
   }
 
+  /** For each host, its replica and the space that a growth would take there. */
+  async surveyGrowth(name: string, bytes: number) {
+    const surveys = await this.#onBoth("surveyReplicas", { pool: this.#pool });
+    const size = await this.size(name);
+    return (await this.replicas(name)).map((replica, index) => {
+      const { freeBytes = 0, extentBytes } = surveys[index] ?? {};
+      return {
+        ...replica,
+        freeBytes,
+        neededBytes: allocatedBytes(bytes, extentBytes) - allocatedBytes(size, extentBytes),
+      };
+    });
+  }
+
   async grow(name: string, bytes: number): Promise<void> {
     if ((await this.size(name)) >= bytes) return;
     const resource = { ...requireResource(name), bytes };
+    requireInSync(resource);
     await this.#onBoth("extendReplica", resource);
-    await this.#onBoth("describeReplica", resource);
+    // A replica may fail to attach while its file states a size that DRBD has not taken yet. Erasing can take hours,
+    // so both agents and both replicas are checked again before the files change.
+    await this.replicas(name);
     await using _primary = await this.open(name);
+    await this.#onBoth("describeReplica", resource);
     await drbdadm("--", "--assume-clean", "resize", name);
     await until(resource, inSync, "it has not grown");
   }
@@ -132,6 +157,15 @@ export class DrbdVolumes implements Volumes {
   }
 }
 
+function requireInSync(resource: VolumeResource): string {
+  const state = replicaState(resource);
+  if (inSync.test(state)) return state;
+  throw new AgentError(
+    "OPERATION_FAILED",
+    `the replicas of ${resource.name} are not in sync (${state || "it is down"})`,
+  );
+}
+
 async function until(resource: VolumeResource, state: RegExp, problem: string): Promise<void> {
   const isMet = () =>
     state.test(replicaState(resource)) &&
@@ -140,13 +174,4 @@ async function until(resource: VolumeResource, state: RegExp, problem: string): 
   for (const endMs = performance.now() + waitMs; !isMet(); await delay(100))
     if (performance.now() > endMs)
       throw new AgentError("OPERATION_FAILED", `${resource.name}: ${problem} (${replicaState(resource)})`);
-}
-
-/** udev opens a device for a moment after each writer has closed it. */
-async function demote(name: string, attempts = 20): Promise<void> {
-  await drbdadm("secondary", name).catch(async (error: unknown) => {
-    if (attempts === 1) throw error;
-    await delay(250);
-    await demote(name, attempts - 1);
-  });
 }

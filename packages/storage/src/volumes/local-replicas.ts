@@ -1,12 +1,15 @@
 /** This host's half of each DRBD volume: a logical volume for the data, one for the metadata, and the resource file. */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 import { volumeNameIn } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
+import { isPoolHost } from "@berth/runtime/config/pool";
 import { syncDirectory, writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import * as z from "zod";
 import { drbdEnvironment } from "../drbd/config.ts";
 import { readAttribute } from "../kernel-files.ts";
+import { configWithoutGuests, lvmTool } from "../lvm/device-filter.ts";
 import { runTool, ToolError } from "../run-tool.ts";
 import { endToolsOn } from "../tool-processes.ts";
 import {
@@ -14,6 +17,7 @@ import {
   readResource,
   resourceDirectory,
   resourceName,
+  resourceNames,
   resourcePath,
   resourceSchema,
   resourceText,
@@ -35,12 +39,21 @@ export const replicaCalls = {
       takenSlots: z.array(z.int()),
       totalBytes: z.number(),
       freeBytes: z.number(),
+      /** Hosts of release 0.4.0 send none. */
+      extentBytes: z.number().optional(),
     }),
   ],
   /** `disk` is DRBD's state of the local disk. `hasData` is false unless both logical volumes are whole. */
   readReplica: [
     named,
-    z.object({ resource: resourceSchema.optional(), hasData: z.boolean(), isPrimary: z.boolean(), disk: z.string() }),
+    z.object({
+      resource: resourceSchema.optional(),
+      hasData: z.boolean(),
+      isPrimary: z.boolean(),
+      disk: z.string(),
+      /** Absent if the replica does not show its fleet, or the host has release 0.4.0. */
+      fleet: z.string().optional(),
+    }),
   ],
   createReplica: [resourceSchema, nothing],
   /** Adds an erased extension, which the device does not use yet. */
@@ -56,6 +69,8 @@ export type ReplicaCall = keyof Calls;
 export type ReplicaRequest<Call extends ReplicaCall> = z.infer<Calls[Call][0]>;
 export type ReplicaResponse<Call extends ReplicaCall> = z.infer<Calls[Call][1]>;
 
+/** Begins the LVM tag that states a replica's fleet. The digit is the version of the format. */
+const fleetTag = "berth-fleet-1=";
 const mebibyte = 2 ** 20;
 const eraseTimeoutMs = 86_400_000;
 
@@ -63,8 +78,17 @@ export function drbdadm(...args: readonly string[]): Promise<string> {
   return runTool(["drbdadm", ...args], { env: drbdEnvironment, package: "drbd-utils", timeoutMs: 60_000 });
 }
 
-function lvm(...args: readonly string[]): Promise<string> {
-  return runTool(["lvm", ...args], { package: "lvm2", env: { LVM_SUPPRESS_FD_WARNINGS: "1" }, timeoutMs: 120_000 });
+/** Repeats a command that needs the device closed, because udev opens it for a moment after each writer. */
+export async function afterUdev(command: "secondary" | "down", name: string, attempts = 20): Promise<void> {
+  await drbdadm(command, name).catch(async (error: unknown) => {
+    if (attempts === 1 || (error instanceof ToolError && error.exit === "timeout")) throw error;
+    await delay(250);
+    await afterUdev(command, name, attempts - 1);
+  });
+}
+
+async function lvm(command: string, ...args: readonly string[]): Promise<string> {
+  return runTool(["lvm", command, ...(await configWithoutGuests()), ...args], { ...lvmTool, timeoutMs: 120_000 });
 }
 
 /** The line of /proc/drbd, such as `cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate`. Empty if it is down. */
@@ -80,15 +104,16 @@ export function deviceBytes({ slot }: VolumeResource): number {
 
 export class LocalReplicas {
   readonly #fencePeer: string;
+  readonly #fleet: string;
   readonly #queues = new Map<string, Promise<unknown>>();
 
-  constructor(fencePeer: string) {
+  constructor(fencePeer: string, fleet: string) {
+    this.#fleet = fleet;
     this.#fencePeer = fencePeer;
   }
 
   get names(): readonly string[] {
-    const files = existsSync(resourceDirectory) ? readdirSync(resourceDirectory) : [];
-    return files.flatMap((file) => (file.endsWith(".res") && volumeNameIn(file.slice(0, -4))) || []);
+    return resourceNames();
   }
 
   /** Brings a resource up after a reboot. It initializes nothing. */
@@ -104,22 +129,29 @@ export class LocalReplicas {
   }: ReplicaRequest<"surveyReplicas">): Promise<ReplicaResponse<"surveyReplicas">> {
     const [takenSlots, sizes, volumes] = await Promise.all([
       findTakenSlots(),
-      report("vgs", "vg_size,vg_free", group),
+      report("vgs", "vg_size,vg_free,vg_extent_size", group),
       volumesIn(group),
     ]);
     const names = new Set([
       ...volumes.keys(),
       ...this.names.filter((name) => readResource(name)?.pool.group === group),
     ]);
-    const [totalBytes = 0, freeBytes = 0] = sizes[0]?.map(Number) ?? [];
-    return { node: hostname(), names: [...names].filter(volumeNameIn), takenSlots, totalBytes, freeBytes };
+    const [totalBytes = 0, freeBytes = 0, extentBytes] = sizes[0]?.map(Number) ?? [];
+    return { node: hostname(), names: [...names].filter(volumeNameIn), takenSlots, totalBytes, freeBytes, extentBytes };
   }
 
-  async readReplica({ pool: { group }, name }: ReplicaRequest<"readReplica">): Promise<ReplicaResponse<"readReplica">> {
+  async readReplica({
+    pool: { group, hosts },
+    name,
+  }: ReplicaRequest<"readReplica">): Promise<ReplicaResponse<"readReplica">> {
     const [resource, volumes] = [readResource(name), await volumesIn(group)];
     const hasData = [name, `${name}-meta`].every((each) => volumes.get(each)?.isWhole);
     const state = resource === undefined ? "" : replicaState(resource);
+    // Release 0.4.0 has set no tag, but has written a file with the pool's group and hosts.
+    const isDescribed = resource?.pool.group === group && hosts.every(({ host }) => isPoolHost(resource.pool, host));
+    const fleet = volumes.get(name)?.fleet ?? (isDescribed ? this.#fleet : undefined);
     return {
+      ...(fleet !== undefined && { fleet }),
       ...(resource && { resource }),
       hasData,
       isPrimary: state.includes("ro:Primary"),
@@ -136,7 +168,7 @@ export class LocalReplicas {
       if (readResource(name) !== undefined || (await volumesIn(group)).has(name))
         throw new AgentError("REFUSED", `${group}/${name} already exists`);
       await this.#allocate(resource);
-      await initialize(resource, true);
+      await initialize(resource, this.#fleet, true);
       await drbdadm("up", name);
     });
   }
@@ -168,7 +200,7 @@ export class LocalReplicas {
       if (found.resource === undefined) await this.#allocate(resource);
       if (!found.hasData) {
         await removeVolumes(resource);
-        await initialize(resource, false);
+        await initialize(resource, this.#fleet, false);
       }
       await bringUp(resource);
     });
@@ -182,7 +214,7 @@ export class LocalReplicas {
     } = volume;
     for (const path of [devicePath(name), `/dev/${group}/${name}`]) await endToolsOn(path);
     return this.#inTurn(name, async () => {
-      if (readResource(name) !== undefined) await drbdadm("down", name);
+      if (readResource(name) !== undefined) await afterUdev("down", name);
       await removeVolumes(volume);
       rmSync(resourcePath(name), { force: true });
       syncDirectory(resourceDirectory);
@@ -232,15 +264,33 @@ export function requireResource(name: string): VolumeResource {
   return resource;
 }
 
+/** What a replica of this size takes from its group. */
+export function allocatedBytes(bytes: number, extentBytes = 1): number {
+  return (Math.ceil(bytes / extentBytes) + Math.ceil(metadataBytes(bytes) / extentBytes)) * extentBytes;
+}
+
 /** The bitmap has one bit for 4 KiB. */
 function metadataBytes(bytes: number): number {
   return (Math.ceil(bytes / 32_768 / mebibyte) + 1) * mebibyte;
 }
 
 /** The metadata gets its name last, so that DRBD never reads what an earlier volume has left in those extents. */
-async function initialize({ name, pool: { group }, bytes, slot }: VolumeResource, erasesData: boolean): Promise<void> {
+async function initialize(
+  { name, pool: { group }, bytes, slot }: VolumeResource,
+  fleet: string,
+  erasesData: boolean,
+): Promise<void> {
   const create = (volume: string, size: number) =>
-    lvm("lvcreate", "--yes", "--zero=n", "--wipesignatures=n", `--size=${size}b`, `--name=${volume}`, group);
+    lvm(
+      "lvcreate",
+      "--yes",
+      "--zero=n",
+      "--wipesignatures=n",
+      `--size=${size}b`,
+      `--name=${volume}`,
+      `--addtag=${fleetTag}${fleet}`,
+      group,
+    );
   await create(name, bytes);
   if (erasesData) await erase(`/dev/${group}/${name}`, 0);
   const draft = `/dev/${group}/${name}-draft`;
@@ -282,9 +332,12 @@ async function report(command: "vgs" | "lvs", fields: string, group: string): Pr
 
 /** The ninth attribute is `p` if a disk of the volume is missing. */
 async function volumesIn(group: string) {
-  const rows = await report("lvs", "lv_name,lv_size,lv_attr", group);
+  const rows = await report("lvs", "lv_name,lv_size,lv_attr,lv_tags", group);
   return new Map(
-    rows.map(([name = "", size, attributes = ""]) => [name, { bytes: Number(size), isWhole: attributes[8] !== "p" }]),
+    rows.map(([name = "", size, attributes = "", tags = ""]) => {
+      const tag = tags.split(",").find((each) => each.startsWith(fleetTag));
+      return [name, { bytes: Number(size), isWhole: attributes[8] !== "p", fleet: tag?.slice(fleetTag.length) }];
+    }),
   );
 }
 

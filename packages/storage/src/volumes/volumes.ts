@@ -21,8 +21,14 @@ export interface Volumes {
   list(): Promise<readonly string[]>;
   /** A `<disk>` with the volume's driver and source. */
   disk(name: string): XmlElement;
-  /** The new volume reads as zeros, and this host may fill it. Rejects if the name is taken. */
-  create(name: string, bytes: number): Promise<void>;
+  /** The new volume states its fleet and reads as zeros, and this host may fill it. Rejects if the name is taken. */
+  create(name: string, bytes: number, fleet: string): Promise<void>;
+  /** The fleets that the volume states. Each replica states its own, and a missing volume none. */
+  fleets(name: string): Promise<readonly string[]>;
+  /** False if the volume is missing, or a removal has destroyed its data. */
+  isIntact(name: string): Promise<boolean>;
+  /** Whether a guest on any machine has the volume open. Only storage that would remove such a volume needs this. */
+  isOpen?(name: string): Promise<boolean>;
   /** Makes what was written since `create` durable. @param isInUse whether a guest on this host takes the volume over */
   seal(name: string, isInUse: boolean): Promise<void>;
   /** No guest may have the volume open. */

@@ -6,6 +6,7 @@ import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { JobStep } from "../jobs/job-schema.ts";
 import { name } from "../operation.ts";
+import { neededRight } from "./command-rights.ts";
 import type { Effect } from "./hardware-effects.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
@@ -50,7 +51,7 @@ export const guestCommandSchema = z.discriminatedUnion("kind", [
   command("delete-snapshot", { name }),
   command("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() }),
   /** `guest` is the name of the volume. */
-  command("delete-volume", { pool: name }),
+  command("delete-volume", { pool: name, unknown_owner: z.boolean().optional() }),
   command("repair-replicas", {}),
 ]);
 
@@ -98,6 +99,6 @@ export function commandText(command: GuestCommand): string {
   return [...words, ...("name" in command ? [command.name] : [])].join(" ");
 }
 
-export function changesPolicy({ kind }: GuestCommand): boolean {
-  return !/-(?:snapshot|volume|replicas)$/.test(kind);
+export function changesPolicy(command: GuestCommand): boolean {
+  return neededRight(command) === "policy";
 }

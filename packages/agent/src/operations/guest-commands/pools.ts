@@ -25,7 +25,7 @@ export async function poolHost(name: string, fleet: FleetAccess, wanted?: string
 }
 
 export async function planVolumeDeletion(
-  { pool, guest: name }: CommandOf<"delete-volume">,
+  { pool, guest: name, unknown_owner: foreign }: CommandOf<"delete-volume">,
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   const creator = (await fleet.snapshot()).jobs?.find(
@@ -34,7 +34,7 @@ export async function planVolumeDeletion(
   if (creator !== undefined)
     throw refusal(`\`berth ${creator.command}\` is still working on ${name}`, "See `berth get jobs`.");
   const host = await poolHost(pool, fleet);
-  const { plan, step } = await planTask(new RemoteGuest(name, host, fleet), { kind: "delete-volumes", pool });
+  const { plan, step } = await planTask(new RemoteGuest(name, host, fleet), { kind: "delete-volumes", pool, foreign });
   return { host, sentences: plan.sentences, steps: [step] };
 }
 

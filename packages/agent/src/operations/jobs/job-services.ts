@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../../core/host-context.ts";
 import { isUnderWay } from "../../status/items/job-items.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
@@ -64,6 +65,9 @@ function serveTaskCalls(deps: Dependencies, requests: JobRequests, engine: JobEn
   moves.rpc.register({
     async startTask(origin, { guest, task, operator }) {
       authorizeTasks(deps, origin);
+      // This call carries no token, and release 0.3.0 has no such task.
+      if (task.kind === "delete-volumes")
+        throw new AgentError("NOT_AUTHORISED", "only a job deletes volumes; use `berth pool delete-volume` as root");
       const plan = await moves.rpc.call(home.self, "planTask", { guest, task });
       if (plan.needsStop) throw refusal(`${guest} is running; stop it first`);
       const steps = [{ kind: task.kind, task, paths: [...(plan.paths ?? []), ...(plan.places ?? [])] }];

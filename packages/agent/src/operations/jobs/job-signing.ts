@@ -14,6 +14,7 @@ import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { policyTokenPath } from "../../store/jobs-path.ts";
 import type { FleetAccess } from "../fleet-access.ts";
+import type { Right } from "../guest-commands/command-rights.ts";
 import { EditPusher } from "./edit-pusher.ts";
 import { writeDurably } from "./job-files.ts";
 import type { JobRpc } from "./job-rpc.ts";
@@ -60,14 +61,15 @@ export class JobSigning implements JobPusher {
     );
   }
 
-  /** Returns the host that signs for this one, if it lacks the fleet key. @throws AgentError NOT_AUTHORISED */
-  async authorize(token = ""): Promise<HostId | undefined> {
+  /** For a change of policy, returns the host that signs if this one lacks the key. @throws AgentError NOT_AUTHORISED */
+  async authorize(token = "", right: Right = "policy"): Promise<HostId | undefined> {
+    if (right === "socket") return undefined;
     if (timingSafeEqual(hash("sha256", token, "buffer"), hash("sha256", this.#token, "buffer")))
-      return this.#pusher.signer();
+      return right === "policy" ? this.#pusher.signer() : undefined;
     await this.start();
     throw new AgentError(
       "NOT_AUTHORISED",
-      "this command changes the policy, for which access to the socket is not enough",
+      `this command ${right === "policy" ? "changes the policy" : "deletes a disk"}, for which access to the socket is not enough`,
       {
         remedy: `Run it as root. A client of the API sends the contents of ${policyTokenPath(this.#deps.home.stateDir)} as policy_token.`,
       },

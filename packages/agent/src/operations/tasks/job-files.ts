@@ -4,6 +4,7 @@ import type { GuestId } from "@berth/claims";
 import { type CreationPorts, createFiles, draftPath } from "@berth/records/jobs/storage/file-creation";
 import { describeFile, type FilePorts, type JobFile } from "@berth/records/jobs/storage/job-files";
 import { endToolsOn, type InspectedDisk, imageFiles } from "@berth/storage";
+import { withMark } from "@berth/storage/volumes";
 import { z } from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { fleetImageUsers } from "./image-users.ts";
@@ -47,7 +48,7 @@ export function readIntent<Intent>(schema: z.ZodType<Intent>, { intent }: Interr
 export function filePorts(deps: TaskDependencies, except?: GuestId): FilePorts {
   return {
     inspect: (path) => taskOf(async () => (await inspect(deps, [path]))[0] as InspectedDisk),
-    remove: (paths) => taskOf(() => imageFiles.removeDurably(paths)),
+    remove: (paths) => taskOf(() => imageFiles.removeDurably(paths.flatMap(withMark))),
     users: (paths) => taskOf(() => fleetImageUsers(deps, except, paths, reachableHosts(deps))),
   };
 }

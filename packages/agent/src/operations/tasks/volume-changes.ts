@@ -15,7 +15,13 @@ import {
   writtenDisks,
 } from "@berth/domain-xml";
 import { formatBytes, guestWord } from "@berth/model";
-import { type MovePorts, moveDisk, recoverMove, replicaToRestore } from "@berth/records/jobs/storage/volume-steps";
+import {
+  growthObstacle,
+  type MovePorts,
+  moveDisk,
+  recoverMove,
+  replicaToRestore,
+} from "@berth/records/jobs/storage/volume-steps";
 import { isPoolHost } from "@berth/runtime/config/pool";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { readIntent } from "./job-files.ts";
@@ -162,7 +168,10 @@ export async function growVolume(subject: DiskGuest, volume: GuestVolume, bytes:
       `${target} has ${formatBytes(size)}, and no disk shrinks, because the data beyond the new size would be lost`,
     );
   const now = (await running?.capacityBytes(target)) ?? size;
-  if (pool.type === "drbd") await requireRoom(deps, [{ ...volume, bytes: bytes - size, usedBytes: 0 }]);
+  if (pool.type === "drbd" && bytes > size) {
+    const obstacle = growthObstacle(subject.guest, await deps.pools.volumes(pool).surveyGrowth(name, bytes));
+    if (obstacle !== undefined) throw refusal(`${target} cannot grow, because ${obstacle}`);
+  }
   const sentence = `The disk ${target} grows from ${formatBytes(now)} to ${formatBytes(bytes)}. This applies now; grow its partition and file system in the guest.`;
   return {
     sentences: now === bytes ? [] : [sentence],

@@ -16,7 +16,7 @@ import {
   type TaskDisk,
   type TaskOf,
 } from "./task-context.ts";
-import { removeUnused } from "./volume-deletion.ts";
+import { unusedVolumes } from "./volume-deletion.ts";
 import {
   awaitMirror,
   captureAll,
@@ -69,7 +69,7 @@ export async function createAndFill(
 ): Promise<void> {
   for (const { pool, name, bytes } of volumes) {
     job.signal.throwIfAborted();
-    await job.deps.pools.volumes(pool).create(name, bytes);
+    await job.deps.pools.volumes(pool).create(name, bytes, job.deps.pools.fleetMark);
   }
   const directories = new Set(volumes.flatMap(({ pool }) => (pool.type === "dir" ? pool.path : [])));
   await withinReserve(directories, job.signal, (signal) => fill({ ...job, signal }));
@@ -222,6 +222,7 @@ export async function discardVolumes(subject: InterruptedTask): Promise<"undone"
   const { volumes } = readIntent(volumesIntent, subject);
   await release(subject);
   await endMirrors(subject, volumes);
-  await removeUnused(subject, volumes, undefined);
+  for (const { pool, name } of await unusedVolumes(subject, volumes, undefined))
+    await subject.deps.pools.volumes(pool).remove(name);
   return "undone";
 }

@@ -1,8 +1,10 @@
 import type { GuestId } from "@berth/claims";
 import { disksByTarget, parseXml, readDisk, volumeNameIn } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
+import { ownerObstacle, removeOrRefusal } from "@berth/records/jobs/storage/volume-removal";
 import type { DiskSource } from "@berth/storage";
 import * as z from "zod";
+import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { statedDevices } from "../policy-edits/hardware-edits.ts";
 import { lastEpoch, presenceOf } from "./delete-disks.ts";
 import { fleetImageUsers } from "./image-users.ts";
@@ -18,29 +20,38 @@ import {
 } from "./task-context.ts";
 import { diskOf, type GuestVolume, placeOf, type RunningTask, volumeOf, volumesIntent } from "./volume-guest.ts";
 
-/** `isGone`: every host has answered that it lacks the guest. */
-const deletionIntent = volumesIntent.extend({ epoch: z.int(), isGone: z.boolean() });
+/** `isGone`: every host has answered that it lacks the guest. `kept`: why the deletion has failed. */
+const deletionIntent = volumesIntent.extend({ epoch: z.int(), isGone: z.boolean(), kept: z.string().optional() });
+
+const isOpenElsewhere = "a process has it open, perhaps a guest of another fleet";
 
 export async function deleteVolumes(
   deps: TaskDependencies,
   guest: GuestId,
   task: TaskOf<"delete-volumes">,
 ): Promise<PlannedTask> {
-  const { epoch = lastEpoch(deps, guest), places: confirmed, foreign = false } = task;
+  const { epoch = lastEpoch(deps, guest), places: confirmed } = task;
   const candidates = task.pool === undefined ? guestVolumes(deps, guest) : [await leftVolume(deps, task.pool, guest)];
-  const mayDelete = (place: string) => foreign || volumeNameIn(place) !== undefined;
+  const all = await Promise.all(
+    candidates.map(async (volume) => ({
+      volume,
+      place: placeOf(deps, volume),
+      why: await whyNotOwn(deps, volume, task),
+    })),
+  );
   // A volume that is kept anyway needs no answer from other hosts.
-  const deletable = candidates.filter((volume) => mayDelete(placeOf(deps, volume)));
-  const users = await usersOf(deps, deletable, guest, guestHosts(deps));
-  const whyKept = (place: string) => {
-    if (users.has(place)) return `${users.get(place)} uses it`;
-    return mayDelete(place) ? undefined : "Berth has not created it; --foreign-volumes deletes it too";
-  };
-  const all = candidates.map((volume) => ({
-    volume,
-    place: placeOf(deps, volume),
-    why: whyKept(placeOf(deps, volume)),
-  }));
+  const own = all.filter(({ why }) => why === undefined);
+  const users = await usersOf(
+    deps,
+    own.map(({ volume }) => volume),
+    guest,
+    guestHosts(deps),
+  );
+  for (const each of own) {
+    const { place, volume } = each;
+    if (users.has(place)) each.why = `${users.get(place)} uses it`;
+    else if (await deps.pools.volumes(volume.pool).isOpen?.(volume.name)) each.why = isOpenElsewhere;
+  }
   if (task.pool !== undefined && all[0]?.why !== undefined)
     throw refusal(`${all[0].place} is kept, because ${all[0].why}`);
   const doomed = all.filter(({ place, why }) => why === undefined && confirmed?.includes(place) !== false);
@@ -54,38 +65,75 @@ export async function deleteVolumes(
     epoch,
     intent,
     async run(control) {
-      const result = await recoverVolumeDeletion({ ...control, deps, guest, jobId: "", intent });
-      if (result !== "done") throw refusal(presence ?? `${guest} has run again`);
+      const result = await recoverVolumeDeletion({ ...control, deps, guest, jobId: "", intent }, task);
+      if (result === "done") return;
+      // The recovery must end the job, even if it runs much later and the storage would then consent.
+      if (result !== "undone") await control.save({ ...intent, kept: result.kept });
+      throw refusal(presence ?? `volumes of ${guest} are kept`);
     },
   };
 }
 
-export async function recoverVolumeDeletion(subject: InterruptedTask): Promise<"done" | "undone" | { kept: string }> {
+async function whyNotOwn(
+  { pools }: TaskDependencies,
+  { pool, name }: GuestVolume,
+  { pool: named, foreign = false }: TaskOf<"delete-volumes">,
+): Promise<string | undefined> {
+  const ownerOf = pools.ownerReader(pools.volumes(pool));
+  if (named !== undefined) return ownerObstacle(await ownerOf(name), foreign);
+  if (foreign) return undefined;
+  if (volumeNameIn(name) === undefined) return "Berth has not created it; --foreign-volumes deletes it too";
+  // The guest's record or promise names the volume, which is enough for one that states no fleet.
+  return (await ownerOf(name)) === "other-fleet"
+    ? "another fleet has created it; --foreign-volumes deletes it too"
+    : undefined;
+}
+
+export async function recoverVolumeDeletion(
+  subject: InterruptedTask,
+  task: TaskOf<"delete-volumes">,
+): Promise<"done" | "undone" | { kept: string }> {
   const { deps, guest } = subject;
-  const { volumes, epoch, isGone } = readIntent(deletionIntent, subject);
+  const { volumes, epoch, isGone, kept } = readIntent(deletionIntent, subject);
+  if (kept !== undefined) return { kept };
   const hasRun = lastEpoch(deps, guest) > epoch;
   if (!isGone && !hasRun) return "undone";
   const why = hasRun ? "it has run again" : await presenceOf(deps, guest, reachableHosts(deps));
+  const command =
+    task.pool === undefined ? `delete ${guestWord(guest)} --disks` : `pool delete-volume ${task.pool} ${guest}`;
   if (why !== undefined)
-    return {
-      kept: `volumes of ${guest} are kept, because ${why}; \`berth delete ${guestWord(guest)} --disks\` deletes them`,
-    };
-  await removeUnused(subject, volumes, guest);
+    return { kept: `volumes of ${guest} are kept, because ${why}; \`berth ${command}\` deletes them` };
+  for (const volume of await unusedVolumes(subject, volumes, guest)) {
+    const refused = await remove(deps, volume);
+    if (refused !== undefined)
+      return {
+        kept: `${placeOf(deps, volume)} is kept, because ${refused}; correct that, and repeat \`berth ${command}\``,
+      };
+  }
   return "done";
 }
 
+/** Returns the reason if the volume stays. */
+async function remove({ pools }: TaskDependencies, { pool, name }: GuestVolume): Promise<string | undefined> {
+  const volumes = pools.volumes(pool);
+  if (await volumes.isOpen?.(name)) return isOpenElsewhere;
+  return promiseOf(
+    removeOrRefusal({
+      remove: () => taskOf(() => volumes.remove(name)),
+      isIntact: () => taskOf(() => volumes.isIntact(name)),
+    }),
+  );
+}
+
 /** @param except the guest whose use of the volumes does not count */
-export async function removeUnused(
+export async function unusedVolumes(
   { deps, warn }: RunningTask,
   volumes: readonly GuestVolume[],
   except: GuestId | undefined,
 ) {
   const users = await usersOf(deps, volumes, except, reachableHosts(deps));
-  for (const volume of volumes) {
-    const place = placeOf(deps, volume);
-    if (users.has(place)) warn(`${place} is kept, because ${users.get(place)} uses it`);
-    else await deps.pools.volumes(volume.pool).remove(volume.name);
-  }
+  for (const [place, user] of users) warn(`${place} is kept, because ${user} uses it`);
+  return volumes.filter((volume) => !users.has(placeOf(deps, volume)));
 }
 
 function usersOf(

@@ -56,6 +56,8 @@ export interface VolumeItem {
   readonly name: string;
   /** The guest whose state record names the volume. */
   readonly guest: string | null;
+  /** The fleet that has created it. An agent of release 0.4.0 sends none. */
+  readonly owner?: "this-fleet" | "other-fleet" | "unknown";
 }
 
 /** The fields of the status. Each is absent if it does not apply, and from older releases. */

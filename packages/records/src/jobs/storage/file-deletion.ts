@@ -1,5 +1,6 @@
 import type { Task } from "../../task.ts";
 import { compareFiles, type FilePorts, type JobFile, requireStorage } from "./job-files.ts";
+import { removeOrRefusal } from "./volume-removal.ts";
 
 /** Stored, so its field names are fixed. */
 export interface Deletion {
@@ -29,6 +30,10 @@ export function* deleteFiles(ports: DeletionPorts, { epoch, files }: Deletion): 
     if (changed.length > 0) return `${changed[0]} has changed since the deletion began`;
     if (use !== undefined) return `${use[1]} uses ${use[0]}`;
   }
-  yield* ports.remove(unchanged);
-  return undefined;
+  return yield* removeOrRefusal({
+    remove: () => ports.remove(unchanged),
+    *isIntact() {
+      return (yield* compareFiles(ports, files)).unchanged.length > 0;
+    },
+  });
 }

@@ -1,5 +1,6 @@
 /** The order of the steps that change a pool's volumes, and their recovery after an interruption at any point. */
 import type { RecordedReplicas } from "@berth/claims";
+import { formatBytes, guestWord } from "@berth/model";
 import { Refusal } from "../../refusal.ts";
 import type { Task } from "../../task.ts";
 
@@ -103,6 +104,25 @@ export interface FoundReplica {
   readonly disk: string;
 }
 
+function needsRepair({ hasData, disk }: FoundReplica): boolean {
+  return !hasData || ["down", "Diskless"].includes(disk);
+}
+
+/** Says why a growth is refused. A resynchronization is no reason, because it ends by itself and the growth waits. */
+export function growthObstacle(
+  guest: string,
+  replicas: readonly (FoundReplica & { readonly freeBytes: number; readonly neededBytes: number })[],
+): string | undefined {
+  const lost = replicas.find(needsRepair);
+  if (lost !== undefined)
+    return `its replica on ${lost.host} is ${lost.hasData ? "not attached" : "missing"}; run \`berth pool repair ${guestWord(guest)}\` first`;
+  const full = replicas.find(({ freeBytes, neededBytes }) => freeBytes < neededBytes);
+  return (
+    full &&
+    `the volume group on ${full.host} has ${formatBytes(full.freeBytes)} free, and needs ${formatBytes(full.neededBytes)}`
+  );
+}
+
 /**
  * Returns the replica that has to be restored and its source, or undefined if both are attached.
  * @throws Refusal unless both DRBD and the guest's record take the source for current
@@ -111,7 +131,7 @@ export function replicaToRestore<Replica extends FoundReplica>(
   replicas: readonly Replica[],
   recorded: RecordedReplicas | undefined,
 ): { readonly target: Replica; readonly source: Replica } | undefined {
-  const target = replicas.find(({ hasData, disk }) => !hasData || ["down", "Diskless"].includes(disk));
+  const target = replicas.find(needsRepair);
   const source = replicas.find((each) => each !== target);
   if (target === undefined || source === undefined) return undefined;
   const isCurrent =

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { deleteFiles } from "../../../src/jobs/storage/file-deletion.ts";
+import { call } from "../../../src/task.ts";
 import { FileModel, faults, interrupted } from "./file-model.ts";
 
 const remove = (model: FileModel) => deleteFiles(model, { epoch: 3, files: model.saved });
@@ -35,4 +36,10 @@ test("files on a share that is not mounted do not count as deleted", () => {
   model.storage = { shared: false, ids: [], mount: "/" };
   model.status = { is: "missing" };
   expect(() => model.complete(remove(model))).toThrow("is not mounted");
+});
+
+test("a deletion that the storage refuses ends with the reason", () => {
+  const model = planned();
+  model.remove = () => call((done) => done({ ok: false, error: new Error("Read-only file system") }));
+  expect(model.complete(remove(model))).toContain("Read-only file system");
 });

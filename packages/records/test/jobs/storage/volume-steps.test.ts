@@ -129,3 +129,15 @@ test("the target of a move continues without its peer only if the guest never sw
   volumes.end("late");
   expect(volumes.fencePeer("late")).toBeUndefined();
 });
+
+test.each([
+  [{}, undefined],
+  [{ disk: "Inconsistent" }, undefined],
+  [{ disk: "Diskless" }, /on h2 is not attached.*pool repair db/],
+  [{ hasData: false }, /on h2 is missing/],
+  [{ freeBytes: 1_023 }, /group on h2 has .* free/],
+])("a growth whose second replica has %o is refused for %s", (change, reason) => {
+  const healthy = { host: "h1", hasData: true, disk: "UpToDate", freeBytes: 1_024, neededBytes: 1_024 };
+  const obstacle = steps.growthObstacle("db", [healthy, { ...healthy, host: "h2", ...change }]);
+  expect(obstacle).toEqual(reason && expect.stringMatching(reason));
+});
