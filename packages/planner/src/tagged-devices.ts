@@ -42,7 +42,7 @@ export function withDeviceChanges(
   statedBefore: string | undefined,
   observed: XmlElement,
 ): DeviceChanges {
-  const tags: string[] | undefined = statedBefore?.startsWith("[") ? (JSON.parse(statedBefore)[4] ?? []) : undefined;
+  const tags = statedTags(statedBefore);
   const earlier = tags && taggedDevices({ name: "", devices: tags });
   const unchanged = { definition: observed, differences: [] };
   if (devices.length + (tags?.length ?? 0) === 0) return { ...unchanged, devices, drift: [] };
@@ -56,6 +56,11 @@ export function withDeviceChanges(
     devices: devicesIn(to),
     drift: drift.map(({ what }) => ({ what, remedy: "state the current source and format in its libvirt_device tag" })),
   };
+}
+
+/** Returns the device tags in a `statedText`. Undefined for the text of a guest with `env_spec`. */
+export function statedTags(stated: string | undefined): readonly string[] | undefined {
+  return stated?.startsWith("[") ? (JSON.parse(stated)[4] ?? []) : undefined;
 }
 
 function domainOf(devices: readonly XmlElement[]): XmlElement {

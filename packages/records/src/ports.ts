@@ -4,7 +4,7 @@ import type { GuestId, GuestView, HostEvent, HostId } from "@berth/claims";
 import type { FirmwareLocation } from "@berth/domain-xml";
 import type { FoundDisk, FoundFirmware } from "./disks.ts";
 import type { GuestHistory } from "./record-extension.ts";
-import type { RecordedDisk, RecordedFirmware } from "./state-record.ts";
+import type { RecordedDisk, RecordedFirmware, StateRecord } from "./state-record.ts";
 import type { Task, Timers } from "./task.ts";
 
 export interface LogEntry {
@@ -55,4 +55,21 @@ export interface PolicyPorts {
   wantedState(guest: GuestId): "running" | "down" | "removed" | undefined;
   /** The UUID that policy states for the guest, if any. */
   promisedUuid(guest: GuestId): string | undefined;
+  /** Undefined unless policy promises a guest with the record's name. */
+  promisedDisks(record: StateRecord): PromisedDisks | undefined;
+}
+
+interface StatedDisks {
+  /** The writable disks that the policy names. */
+  readonly places: readonly string[];
+  /** Whether Berth also builds a disk, as it does for `env_disk`. */
+  readonly isBuilt: boolean;
+}
+
+export interface PromisedDisks {
+  readonly now: StatedDisks;
+  /** What the policy of the record states, if that is known. */
+  readonly before: StatedDisks | undefined;
+  /** The disks that the recorded definition has once the present policy is applied to it. */
+  readonly planned: readonly string[];
 }

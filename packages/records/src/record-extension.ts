@@ -38,6 +38,8 @@ export interface RecordExtension {
   readonly bases?: readonly RecordedBase[];
   /** Releases up to 0.3.0 record none, but keep those of an earlier record. */
   readonly shares?: readonly RecordedShare[];
+  /** The images that the guest was given since its last run. Releases up to 0.4.0 only keep an earlier list. */
+  readonly unopened?: readonly string[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /** Overlays that the guest has left by a commit or a revert, and when each was last written. */

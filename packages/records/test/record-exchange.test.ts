@@ -32,6 +32,7 @@ function exchangeOn(self: string, stored: readonly StoredRecord[] = []) {
     wantedState: (guest) => (world.renamedTo.length > 0 && guest === "db1" ? "removed" : "running"),
     guestsWithUuid: () => world.renamedTo,
     promisedUuid: () => undefined,
+    promisedDisks: () => undefined,
     ...time.timers,
     self,
     records,

@@ -51,7 +51,7 @@ test("a deletion includes the disks that the guest has never run with, and frees
   expect(await sh("ls")).not.toContain("shop");
 });
 
-test("a guest that was imported while off is found on its host, and deleted with its external snapshot", async () => {
+test("a guest that was imported while off is found on its host, and its deletion keeps the disk with its snapshot", async () => {
   const body = `<name>old</name><memory>32768</memory><os><type>hvm</type></os><devices>${diskXml("old.raw")}</devices>`;
   await h2.sh(`truncate -s 4M old.raw; echo "<domain type='qemu'>${body}</domain>" | virsh define /dev/stdin`);
   await vi.waitFor(() => run("import old --host any --push --yes"), soon);
@@ -62,5 +62,5 @@ test("a guest that was imported while off is found on its host, and deleted with
   await run("delete old --disks --yes");
   await runs("young");
   expect([await cpusOf("young"), await contents("young")]).toEqual(["2", "04 00"]);
-  expect(await sh("ls")).not.toMatch(/^old/m);
+  expect(await contentsOf("old-vda.first.qcow2")).toBe("04 00");
 });

@@ -18,6 +18,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   planTask: 55_000,
   startTask: 55_000,
   imageUsers: 45_000,
+  keptDisks: 30_000,
   snapshots: 20_000,
   exportGuest: 20_000,
   guestDetails: 20_000,

@@ -2,9 +2,10 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
-import { requireOnHosts } from "@berth/agent/operations/guest-commands/remote-guest";
+import { refuseKeptDisks, requireOnHosts } from "@berth/agent/operations/guest-commands/remote-guest";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
 import { isSharedPath } from "@berth/agent/policy/shared-path";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
@@ -41,6 +42,7 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   if (existsSync(followed.policyPath))
     await refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config).catch(asOwnError);
   checkStorage(guest, config, session);
+  await checkName(guest, options, session);
   noteNextSteps(guest, options, session);
   session.data(newGuestPolicy({ ...guest, tags: await creationTags(name, config.stateDir) }));
 }
@@ -71,6 +73,15 @@ function checkStorage({ name, image }: NewGuest, { volumeDir }: BerthConfig, ses
   if (image === undefined) return;
   if (!isSharedPath(image)) session.note(`${image} is not on shared storage: copy it to that path on every host.`);
   session.note(`The disk depends on ${image}: never change or remove it.`);
+}
+
+/** Policy can be written without a fleet or its agent, so only a refusal counts. */
+async function checkName(guest: NewGuest, options: NewOptions, session: Session): Promise<void> {
+  try {
+    await refuseKeptDisks(guest, fleetAccess(await connect(options, session)));
+  } catch (error) {
+    if (error instanceof AgentError && error.code === "REFUSED") asOwnError(error);
+  }
 }
 
 async function checkHosts(name: string, options: NewOptions, session: Session): Promise<void> {

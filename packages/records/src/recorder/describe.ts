@@ -25,6 +25,7 @@ import type { RecordedDisk, RecordedFirmware, StateRecord, StoredRecord } from "
 import type { Task } from "../task.ts";
 import { disksOf, uuidIn } from "../written-disks.ts";
 import { describeImages, type ImageOccasion, isOnSameMount, type RunningJobs } from "./describe-images.ts";
+import { unopenedImages } from "./unopened-images.ts";
 
 export interface DescribePorts
   extends Pick<DiskPorts, "inspectDisks" | "readFirmware" | "backingChain" | "imageDigest"> {
@@ -85,10 +86,13 @@ export function* describe(
   const merged = live === undefined ? defined : onOverlays(defined, live);
   const sourcesOf = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
   const xml = isSameValue(sourcesOf(merged), sourcesOf(defined)) ? inactive : writeXml(merged);
-  const applied = ports.appliedPolicy(uuid);
-  const inForce = applied && { stated: applied.stated, ...(applied.applied !== xml && { applied: applied.applied }) };
   const last = ports.records.get(guest);
   const held = last?.uuid === uuid ? last : undefined;
+  const isRunning = live !== undefined && occasion !== "at home";
+  // Convergence forgets the applied policy of a guest that it deletes, but a rollback needs it.
+  const recorded = isRunning || !held?.applied ? undefined : held.policy && { applied: held.xml, ...held.policy };
+  const applied = ports.appliedPolicy(uuid) ?? recorded;
+  const inForce = applied && { stated: applied.stated, ...(applied.applied !== xml && { applied: applied.applied }) };
   const formerUuids = [...(last?.extension?.formerUuids ?? []), last?.uuid ?? uuid].filter((each) => each !== uuid);
   const base = extended<Content>(
     { guest, uuid, xml, ...(inForce && { policy: inForce }), disks: [], firmware: [] },
@@ -101,7 +105,7 @@ export function* describe(
   const inspection = live === undefined ? late : yield* inspect(ports, live, writtenDisks(live), held, identify);
   const disks = inspection?.disks ?? held?.disks ?? [];
   const images = inspection && (yield* describeImages(ports, { ...inspection, held, occasion, jobs }));
-  const isRunning = live !== undefined && occasion !== "at home";
+  const unopened = isRunning ? undefined : unopenedImages(disks, held);
   const shares = isRunning ? yield* describeShares(ports, live, held, isSameRun) : held?.extension?.shares;
   const lacksShare = isRunning && shares?.some(({ ids }) => ids.length === 0) === true;
 
@@ -122,7 +126,7 @@ export function* describe(
   return {
     content: extended(
       { ...base, disks, firmware, ...addresses },
-      { ...images?.change, shares, unchecked: uncheckedElements(defined) },
+      { ...images?.change, shares, unopened, unchecked: uncheckedElements(defined) },
     ),
     changing: live === undefined ? [] : read,
     isIncomplete: inspection?.isIncomplete === true || images?.isIncomplete === true || lacksShare,

@@ -7,6 +7,7 @@
 import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
+import { inheritedDisk } from "../former-disks.ts";
 import type { PolicyPorts } from "../ports.ts";
 import { extended, type OffState } from "../record-extension.ts";
 import type { StoredRecord } from "../state-record.ts";
@@ -110,9 +111,12 @@ export class HomeRecorder {
     );
   }
 
-  /** Records the guest now, if this host is its home. */
-  record(guest: GuestId): Task {
-    return this.#deps.queues.inTurn(guest, this.#record(guest));
+  /**
+   * Records the guest now, if this host is its home.
+   * @param deletedVolumes the disks that their pools no longer have, which an inspection does not show
+   */
+  record(guest: GuestId, deletedVolumes: readonly string[] = []): Task {
+    return this.#deps.queues.inTurn(guest, this.#record(guest, deletedVolumes));
   }
 
   stop(): void {
@@ -140,6 +144,7 @@ export class HomeRecorder {
     if (!isRecordCurrent(held, view?.record?.version ?? view?.requiredRecord)) return undefined;
     const { off, renamedFrom } = held.extension ?? {};
     if (renamedFrom !== undefined && off === undefined && !this.#hasEndedHere(renamedFrom, held)) return undefined;
+    if (wanted !== "removed" && inheritedDisk(ports, held) !== undefined) return "removed";
     const isClaimed = typeof view?.claim?.owner === "string" && view.claim.epoch > held.epoch;
     if (isClaimed || !this.isKeptOff(guest)) return off && "wanted";
     // An earlier release's record of a removed guest may be older than one under another name (renames.ts).
@@ -158,13 +163,13 @@ export class HomeRecorder {
     );
   }
 
-  *#record(guest: GuestId): Task {
+  *#record(guest: GuestId, deletedVolumes: readonly string[]): Task {
     const ports = this.#ports;
     const [held, off] = [ports.records.get(guest), this.#offState(guest)];
     if (held === undefined || off === undefined) return;
     this.watch(guest);
     const wasRemoved = this.#removed.has(guest);
-    const content = yield* this.#describe(held, off);
+    const content = yield* this.#describe(held, off, deletedVolumes);
     if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
     yield* this.#deps.writer.commitAtHome(held, content);
     if (wasRemoved || content.extension?.off === "deleted") this.#removed.delete(guest);
@@ -177,11 +182,11 @@ export class HomeRecorder {
     }
   }
 
-  *#describe(held: StoredRecord, off: OffState): Task<Content> {
+  *#describe(held: StoredRecord, off: OffState, deletedVolumes: readonly string[]): Task<Content> {
     const ports = this.#ports;
     const { guest } = held;
     const { name, inactive } = yield* this.#definitionOf(held);
-    if (inactive === undefined) return yield* this.#withoutDefinition(held, off);
+    if (inactive === undefined) return yield* this.#withoutDefinition(held, off, deletedVolumes);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
     const history = yield* this.#deps.history.read(name);
@@ -202,14 +207,15 @@ export class HomeRecorder {
   }
 
   /** Describes an undefined guest. It keeps its state while its disks exist, because policy may promise it again. */
-  *#withoutDefinition(held: StoredRecord, off: OffState): Task<Content> {
+  *#withoutDefinition(held: StoredRecord, off: OffState, deletedVolumes: readonly string[]): Task<Content> {
     const { guest, uuid, xml, disks, extension } = held;
     if (extension?.off === "deleted") return held;
     const isRemoved = this.#removed.has(guest) || [off, extension?.off].includes("removed");
     if (!isRemoved || disks.length === 0) return extended(held, { off });
     const found = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
     // Replaced disks count as gone, as they may be a new guest's, unless a restore of them would need firmware state.
-    const isGone = disks.every((disk, index) => {
+    const gone = disks.filter((disk, index) => {
+      if (deletedVolumes.includes(disk.source.place)) return true;
       const here = found[index] as FoundDisk;
       const isReplaced = here.status.is === "present" && here.shared === disk.shared && !isSameDisk(disk, here);
       return (
@@ -217,6 +223,9 @@ export class HomeRecorder {
         isOnSameMount(held, disk.source.place, here)
       );
     });
+    // A deletion keeps the images that the guest never ran with, and they hold none of its state.
+    const isGone =
+      gone.length > 0 && disks.every((disk) => gone.includes(disk) || extension?.unopened?.includes(disk.source.place));
     if (!isGone) return extended(held, { off });
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },

@@ -120,7 +120,9 @@ export class RecordWriter {
     const { replicas: _before, ...rest } = { applied: true, ...base };
     const next = nextStateVersion(ports.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
     const marked = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
-    const record = held?.host === next.host ? marked : extended(marked, { off: undefined });
+    // A deleted guest's record must not come back to life if the first start of the next guest of its name fails.
+    const keepsOffState = held?.host === next.host || held?.extension?.off === "deleted";
+    const record = keepsOffState ? marked : extended(marked, { off: undefined });
     this.#recorder.onAmending(guest);
     if (hasSoleReplica(replicas)) ports.handle({ kind: "marking-replica", guest });
     yield* this.#store(record);

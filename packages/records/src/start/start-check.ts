@@ -4,6 +4,7 @@ import { type GuestId, type HostId, isRecordCurrent, type StateVersion, versionH
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
+import { inheritedDisk } from "../former-disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
 import { type ShareObstacle, shareObstacle } from "../shares.ts";
@@ -214,6 +215,10 @@ export class StartCheck {
     }
     const unrecorded = guests.filter((each) => this.waiver(each) === undefined && this.recordOf(each) === undefined);
     for (const [guest, why] of yield* this.#stateElsewhere(unrecorded)) obstacles.set(guest, { why, isUnknown: false });
+    for (const guest of guests) {
+      const why = this.#inheritanceObstacle(guest);
+      if (why !== undefined) obstacles.set(guest, { why, isUnknown: false });
+    }
     // Skip the metadata check on the owner: it may be activating the disks now, and its start has made that check.
     for (const guest of guests) {
       const why = obstacles.has(guest) ? undefined : this.#metadataObstacle(guest);
@@ -227,6 +232,15 @@ export class StartCheck {
       if (obstacle !== undefined && overlays.length > 0) obstacles.set(guest, { why: obstacle, isUnknown: false });
     }
     return obstacles;
+  }
+
+  /** Applies even if the guest's data is disposable, because the disk is another guest's. */
+  #inheritanceObstacle(guest: GuestId): string | undefined {
+    const disk = this.acceptanceOf(guest) === undefined ? inheritedDisk(this.#ports, this.recordOf(guest)) : undefined;
+    return (
+      disk &&
+      `it would start on ${disk}, the disk of an earlier guest of this name; give it another name, or start it on that disk with \`berth accept-data ${guestWord(guest)}\``
+    );
   }
 
   #checkMetadata(guest: GuestId, xml: string | undefined, acquire: Acquire): void {
@@ -265,6 +279,8 @@ export class StartCheck {
   ): Task<StartVerdict> {
     const stale = (yield* this.awaitRecords(new Map([[guest, required]]))).get(guest);
     const record = this.recordOf(guest);
+    const inherited = this.#inheritanceObstacle(guest);
+    if (inherited !== undefined) throw new Refusal(inherited);
     this.#checkMetadata(guest, xml, acquire);
     if (record === undefined) return { obstacle: stale ?? (yield* this.#stateElsewhere([guest])).get(guest) };
     // A waived start restores an outdated record too, so it needs the facts.

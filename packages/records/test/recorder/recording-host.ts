@@ -1,6 +1,6 @@
 import type { Configuration, GuestView, HostEvent } from "@berth/claims";
 import type { FoundDisk } from "../../src/disks.ts";
-import type { LogEntry } from "../../src/ports.ts";
+import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
 import type { GuestHistory } from "../../src/record-extension.ts";
 import { RecordStore } from "../../src/record-store.ts";
 import type { RunningJobs } from "../../src/recorder/describe-images.ts";
@@ -34,6 +34,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
     hasMemory: true,
     needsDefinition: false,
     isDisposable: false,
+    promisedDisks: undefined as PromisedDisks | undefined,
     failing: new Set<Part>(),
     writeMs: 0,
     inspectMs: 0,
@@ -97,6 +98,7 @@ export function recordingHost(stored: readonly StoredRecord[] = []) {
         return which === "active" && world.state !== "off" ? world.active.replace(">", ' id="3">') : world.inactive;
       }),
     wantedState: () => world.wanted,
+    promisedDisks: () => world.promisedDisks,
     promisedUuid: () => world.promisedUuid,
     isRenamed: () => false,
     endStop: () => seen.steps.push("stop ended"),

@@ -481,3 +481,50 @@ test("a commit is remembered across a tick", () => {
   poll("off");
   expect(record()?.disks).toMatchObject([{ source: { place: "/vm/db" } }]);
 });
+
+describe("a removed guest", () => {
+  test("keeps its applied policy although convergence has forgotten it", () => {
+    const { world, tick, record } = stopped();
+    world.applied = { stated: "the policy", applied: domainXml() };
+    tick();
+    Object.assign(world, { wanted: "removed", applied: undefined });
+    tick();
+    expect(record()).toMatchObject({ policy: { stated: "the policy" }, extension: { off: "removed" } });
+  });
+
+  test.each([
+    ["/vm/new", "removed"],
+    ["/vm/db", "wanted"],
+  ])("whose name is promised with the disk %s counts as %s", (place, off) => {
+    const { world, tick, extension } = stopped();
+    Object.assign(world, { wanted: "removed", inactive: undefined });
+    tick();
+    world.wanted = "running";
+    world.promisedDisks = { now: { places: [place], isBuilt: false }, before: undefined, planned: ["/vm/db"] };
+    tick();
+    expect(extension()?.off).toBe(off);
+  });
+
+  test("is deleted once its pool no longer has its volume", () => {
+    const { world, recorder, finish, extension } = stopped();
+    Object.assign(world, { wanted: "removed", inactive: undefined });
+    finish(recorder.home.record("db1", ["/vm/db"]));
+    expect(extension()?.off).toBe("deleted");
+  });
+});
+
+test("an image that a stopped guest is given counts as unopened until the guest runs, unless it is a snapshot", () => {
+  const { world, use, tick, poll, extension } = stopped();
+  use(chain("/vm/overlay", "/vm/db"));
+  tick();
+  expect(extension()?.unopened).toBeUndefined();
+  use(chain("/vm/base"));
+  tick();
+  expect(extension()?.unopened).toEqual(["/vm/base"]);
+  Object.assign(world, {
+    wanted: "running",
+    view: { owned: true, phase: "running", claim: { owner: "h1", epoch: 5 } },
+  });
+  poll("running");
+  expect(extension()?.unopened).toBeUndefined();
+});

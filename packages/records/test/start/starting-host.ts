@@ -1,6 +1,6 @@
 import type { StateVersion } from "@berth/claims";
 import type { FoundDisk, FoundFirmware } from "../../src/disks.ts";
-import type { LogEntry } from "../../src/ports.ts";
+import type { LogEntry, PromisedDisks } from "../../src/ports.ts";
 import type { DefinedDomain } from "../../src/start/leftovers.ts";
 import type { ReceivedDisks } from "../../src/start/received-disks.ts";
 import { type Acquire, StartCheck } from "../../src/start/start-check.ts";
@@ -46,6 +46,7 @@ export function startingHost(first?: StoredRecord) {
     required: undefined as StateVersion | undefined,
     uuid: undefined as string | undefined,
     isDisposable: false,
+    promisedDisks: undefined as PromisedDisks | undefined,
     received: undefined as ReceivedDisks | undefined,
     isManaged: false,
     needsDefinition: false,
@@ -104,6 +105,7 @@ export function startingHost(first?: StoredRecord) {
     recordExchange: { request: (guests) => seen.requests.push(guests.join()) },
     inspectDisks: (sources) => inspect(sources.map(({ place }) => place)),
     inspectFirmware: (locations) => inspect(locations.map(({ path }) => path)),
+    promisedDisks: () => world.promisedDisks,
     promisedUuid: () => world.uuid,
     wantedState: (guest) => (guest === "db1" ? world.wanted : "removed"),
     renames: { formerNames: () => (world.records.has("old") ? ["old"] : []) },

@@ -160,6 +160,7 @@ function policyPorts(known: Readonly<HostKnowledge>) {
     isHosted: isPromised,
     promisedGuests: () => promises().map(({ guest }) => guest),
     candidates: () => promises().flatMap(({ guest, eligible, wanted }) => (eligible && wanted !== "down" ? guest : [])),
+    promisedDisks: () => undefined,
     promisedUuid: (guest: string) => promiseOf(guest)?.uuid,
     wantedState(guest: string) {
       const wanted = promiseOf(guest)?.wanted ?? "removed";

@@ -4,12 +4,13 @@ import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
-import { guestHosts, RemoteGuest } from "./remote-guest.ts";
+import { guestHosts, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";
 
 export async function planNew(
   { definition: guest }: CommandOf<"new">,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
+  await refuseKeptDisks(guest, fleet);
   const { self, jobs } = await fleet.snapshot();
   // Otherwise the first start creates the disk, as it also does in a local `volume_dir`.
   const canCreate = jobs !== undefined && (await guestHosts(fleet)).up.includes(self);

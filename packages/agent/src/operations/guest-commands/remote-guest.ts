@@ -1,5 +1,6 @@
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import { notFound } from "../host-checks.ts";
@@ -86,4 +87,32 @@ export async function requireOnHosts(
     });
   const others = [...lacking, ...away].join(", ");
   return others === "" ? [] : [`warning: ${what} was not found on ${others}; ${guest} can run only where it exists.`];
+}
+
+/** Refuses a new guest that would start on a disk which an earlier guest of its name has left. */
+export async function refuseKeptDisks({ name, pool, image, hostClass }: NewGuest, fleet: FleetAccess): Promise<void> {
+  const { up } = await guestHosts(fleet);
+  const mayRunOn = (host: string) => host === hostClass || !up.includes(hostClass);
+  const ask = (host: string) =>
+    fleet.guestCall(host, "keptDisks", { guest: name, isBuilt: pool === undefined && mayRunOn(host) }).then(
+      (kept) => ({ host, ...kept }),
+      // An older or stalled host must not keep the fleet from creating guests. The others answer for its records.
+      () => ({ host, recorded: [], files: [] }),
+    );
+  const answers = await Promise.all(up.map(ask));
+  const result = `${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`;
+  const [disk] = answers.flatMap(({ recorded }) => recorded);
+  if (disk !== undefined)
+    throw new AgentError(
+      "REFUSED",
+      `${disk} already exists as the disk of an earlier guest named ${name}, and ${result}`,
+      {
+        remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
+      },
+    );
+  const taken = answers.find(({ files }) => files.length > 0);
+  if (taken !== undefined)
+    throw new AgentError("REFUSED", `${taken.files[0]} already exists on ${taken.host}, and ${result}`, {
+      remedy: "Choose another name, or move that file away.",
+    });
 }

@@ -4,15 +4,18 @@ import type { HostId } from "@berth/claims";
 import { isFinished } from "@berth/records/jobs/job";
 import { JobJournal } from "@berth/records/jobs/job-journal";
 import { JobReplica } from "@berth/records/jobs/job-replica";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { conditionOf } from "@berth/runtime/agent-error";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
+import { neededJobs } from "./created-files.ts";
 import { jobPath, readJobs, writeDurably } from "./job-files.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import type { GuestJob, JobProgress } from "./job-schema.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog"> {
+interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog" | "policy"> {
+  readonly startCheck: Pick<StartCheck, "recordOf">;
   readonly membership: Membership;
   readonly jobRpc: JobRpc;
 }
@@ -98,7 +101,8 @@ export class JobStore implements Service {
     const { jobRpc, home } = this.#deps;
     const isOld = ({ createdMs, grant, phase }: GuestJob) =>
       Date.now() - createdMs > (grant === undefined && phase !== "failed" ? listedMs : grantLifetimeMs);
-    const old = this.replica.all().filter((job) => isFinished(job) && isOld(job));
+    const needed = neededJobs(this.replica.all(), this.#deps);
+    const old = this.replica.all().filter((job) => isFinished(job) && isOld(job) && !needed.has(job.id));
     if (old.length === 0) return;
     const answers = await Promise.all(
       this.#peers.map((host) => jobRpc.call(host, "unfinished", {}).catch(ignoreOlder)),

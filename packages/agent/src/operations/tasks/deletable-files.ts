@@ -1,18 +1,24 @@
 /** Finds the files that belong to a guest. Templates and installers are never among them. */
 import { type GuestId, versionHost } from "@berth/claims";
 import { firmwareLocations, parseXml, writtenDisks } from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
 import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
+import { creationTag } from "../../policy/creation-tag.ts";
+import { givenFiles } from "../jobs/created-files.ts";
+import { readJobs } from "../jobs/job-files.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
 
 interface OwnFile {
   readonly source: DiskSource;
   /** Undefined if the guest has not run with the file. */
   readonly recorded?: DiskFingerprint;
+  /** For a snapshot of such a file, that file. The two are kept or deleted together. */
+  readonly base?: string | undefined;
 }
 
 /** `kept` has the reason for each disk or image of the guest that is not among `paths`. */
@@ -24,7 +30,8 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
   const overlays = record === undefined ? await overlaysOf(deps, guest, stated ?? [], confirmed) : [];
   const own: readonly OwnFile[] = [
     ...(record === undefined ? [] : recordedFiles(record)),
-    ...[...(stated ?? []), ...overlays].map((source) => ({ source })),
+    ...(stated ?? []).map((source) => ({ source })),
+    ...overlays,
   ];
   const kept = new Map<string, string>();
   for (const { path, isWritten } of record?.extension?.bases ?? [])
@@ -34,15 +41,39 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     own.map(({ source }) => source),
   );
   const paths = new Set<string>();
+  const written = found.filter((_, index) => own[index]?.recorded !== undefined);
+  const isCreated = creationCheck(deps, guest);
+  const isOwn = (path: string | undefined) =>
+    found.some((here) => here.path === path && (written.includes(here) || isCreated(here)));
   for (const [index, file] of own.entries()) {
     const here = found[index] as InspectedDisk;
     // The step `delete-volumes` decides on these.
     if (deps.pools.volumeAt(file.source) !== undefined) continue;
     const why = await reasonToKeep(deps, guest, file, here);
     if (why !== undefined) kept.set(here.path ?? file.source.place, why);
-    else if (here.status.is === "present" && here.path !== undefined) paths.add(here.path);
+    else if (here.status.is !== "present" || here.path === undefined) continue;
+    else if (isOwn(file.base ?? here.path)) paths.add(here.path);
+    else kept.set(here.path, `${guest} has not run with it in this fleet, and nothing shows that Berth has created it`);
   }
   return { paths: [...paths].filter((path) => !kept.has(path)), kept };
+}
+
+/** Returns a function that says whether Berth has created a file for the guest. */
+function creationCheck({ home, policy, config }: TaskDependencies, guest: GuestId) {
+  const jobs = readJobs(home.stateDir, () => {}).map(({ job }) => job);
+  const given = givenFiles(jobs).filter((file) => file.guest === guest);
+  const promise = policy.promises.get(guest);
+  // A first start creates a local disk without a job. `berth new` has made sure that the path was free.
+  const isFromNew = promise?.meta.includes(creationTag(guest, home.members)) === true;
+  const built = isFromNew ? builtPath(promise, config) : undefined;
+  return ({ path, inode }: InspectedDisk) => {
+    const last = given.findLast((file) => file.path === path);
+    return last === undefined ? path === built : last.isCreated && (last.inode ?? inode) === inode;
+  };
+}
+
+function builtPath(promise: GuestPromise, { volumeDir }: TaskDependencies["config"]): string | undefined {
+  return volumePath(promise, { ...defaultPlannerSettings, volumeDirectory: volumeDir });
 }
 
 async function reasonToKeep(
@@ -74,10 +105,17 @@ function recordedFiles({ disks, firmware, extension }: StateRecord): readonly Ow
     ...(extension?.bases ?? []).filter(({ isWritten }) => isWritten),
     ...firmware.filter(({ isDirectory }) => !isDirectory),
   ];
-  return [
+  const all = [
     ...disks.map((recorded) => ({ source: recorded.source, recorded })),
     ...files.map((recorded) => ({ source: sourceAt(recorded.path), recorded })),
   ];
+  const baseOf = (place: string) =>
+    disks
+      .find(({ source, backing }) => [source.place, ...backing].includes(place))
+      ?.backing.findLast((below) => files.some(({ path }) => path === below));
+  return all.map(({ source, recorded }) =>
+    extension?.unopened?.includes(source.place) ? { source, base: baseOf(source.place) } : { source, recorded },
+  );
 }
 
 /** Returns the files that policy has given the guest since its last run. Undefined if it does not describe the guest. */
@@ -91,7 +129,7 @@ function statedSources({ policy, config }: TaskDependencies, guest: GuestId, rec
     record?.disks.some((each) => each.target === target) ? [] : source,
   );
   if (record !== undefined) return disks;
-  const built = volumePath(promise, { ...defaultPlannerSettings, volumeDirectory: config.volumeDir });
+  const built = builtPath(promise, config);
   const firmware = firmwareLocations(parse.root).flatMap(({ path, isDirectory }) => (isDirectory ? [] : path));
   return [...disks, ...[built ?? [], firmware].flat().map(sourceAt)];
 }
@@ -105,14 +143,15 @@ async function overlaysOf(
   guest: GuestId,
   stated: readonly DiskSource[],
   confirmed: readonly string[] | undefined,
-): Promise<readonly DiskSource[]> {
+): Promise<readonly OwnFile[]> {
   const tops = confirmed ?? disksOf((await definedXml(deps, guest)) ?? "").map(({ source }) => source.place);
   const bases = (await inspect(deps, stated)).map(({ path }) => path);
-  const overlays: string[] = [];
+  const overlays: OwnFile[] = [];
   for (const top of tops.filter((path) => path.startsWith("/"))) {
     const chain = [top, ...((await backingChain(top, diskHost(deps.policy.resolveVolume))) ?? [])];
     const depth = chain.findIndex((path) => bases.includes(path));
-    if (depth > 0) overlays.push(...chain.slice(0, depth));
+    if (depth > 0)
+      overlays.push(...chain.slice(0, depth).map((path) => ({ source: sourceAt(path), base: chain[depth] })));
   }
-  return overlays.map(sourceAt);
+  return overlays;
 }

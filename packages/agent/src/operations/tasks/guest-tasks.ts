@@ -13,6 +13,7 @@ import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import { cephImagesOf, listCephSnapshots } from "./ceph-snapshots.ts";
 import { localImageUsers } from "./image-users.ts";
+import { keptDisks } from "./kept-disks.ts";
 import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
@@ -43,6 +44,7 @@ export class GuestTasks {
         return { items: await details.read(guests, fresh) };
       },
       hostHas: async (_from, request) => ({ has: await this.#has(request) }),
+      keptDisks: (_from, request) => keptDisks(deps, request),
       imageUsers: async (_from, { except, images }) => ({ items: await localImageUsers(deps, except, images) }),
     });
   }

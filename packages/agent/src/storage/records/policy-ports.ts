@@ -1,8 +1,10 @@
 /** What the machines of `@berth/records` ask about policy and about the domains of the last poll. */
 import type { GuestId } from "@berth/claims";
 import { isActive, type ObservedDomain } from "@berth/model";
+import type { StateRecord } from "@berth/records/state-record";
 import type { HostContext } from "../../core/host-context.ts";
 import { promisedDefinition } from "../../policy/promised-definition.ts";
+import { promisedDisks } from "./promised-disks.ts";
 
 export function hostPolicyPorts({ policy, domains }: Pick<HostContext, "policy" | "domains">) {
   const promisedUuid = (guest: GuestId) => {
@@ -13,6 +15,10 @@ export function hostPolicyPorts({ policy, domains }: Pick<HostContext, "policy" 
   const defined = indexBy<ObservedDomain>(({ uuid }) => uuid);
   return {
     promisedUuid,
+    promisedDisks(record: StateRecord) {
+      const promise = policy.promises.get(record.guest);
+      return promise && promisedDisks(promise, record);
+    },
     wantedState(guest: GuestId) {
       if (policy.inForce.generation === 0) return undefined;
       const state = policy.promises.get(guest)?.state ?? policy.guests.get(guest)?.wanted ?? "delete";

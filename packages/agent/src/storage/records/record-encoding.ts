@@ -22,6 +22,7 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
   shares: z.array(identified.extend({ mount: text.exactOptional() })).exactOptional(),
+  unopened: texts.exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
   backupFiles: texts.exactOptional(),

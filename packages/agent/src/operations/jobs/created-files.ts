@@ -1,0 +1,55 @@
+/** Until a guest has run with a file, only the job that gave it the file shows whether Berth has created it. */
+import type { GuestId } from "@berth/claims";
+import { statedText } from "@berth/planner";
+import type { StepKind } from "@berth/records/jobs/job";
+import type { StartCheck } from "@berth/records/start/start-check";
+import * as z from "zod";
+import type { HostContext } from "../../core/host-context.ts";
+import type { GuestJob } from "./job-schema.ts";
+
+export interface GivenFile {
+  readonly jobId: string;
+  readonly guest: GuestId;
+  readonly path: string;
+  /** False for an existing image that was only attached. */
+  readonly isCreated: boolean;
+  /** Undefined for a pool's volume, whose name is never used twice, and for a task of release 0.3.0. */
+  readonly inode: string | undefined;
+}
+
+const givingSteps: readonly StepKind[] = ["new-disk", "create-disk", "clone", "move-disk", "use-disk"];
+const intentSchema = z.object({
+  files: z.array(z.object({ path: z.string(), seen: z.object({ inode: z.string() }) })),
+});
+
+/** Returns the files that these jobs have given to guests, the latest last. */
+export function givenFiles(jobs: readonly GuestJob[]): readonly GivenFile[] {
+  const done = jobs.filter(({ phase }) => phase === "done").sort((a, b) => a.createdMs - b.createdMs);
+  return done.flatMap(({ id: jobId, guests, steps }) =>
+    steps.flatMap(({ kind, task, paths = [], intent }) =>
+      (givingSteps.includes(kind) ? paths : []).map((path) => ({
+        jobId,
+        guest: task?.kind === "clone" ? task.name : guests[0],
+        path,
+        isCreated: kind !== "use-disk",
+        inode: intentSchema.safeParse(intent).data?.files.find((file) => file.path === path)?.seen.inode,
+      })),
+    ),
+  );
+}
+
+/** Returns the ids of the jobs that are still the only evidence for a promised file, however old they are. */
+export function neededJobs(
+  jobs: readonly GuestJob[],
+  { policy, startCheck }: Pick<HostContext, "policy"> & { readonly startCheck: Pick<StartCheck, "recordOf"> },
+): ReadonlySet<string> {
+  const isNeeded = ({ guest, path }: GivenFile) => {
+    const [promise, record] = [policy.promises.get(guest), startCheck.recordOf(guest)];
+    if (promise === undefined) return policy.inForce.generation === 0;
+    const isRecorded = record?.disks.some(({ source, backing }) => [source.place, ...backing].includes(path));
+    if (isRecorded) return record?.extension?.unopened?.includes(path) === true;
+    return statedText(promise).includes(path) && !record?.firmware.some((file) => file.path === path);
+  };
+  const latest = new Map(givenFiles(jobs).map((file) => [`${file.guest}\0${file.path}`, file]));
+  return new Set([...latest.values()].filter(isNeeded).map(({ jobId }) => jobId));
+}

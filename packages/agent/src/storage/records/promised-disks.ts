@@ -1,0 +1,27 @@
+import type { GuestPromise } from "@berth/model";
+import { compareGuest, defaultPlannerSettings, statedTags, statedText, volumePath } from "@berth/planner";
+import type { PromisedDisks } from "@berth/records/ports";
+import type { StateRecord } from "@berth/records/state-record";
+import { disksOf } from "@berth/records/written-disks";
+
+/** Asks the planner which disks a start would use if it applied the promise to the recorded definition. */
+export function promisedDisks(promise: GuestPromise, { uuid, xml, policy }: StateRecord): PromisedDisks {
+  const applied = policy && { applied: xml, ...policy };
+  const texts = { inactive: xml, active: undefined, redacted: false, applied, reading: undefined };
+  const compared = promise.action.policy === "fix" ? compareGuest(promise, { uuid }, texts, undefined) : undefined;
+  return {
+    now: { ...statedDisks(statedText(promise)), isBuilt: volumePath(promise, defaultPlannerSettings) !== undefined },
+    before: policy && statedDisks(policy.stated),
+    planned: disksOf((compared?.ok && compared.mergedXml) || xml).map(({ source }) => source.place),
+  };
+}
+
+/** The applied text omits `env_disk`, so a first disk that no tag names counts as built. */
+function statedDisks(stated: string): PromisedDisks["now"] {
+  const tags = statedTags(stated);
+  const disks = disksOf(tags === undefined ? stated : `<domain><devices>${tags.join("")}</devices></domain>`);
+  return {
+    places: disks.map(({ source }) => source.place),
+    isBuilt: tags !== undefined && disks.every(({ target }) => target !== "vda"),
+  };
+}

@@ -1,0 +1,36 @@
+/**
+ * A removed guest keeps its record for as long as its disks exist, so that a rollback can bring it back. Records are
+ * stored by name, so a new guest of that name would find this record too.
+ */
+import { leftDisks, parseXml } from "@berth/domain-xml";
+import type { PolicyPorts, PromisedDisks } from "./ports.ts";
+import type { StateRecord } from "./state-record.ts";
+
+/** Returns a removed guest's disk that would keep the new guest of its name from starting on its own disks alone. */
+export function inheritedDisk(
+  ports: Pick<PolicyPorts, "promisedUuid" | "promisedDisks">,
+  record: StateRecord | undefined,
+): string | undefined {
+  // A UUID in policy already says whose the record is.
+  if (record?.extension?.off !== "removed" || ports.promisedUuid(record.guest) !== undefined) return undefined;
+  const promised = ports.promisedDisks(record);
+  if (promised === undefined || describesGuestOf(record, promised)) return undefined;
+  // Only a new definition gets a built disk, so the recorded one would leave such a guest without its own.
+  return record.disks
+    .map(({ source }) => source.place)
+    .find((place) => promised.now.isBuilt || promised.planned.includes(place));
+}
+
+/** Whether the promise names a disk that the recorded guest has had, or leaves all disks to its definition. */
+function describesGuestOf({ guest, xml, disks }: StateRecord, { now, before }: PromisedDisks): boolean {
+  const parse = parseXml(xml);
+  const known = [
+    ...disks.flatMap(({ source, backing }) => [source.place, ...backing]),
+    ...(parse.ok ? leftDisks(parse.root) : []).map(({ source }) => source.replace(/^\w+:\/\/[^/]*\//, "")),
+    ...(before?.places ?? []),
+  ];
+  if (now.places.some((place) => known.includes(place))) return true;
+  if (!now.isBuilt) return now.places.length === 0;
+  // The directory of a built disk is a setting of the host, and may have changed.
+  return before?.isBuilt === true || known.some((place) => place.endsWith(`/${guest}.qcow2`));
+}

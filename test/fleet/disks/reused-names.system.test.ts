@@ -1,0 +1,85 @@
+/** Which files belong to a guest, and what a new guest gets when it has the name of a deleted one. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { agentOf } from "../../support/fleet/moving-fleet.ts";
+import { diskSite, diskXml, soon } from "./site.ts";
+
+const { fleet, on, sh, run, write, contents, contentsOf, runs } = diskSite(
+  2,
+  [{ name: "db", devices: diskXml("db.raw") }],
+  `truncate -s 4M db.raw; mkdir slow fast
+  for name in lent manual db-vdd; do qemu-img create -f qcow2 $name.qcow2 4M; qemu-io -c 'write -P 7 0 1M' $name.qcow2; done`,
+);
+const create = (guest: string, more: string) =>
+  `new ${guest} --pxe --bridge br0 --memory 64M --cpus 1 --disk 4M ${more}`;
+const policyNumber = async () => (await fleet().host("h1").snapshot()).rollout?.newest?.number;
+
+async function planNewInApi(name: string) {
+  const host = fleet().host("h1");
+  const definition = { name, hostClass: "any", cpus: 1, memoryMib: 64, diskMib: 4, user: "berth", keys: [] };
+  const token = readFileSync(`${host.stateDir}/jobs/policy-token`, "utf8").trim();
+  return agentOf(host).jobs.plan({ command: { kind: "new", definition }, policy_token: token });
+}
+
+test("deleting a template deletes the copy that Berth has made, and keeps an attached image", async () => {
+  await run("clone db golden --down");
+  await run(`attach golden --disk ${nasPath}/lent.qcow2`);
+  expect(await run("delete golden --disks --yes")).toContain("lent.qcow2 is kept");
+  expect(await sh("ls")).not.toContain("golden");
+  expect(await contentsOf("lent.qcow2")).toBe("07 00");
+});
+
+test("deleting a stopped guest keeps the existing images that it was given, whatever their names", async () => {
+  await run("stop db");
+  await sh("virsh attach-disk db $PWD/manual.qcow2 vdb --subdriver qcow2 --config");
+  await run("attach db --disk 2M");
+  await run(`attach db --disk ${nasPath}/db-vdd.qcow2`);
+  const output = await run("delete db --disks --yes");
+  for (const file of ["manual.qcow2", "db-vdd.qcow2"]) {
+    expect(output).toContain(`${file} is kept`);
+    expect(await contentsOf(file)).toBe("07 00");
+  }
+  expect(await sh("echo db*")).toBe("db-vdd.qcow2");
+  await planNewInApi("db");
+});
+
+test("a new guest is refused if another host has a file at the path of its disk", async () => {
+  await on("h2").sh("mkdir -p /var/lib/libvirt/images; touch /var/lib/libvirt/images/app.qcow2");
+  await expect(planNewInApi("app")).rejects.toThrow("app.qcow2 already exists on h2");
+  await run(create("app", "--host h1 --push --dry-run"));
+});
+
+test("no new guest takes the moved disk of a deleted one, and a rollback brings that guest back", async () => {
+  for (const pool of ["slow", "fast"]) await run(`pool add ${pool} dir:${nasPath}/${pool}`);
+  await run(create("shop", "--host h1 --pool slow --push"));
+  await runs("shop");
+  await run("set shop --pool fast");
+  await write("shop", 5);
+  const beforeDeletion = await policyNumber();
+  await run("delete shop --yes");
+  for (const options of ["--pool slow --push", "--push", "--host h2"])
+    expect(await run(create("shop", options), 6)).toContain("berth delete shop --disks");
+  await expect(planNewInApi("shop")).rejects.toThrow(`${nasPath}/fast/`);
+
+  await sh(`cat > /run/site.cf <<END
+    body common control { bundlesequence => { "site" }; }
+    body environment_resources small { env_memory => "65536"; env_disk => "4"; }
+    bundle agent site { guest_environments:
+      "shop" environment_type => "kvm", environment_host => "any", environment_resources => small; }\nEND`);
+  await run("policy push /run/site.cf --force --yes");
+  await expect.poll(() => run("explain shop"), soon).toContain("the disk of an earlier guest of this name");
+  for (const host of ["h1", "h2"]) expect(await on(host).sh("virsh list --all --name")).not.toContain("shop");
+
+  await run(`policy rollback --to ${beforeDeletion} --yes`);
+  await runs("shop");
+  expect(await contents("shop")).toBe("05 00");
+});
+
+test("the name is free once the kept disks are deleted", async () => {
+  await run("delete shop --yes");
+  await run("delete shop --disks --yes");
+  await run(create("shop", "--host h2 --pool slow --push"));
+  await on("h2").runs("shop");
+  expect(await on("h2").contents("shop")).toBe("00");
+});
