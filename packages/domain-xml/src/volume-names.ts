@@ -16,3 +16,9 @@ export function volumeNameIn(place: string): string | undefined {
 export function isMovedVolume(place: string): boolean {
   return volumeNameIn(place)?.endsWith("-moved") === true;
 }
+
+/** Whether a volume has the name that Berth would give to one of this guest. */
+export function isVolumeFor(guest: string, name: string): boolean {
+  const [, target = "", jobId = "", moved] = /-([^-]+)-([\da-f]{8})(-moved)?$/.exec(name) ?? [];
+  return name === volumeName(guest, target, jobId, moved !== undefined);
+}

@@ -1,6 +1,6 @@
 /** Which files belong to a guest, and what a new guest gets when it has the name of a deleted one. */
 import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { agentOf } from "../../support/fleet/moving-fleet.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
@@ -21,6 +21,8 @@ async function planNewInApi(name: string) {
   const token = readFileSync(`${host.stateDir}/jobs/policy-token`, "utf8").trim();
   return agentOf(host).jobs.plan({ command: { kind: "new", definition }, policy_token: token });
 }
+
+beforeAll(() => Promise.all(["h1", "h2"].map((host) => on(host).sh("ip link add br0 up type bridge"))));
 
 test("deleting a template deletes the copy that Berth has made, and keeps an attached image", async () => {
   await run("clone db golden --down");

@@ -1,6 +1,6 @@
 /** Finds the files that belong to a guest. Templates and installers are never among them. */
 import { type GuestId, versionHost } from "@berth/claims";
-import { firmwareLocations, parseXml, writtenDisks } from "@berth/domain-xml";
+import { firmwareLocations, isVolumeFor, parseXml, volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
@@ -41,10 +41,10 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     own.map(({ source }) => source),
   );
   const paths = new Set<string>();
-  const written = found.filter((_, index) => own[index]?.recorded !== undefined);
   const isCreated = creationCheck(deps, guest);
-  const isOwn = (path: string | undefined) =>
-    found.some((here) => here.path === path && (written.includes(here) || isCreated(here)));
+  const proven = new Set<string | undefined>();
+  for (const [index, here] of found.entries())
+    if (own[index]?.recorded !== undefined || (await isCreated(here))) proven.add(here.path);
   for (const [index, file] of own.entries()) {
     const here = found[index] as InspectedDisk;
     // The step `delete-volumes` decides on these.
@@ -52,21 +52,24 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     const why = await reasonToKeep(deps, guest, file, here);
     if (why !== undefined) kept.set(here.path ?? file.source.place, why);
     else if (here.status.is !== "present" || here.path === undefined) continue;
-    else if (isOwn(file.base ?? here.path)) paths.add(here.path);
+    else if (proven.has(file.base ?? here.path)) paths.add(here.path);
     else kept.set(here.path, `${guest} has not run with it in this fleet, and nothing shows that Berth has created it`);
   }
   return { paths: [...paths].filter((path) => !kept.has(path)), kept };
 }
 
 /** Returns a function that says whether Berth has created a file for the guest. */
-function creationCheck({ home, policy, config }: TaskDependencies, guest: GuestId) {
+function creationCheck({ home, policy, config, pools }: TaskDependencies, guest: GuestId) {
   const jobs = readJobs(home.stateDir, () => {}).map(({ job }) => job);
   const given = givenFiles(jobs).filter((file) => file.guest === guest);
   const promise = policy.promises.get(guest);
   // A first start creates a local disk without a job. `berth new` has made sure that the path was free.
   const isFromNew = promise?.meta.includes(creationTag(guest, home.members)) === true;
   const built = isFromNew ? builtPath(promise, config) : undefined;
-  return ({ path, inode }: InspectedDisk) => {
+  return async ({ path, inode }: InspectedDisk) => {
+    const [pool, volume] = [pools.directoryOf(path), volumeNameIn(path ?? "")];
+    if (pool !== undefined && volume !== undefined && isVolumeFor(guest, volume))
+      if ((await pools.volumes(pool).fleets(volume)).includes(pools.fleetMark)) return true;
     const last = given.findLast((file) => file.path === path);
     return last === undefined ? path === built : last.isCreated && (last.inode ?? inode) === inode;
   };

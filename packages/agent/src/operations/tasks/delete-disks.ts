@@ -28,7 +28,8 @@ export async function deleteDisks(
   const { paths: candidates, kept } = await deletableFiles(deps, guest, confirmed);
   for (const [path, user] of await fleetImageUsers(deps, guest, candidates)) kept.set(path, `${user} uses it`);
   const paths = candidates.filter((path) => !kept.has(path) && (confirmed?.includes(path) ?? true));
-  await requireWritable(paths);
+  // Once the job is committed, a refusal here would make it wait. The removal itself fails instead.
+  if (confirmed === undefined) await requireWritable(paths);
   const presence = await presenceOf(deps, guest, paths.length > 0 ? guestHosts(deps) : []);
   const files = await describeFiles(deps, paths);
   const keptText = (path: string) => `${path} is kept, because ${kept.get(path)}`;
