@@ -5,7 +5,7 @@ import type { StepKind } from "@berth/records/jobs/job";
 import type { StartCheck } from "@berth/records/start/start-check";
 import * as z from "zod";
 import type { HostContext } from "../../core/host-context.ts";
-import type { GuestJob } from "./job-schema.ts";
+import type { GuestJob, JobStep } from "./job-schema.ts";
 
 export interface GivenFile {
   readonly jobId: string;
@@ -22,14 +22,19 @@ const intentSchema = z.object({
   files: z.array(z.object({ path: z.string(), seen: z.object({ inode: z.string() }) })),
 });
 
+/** A finished job keeps only the files of its steps, because the rest may contain passwords. */
+export function finishedStep({ kind, paths, intent }: JobStep): JobStep {
+  return givingSteps.includes(kind) ? { kind, paths, intent: intentSchema.safeParse(intent).data } : { kind };
+}
+
 /** Returns the files that these jobs have given to guests, the latest last. */
 export function givenFiles(jobs: readonly GuestJob[]): readonly GivenFile[] {
   const done = jobs.filter(({ phase }) => phase === "done").sort((a, b) => a.createdMs - b.createdMs);
   return done.flatMap(({ id: jobId, guests, steps }) =>
-    steps.flatMap(({ kind, task, paths = [], intent }) =>
+    steps.flatMap(({ kind, paths = [], intent }) =>
       (givingSteps.includes(kind) ? paths : []).map((path) => ({
         jobId,
-        guest: task?.kind === "clone" ? task.name : guests[0],
+        guest: (kind === "clone" ? guests[1] : guests[0]) ?? "",
         path,
         isCreated: kind !== "use-disk",
         inode: intentSchema.safeParse(intent).data?.files.find((file) => file.path === path)?.seen.inode,

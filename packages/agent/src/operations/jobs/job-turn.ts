@@ -6,6 +6,7 @@ import { JobRun, type Recovery } from "@berth/records/jobs/job-run";
 import type { Task } from "@berth/records/task";
 import { AgentError } from "@berth/runtime/agent-error";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
+import { finishedStep } from "./created-files.ts";
 import { failureOf, type GuestJob, type JobProgress, type JobStep } from "./job-schema.ts";
 
 export interface StepHandler {
@@ -41,8 +42,7 @@ export class JobTurn {
     };
     this.#run = new JobRun(
       {
-        // The steps of a finished job are no longer needed, and may contain passwords.
-        write: (next) => write(isFinished(next) ? { ...next, steps: next.steps.map(({ kind }) => ({ kind })) } : next),
+        write: (next) => write(isFinished(next) ? { ...next, steps: next.steps.map(finishedStep) } : next),
         perform: () => inStep(perform, ...(this.#canceled.signal.aborted ? [] : [this.#canceled.signal])),
         recover: () => inStep(async (handler) => (await handler.recover?.(this)) ?? "undone"),
         undo: () => inStep(async (handler) => handler.undo?.(this)),

@@ -67,11 +67,11 @@ function creationCheck({ home, policy, config, pools }: TaskDependencies, guest:
   const isFromNew = promise?.meta.includes(creationTag(guest, home.members)) === true;
   const built = isFromNew ? builtPath(promise, config) : undefined;
   return async ({ path, inode }: InspectedDisk) => {
-    const [pool, volume] = [pools.directoryOf(path), volumeNameIn(path ?? "")];
-    if (pool !== undefined && volume !== undefined && isVolumeFor(guest, volume))
-      if ((await pools.volumes(pool).fleets(volume)).includes(pools.fleetMark)) return true;
     const last = given.findLast((file) => file.path === path);
-    return last === undefined ? path === built : last.isCreated && (last.inode ?? inode) === inode;
+    if (last !== undefined) return last.isCreated && (last.inode ?? inode) === inode;
+    const [pool, volume] = [pools.directoryOf(path), volumeNameIn(path ?? "")];
+    if (pool === undefined || volume === undefined) return path === built;
+    return isVolumeFor(guest, volume) && (await pools.ownerReader(pools.volumes(pool))(volume)) === "this-fleet";
   };
 }
 
