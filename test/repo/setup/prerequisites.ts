@@ -3,6 +3,7 @@ import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../../platform/deploy/prometheus/promtool.ts";
+import { buildWatchdogImage, watchdogImage } from "../../platform/watchdog/image.ts";
 import { labPackages, unpackLabPackages } from "../../storage/lab/packages.ts";
 import { buildRootWith, rootWith } from "../../support/debian13/root.ts";
 import { faketimeLibrary } from "../../support/faketime.ts";
@@ -222,6 +223,10 @@ const table = {
       "golang-go": "/usr/bin/go",
       "golang-github-vmware-govmomi-dev": "/usr/share/gocode/src/github.com/vmware/govmomi/simulator",
     },
+  },
+  "watchdog-machine": {
+    packages: { kmod: "/usr/sbin/depmod", "qemu-system-x86": "/usr/bin/qemu-system-x86_64" },
+    download: { path: watchdogImage, fetch: buildWatchdogImage },
   },
 } satisfies Record<string, Prerequisite>;
 

@@ -279,6 +279,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["**/vsphere-*.integration.test.ts"],
     needs: ["vsphere-simulator"],
   },
+  watchdog: {
+    description: "the choice of watchdog devices and the time until their reset, in small emulated machines",
+    files: ["test/platform/watchdog/*.test.ts"],
+    needs: ["watchdog-machine"],
+    serial: true,
+  },
   xen: {
     description: "Xen hosts, booted in QEMU",
     files: ["test/platform/vm/xen/*.test.ts"],

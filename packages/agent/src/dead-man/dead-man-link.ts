@@ -14,7 +14,7 @@ export interface DeadManHeartbeat {
   readonly libvirtUp: boolean;
   /** `absent`: none configured. `failed`: cannot be opened or written. `stopped`: not fed, so that the host resets. */
   readonly watchdog: "fed" | "stopped" | "failed" | "absent";
-  /** Absent if the kernel does not report it. Must not exceed the protocol's bound W. */
+  /** The longest time from a feed to the reset; absent if unknown. Must not exceed the protocol's bound W. */
   readonly watchdogTimeoutMs?: number;
   /** Messages about what the dead-man lacks, such as priority, watchdog or permission to kill. Empty when healthy. */
   readonly degraded: readonly string[];

@@ -1,14 +1,14 @@
 /**
  * The watchdog device is the last line of defense: it resets the host unless the dead-man writes to it in time. Opening
  * arms the device, every write feeds it, and closing disarms it only after a `V` was written (Linux,
- * Documentation/watchdog/watchdog-api). Setting the timeout needs an ioctl, which Node lacks, so the kernel module's
- * parameter sets it and `watchdogTimeoutMs` reads it.
+ * Documentation/watchdog/watchdog-api). Setting the timeout needs an ioctl, which Node lacks, so `deploy/watchdog.sh`
+ * sets it.
  */
 import { closeSync, constants, openSync, writeSync } from "node:fs";
-import { basename, join } from "node:path";
-import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
+
+export type Watchdog = Pick<WatchdogDevice, keyof WatchdogDevice>;
 
 const retryMs = 1_000;
 
@@ -59,16 +59,5 @@ export class WatchdogDevice {
     this.#file = undefined;
     this.#state = "failed";
     this.#reason = "it was disarmed on exit";
-  }
-}
-
-export function watchdogTimeoutMs(path: string, sysfs = "/sys/class/watchdog"): number | undefined {
-  // /dev/watchdog is the legacy name of the first device.
-  const name = basename(path) === "watchdog" ? "watchdog0" : basename(path);
-  try {
-    const seconds = Number(readUtf8(join(sysfs, name, "timeout"), "state").trim());
-    return Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : undefined;
-  } catch {
-    return undefined;
   }
 }

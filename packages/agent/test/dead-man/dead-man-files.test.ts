@@ -10,7 +10,7 @@ import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths, openDeadManLink } from "../../src/dead-man/file-link.ts";
 import { boundedLog } from "../../src/dead-man/run-dead-man.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
-import { WatchdogDevice, watchdogTimeoutMs } from "../../src/dead-man/watchdog-device.ts";
+import { WatchdogDevice } from "../../src/dead-man/watchdog-device.ts";
 
 const directory = suiteDirectory();
 
@@ -213,13 +213,5 @@ describe("the watchdog device", () => {
     device.starve();
     device.disarm();
     expect([device.state, device.reason]).toEqual(["absent", ""]);
-  });
-
-  it("has its timeout read from sysfs", () => {
-    const sysfs = newRun();
-    openDeadManLink(join(sysfs, "watchdog0"), "boot1");
-    writeFileSync(join(sysfs, "watchdog0", "timeout"), "5\n");
-    expect(watchdogTimeoutMs("/dev/watchdog", sysfs)).toBe(5_000);
-    expect(watchdogTimeoutMs("/dev/watchdog1", sysfs)).toBeUndefined();
   });
 });

@@ -1,6 +1,7 @@
 import { type Profile, profiles } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
+import { watchdogSetUpCommand } from "../../dead-man/watchdog-reset-time.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
 import { refusal } from "../host-checks.ts";
@@ -68,9 +69,11 @@ function requireWatchdogs(profile: Profile, members: readonly Reachability[], sn
     profile.watchdogMs === 0
       ? "allows no time for a watchdog device"
       : `needs a watchdog device that resets each host within ${profile.watchdogMs / 1000} s`;
+  const repair =
+    profile.watchdogMs === 0 ? "see `watchdog` in the configuration" : `run \`${watchdogSetUpCommand}\` on those hosts`;
   throw refusal(
     `profile ${profile.name} ${need}: ${problems.join("; ")}`,
-    "Choose another profile, or see `watchdog` in the configuration. With --ignore-watchdog, a guest that cannot be killed may run on after its failover.",
+    `Choose another profile, or ${repair}. With --ignore-watchdog, a guest that cannot be killed may run on after its failover.`,
   );
 }
 

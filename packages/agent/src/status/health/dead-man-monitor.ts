@@ -1,6 +1,7 @@
-import type { HostEvent, Now } from "@berth/claims";
+import { type HostEvent, type Now, profiles } from "@berth/claims";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "../../dead-man/dead-man-link.ts";
+import { watchdogSetUpCommand } from "../../dead-man/watchdog-reset-time.ts";
 
 export class DeadManMonitor {
   readonly #link: DeadManLink;
@@ -70,10 +71,19 @@ export class DeadManMonitor {
     if (watchdog === "failed") reasons.push("the watchdog device cannot be fed");
     if (watchdogTimeoutMs !== undefined && watchdogTimeoutMs > watchdogMs)
       reasons.push(
-        `the watchdog device's timeout is ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms that the fleet's profile allows`,
+        `the watchdog device's timeout is ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms that the fleet's profile allows: ${remedyFor(watchdogTimeoutMs, watchdogMs)}`,
       );
     return reasons;
   }
+}
+
+function remedyFor(resetMs: number, allowedMs: number): string {
+  const { name, watchdogMs } = profiles["lan-watchdog"];
+  const steps = [
+    ...(resetMs > watchdogMs ? [`\`${watchdogSetUpCommand}\` on the host`] : []),
+    ...(allowedMs < watchdogMs ? [`\`berth fleet profile ${name}\``] : []),
+  ];
+  return `run ${steps.join(", and then ")}`;
 }
 
 /** How long the protocol considers the dead-man alive after a heartbeat. The dead-man polls ten times a second. */

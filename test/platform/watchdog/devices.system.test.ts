@@ -1,0 +1,90 @@
+import { profiles } from "@berth/claims";
+import { describe, expect, it } from "vitest";
+import { bootMachine } from "./machine.ts";
+
+const timeout = 600_000;
+const allowedSeconds = profiles["lan-watchdog"].watchdogMs / 1000;
+const softdog = "Software Watchdog";
+const esb = "i6300ESB timer";
+const loadIntel = "modprobe -a lpc_ich iTCO_wdt";
+const loadIpmi = "modprobe -a ipmi_si ipmi_watchdog";
+/** Removes what a boot would: the drivers and the links. */
+const forgetBoot = "modprobe -ra softdog i6300esb iTCO_wdt lpc_ich ipmi_watchdog ipmi_si && rm -rf /run/*";
+/** Leaves the configuration of release 0.4.0, and runs the command of its unit. */
+const setUpByNumber =
+  "mkdir -p /etc/berth/conf.d && echo 'watchdog: /dev/watchdog0' > /etc/berth/conf.d/watchdog.yaml && watchdog.sh prepare";
+const startDeadMan = "start_feeder $(configured) && echo $feeder > /run/dead-man.pid";
+
+describe("the reset", { timeout }, () => {
+  it.each([
+    { name: "softdog", load: "true", atBoot: "true", fed: [softdog] },
+    { name: "Intel's timer", load: loadIntel, atBoot: "sleep 3; modprobe lpc_ich", fed: [softdog, "iTCO_wdt"] },
+    { name: "IPMI", load: loadIpmi, atBoot: "true", fed: ["/dev/watchdog"] },
+    { name: "i6300ESB", load: `${loadIntel} i6300esb`, atBoot: "sleep 3; modprobe i6300esb", fed: [esb, softdog] },
+  ])("comes within the stated time with $name, whose driver loads late", async ({ name, load, atBoot, fed }) => {
+    const { run, secondsUntilReset } = await bootMachine();
+    expect(await run(`${load} && watchdog.sh install`)).toContain(`resets this host ${allowedSeconds} s after`);
+    expect(await run("identities")).toBe(fed.join("\n"));
+    await run(forgetBoot);
+    expect(await run(`(${atBoot}) & before_start && identities`)).toBe(fed.join("\n"));
+    const seconds = await secondsUntilReset();
+    process.stdout.write(`${name}: ${seconds} s\n`);
+    expect(seconds).toBeLessThanOrEqual(allowedSeconds);
+    expect(seconds).toBeGreaterThan(allowedSeconds - 0.5);
+  });
+
+  it("takes up to twice the timeout with Intel's timer alone, and the set-up warns of that", async () => {
+    const { run, secondsUntilReset } = await bootMachine();
+    expect(await run("rm /lib/modules/*/softdog.ko* && watchdog.sh install", "1")).toContain("softdog cannot be used");
+    expect(await run(`${loadIntel} && watchdog.sh install`)).toMatch(/warning: .*iTCO_wdt.* can take 10 s/);
+    const seconds = await secondsUntilReset();
+    process.stdout.write(`Intel's timer alone: ${seconds} s\n`);
+    expect(seconds).toBeLessThanOrEqual(10);
+    expect(seconds).toBeGreaterThan(allowedSeconds);
+  });
+});
+
+describe("the set-up", { timeout }, () => {
+  it("passes over each unsuitable device, says why, and succeeds", async () => {
+    const { run } = await bootMachine();
+    await run("modprobe ipmi_si && modprobe ipmi_watchdog action=none");
+    // QEMU has no Intel AMT. This device is also fixed at 120 s.
+    await run("modprobe i6300esb heartbeat=120 nowayout=1");
+    await run(`${loadIntel} && start_feeder /dev/watchdog2`);
+    const text = await run("watchdog.sh install");
+    expect(text).toMatch(/IPMI .*action=none/);
+    expect(text).toMatch(/i6300ESB .*120 s cannot be set/);
+    expect(text).toMatch(/iTCO_wdt .*another program feeds it/);
+    expect(await run("identities")).toBe(softdog);
+    expect(await run("cat /sys/class/watchdog/watchdog1/state")).toBe("inactive");
+  });
+
+  it("finds its device under another number, and falls back to softdog once it is gone", async () => {
+    const { run } = await bootMachine();
+    await run(`modprobe i6300esb && watchdog.sh install && ${forgetBoot}`);
+    expect(await run("modprobe softdog && before_start && identities")).toBe(`${esb}\n${softdog}`);
+    await run(`${forgetBoot} && rm /lib/modules/*/i6300esb.ko* && before_start`);
+    expect(await run("identities")).toBe(softdog);
+    expect(await run("cat $(configured).problem")).toContain(`${esb} cannot be used`);
+    // Waiting for the driver again would outlast the armed softdog.
+    await run(`${startDeadMan}; stop_feeder; before_start && ${startDeadMan}`);
+  });
+
+  it("keeps the device of release 0.4.0 until it is run again, and then switches without a reset", async () => {
+    const { run } = await bootMachine();
+    expect(await run(`${loadIntel} && ${setUpByNumber} && cat /sys/class/watchdog/*/timeout`)).toBe("5");
+    const text = await run(`${startDeadMan} && watchdog.sh install`);
+    expect(text).toContain("Berth uses softdog, because iTCO_wdt");
+    expect(text).toContain("systemctl restart berth-dead-man");
+    // As after a downgrade, this release's script is gone, and only the configured device is fed.
+    await run(`rm /bin/watchdog.sh; stop_feeder; before_start && ${startDeadMan} && sleep 30`);
+    expect(await run("identities")).toBe(`${softdog}\niTCO_wdt`);
+  });
+
+  it("keeps a former device linked if it cannot be disarmed", async () => {
+    const { run } = await bootMachine();
+    await run(`modprobe lpc_ich && modprobe iTCO_wdt heartbeat=5 nowayout=1 && ${setUpByNumber} && ${startDeadMan}`);
+    await run("watchdog.sh install; stop_feeder; before_start && start_feeder /dev/watchdog0");
+    expect(await run("identities")).toBe(`${softdog}\niTCO_wdt`);
+  });
+});
