@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
 import { poolVolumes } from "@berth/drivers/driver-table";
 import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
+import type { RebuildKeeper } from "@berth/records/rebuild/rebuild-keeper";
 import { withPoolClaims } from "@berth/records/start/pool-claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
@@ -17,7 +18,7 @@ import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.ts";
 import { isMovable } from "../migration/context.ts";
 import { changedGuests } from "../policy/changed-guests.ts";
-import { creationTag } from "../policy/creation-tag.ts";
+import { currentCreationTag } from "../policy/current-creation-tag.ts";
 import { type DefinitionSources, effectiveDefinition } from "../policy/effective-definition.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
@@ -47,6 +48,7 @@ interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "
   readonly hypervisors: Pick<HostHypervisors, "use">;
   readonly managed: Pick<ManagedPass, "prepare">;
   readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly rebuild?: { readonly keeper: Pick<RebuildKeeper, "rebuild" | "epochFloor"> };
 }
 
 /**
@@ -124,13 +126,20 @@ export class PolicyService implements Service {
     if (!this.#persist(() => hypervisors.use(types))) return;
     void managed.prepare(types);
     const context = this.#context();
+    const keeper = this.#deps.rebuild?.keeper;
     const rules = { ...agent, shutdownTimeoutMs: config.shutdownTimeoutMs };
     const { guests: stated, diagnostics } = promisedGuests({ promises, guarded }, rules, (promise) => ({
       ...startResources(promise, context),
-      isCreated: promise.meta.length > 0 && promise.meta.includes(creationTag(promise.name, home.members)),
+      isCreated:
+        promise.meta.length > 0 &&
+        promise.meta.includes(currentCreationTag(promise.name, home.members, keeper?.rebuild)),
     }));
-    const guests = withPoolClaims(stated, poolFacts(policy.promises, this.#deps.records, context));
-    this.#claimsPools = guests.some((each, index) => each !== stated[index]);
+    const pooled = withPoolClaims(stated, poolFacts(policy.promises, this.#deps.records, context));
+    this.#claimsPools = pooled.some((each, index) => each !== stated[index]);
+    const guests = pooled.map((each) => {
+      const epochFloor = keeper?.epochFloor(each.guest, each.mode);
+      return epochFloor === undefined ? each : { ...each, epochFloor };
+    });
     this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises, context.disks)]);
     this.#persist(() => this.#writeNames(guests));
     const text = JSON.stringify(guests);

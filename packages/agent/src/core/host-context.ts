@@ -39,6 +39,8 @@ export interface HostEvents {
   /** Domains were defined or undefined on this host. Thousands of these events can arrive in a burst. */
   "definitions-changed": [];
   "settings-changed": [];
+  /** This host has learned more about a rebuild of the fleet. */
+  "rebuild-changed": [];
   /** A command that the agent issues itself, such as a change of voters. */
   "internal-command": [OperatorCommand];
   /** All guests that this host could not start because their storage does not respond. */

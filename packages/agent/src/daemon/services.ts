@@ -66,6 +66,7 @@ import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
 import { FormerGuests } from "../storage/records/former-guests.ts";
 import { GuestMetadata } from "../storage/records/guest-metadata.ts";
 import { LocalStateService } from "../storage/records/local-state-service.ts";
+import { RebuildService } from "../storage/records/rebuild-service.ts";
 import { RecordExchange } from "../storage/records/record-exchange.ts";
 import { hostStartCheck } from "../storage/records/start-check.ts";
 import { StateRecordStore } from "../storage/records/state-record-store.ts";
@@ -99,7 +100,7 @@ export type Services = ReturnType<typeof createServices>;
 
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
-  const base = withPools(withStatus(withGuests(withFleet(withState(resources)))));
+  const base = withStatus(withGuests(withFleet(withState(resources))));
   const maintenance = new MaintenanceCheck(base, source);
   const commands = {
     ...base,
@@ -124,6 +125,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
   const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
   const group = new ServiceGroup([
+    // A new peer must learn of a rebuild before it gets the policy.
+    services.rebuild,
     services.settings,
     services.pools,
     ...working,
@@ -212,7 +215,10 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing, scsiFence });
   const imageDigests = new ImageDigests(join(config.stateDir, "image-digests"));
   const metadata = new GuestMetadata({ ...base, hypervisors });
-  const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata };
+  const jobRpc = createJobRpc(base.network);
+  const pools = new PoolService({ ...base, hypervisors, records, storageHost, jobRpc });
+  const rebuild = new RebuildService({ ...base, hypervisors, records, recordExchange, pools });
+  const storage = { storageHost, fencing, scsiFence, diskAccess, imageDigests, metadata, jobRpc, pools, rebuild };
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
   const localStates = new LocalStateService(stateful);
   const startCheck = hostStartCheck({
@@ -255,17 +261,12 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     agentWatch: new AgentWatch(base),
     replication: new ReplicationMonitor(base),
     rollbacks: new RollbackDetector(base),
+    spaceMonitor: new SpaceMonitor(base),
   };
   const ports = new PortMonitor({ ...base, ...monitors });
   const drawbacks = new DrawbackMonitor({ ...base, ...monitors });
   const deps = { ...base, ...monitors, ports, drawbacks, health: new HealthMonitor({ ...base, ...monitors }) };
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
-}
-
-function withPools(base: ReturnType<typeof withStatus>) {
-  const jobRpc = createJobRpc(base.network);
-  const pools = new PoolService({ ...base, jobRpc });
-  return { ...base, jobRpc, pools, spaceMonitor: new SpaceMonitor({ ...base, pools }) };
 }
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
@@ -326,7 +327,14 @@ function subscribeRecords(services: ReturnType<typeof withStatus>): void {
   const { renames } = recordExchange.machine;
   const machines = new RecordEvents({ recorder, exchange: recordExchange.machine, renames, replicas, readiness });
   events.on("persisted", (records) => machines.onPersisted(records));
-  events.on("protocol-note", (note) => machines.onProtocolNote(note));
+  events.on("protocol-note", (note) => {
+    if (note.code === "QUORUM_RESET") services.rebuild.onQuorumReset();
+    machines.onProtocolNote(note);
+  });
+  events.on("rebuild-changed", () => {
+    services.policyService.submit();
+    readiness.request();
+  });
   events.on("domain-event", ({ domain }) => machines.onLifecycleEvent(domain));
   events.on("domain-changed", (guest, isMerged) => {
     if (isMerged) recorder.machine.onMerged(guest);

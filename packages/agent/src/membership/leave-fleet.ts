@@ -14,6 +14,7 @@ import { fleetKeyFile } from "./fleet-key.ts";
 import { rememberIncarnation } from "./former-incarnation.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
+import { rebuildFile, savedGuestsFile } from "./rebuild-files.ts";
 
 export interface DiskView {
   readonly config: Configuration;
@@ -66,6 +67,8 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
       jobsPath(stateDir),
       fleetSettingsPath(stateDir),
       paths.storedOrders,
+      join(stateDir, rebuildFile),
+      join(stateDir, savedGuestsFile),
     ];
     // Without an agent, the hook would refuse to start the listed guests forever. The epochs of state records are
     // meaningless in another fleet.

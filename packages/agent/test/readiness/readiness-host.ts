@@ -2,6 +2,7 @@ import type { HostEvent, PromisedGuest } from "@berth/claims";
 import { openHypervisor } from "@berth/drivers/driver-table";
 import type { EnvironmentPromise } from "@berth/model";
 import { ReadinessCheck } from "@berth/records/readiness/readiness-check";
+import type { RebuildCheckPorts } from "@berth/records/rebuild/rebuild-check";
 import { immediately } from "@berth/records/task";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -28,6 +29,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const startCheck = hostStartCheck({
     ownership,
     config: { ...config, stateDir: "/nonexistent" },
+    rebuild: { checkPorts: { keeper: { rebuild: undefined, isUndecided: false } } as RebuildCheckPorts },
     renames: { formerNames: () => [] },
     imageDigests: { of: async () => undefined },
     localStates: { obstacles: () => immediately(() => new Map<string, string>()) },

@@ -145,6 +145,8 @@ export interface PromisedGuest {
   readonly guarded?: boolean;
   /** This fleet has created the guest, or it runs in a cloud. Its first start waits for no host's first report. */
   readonly hasNoEarlierCopy?: true;
+  /** In a rebuilt fleet, claims exceed this epoch, and thus those of all records that the lost fleet may have left. */
+  readonly epochFloor?: number;
   /** The shared pools that the guest writes to and that no state record on this host names (`shared-pools.ts`). */
   readonly pools?: readonly string[];
   /** A dependency that is to use one of those pools first. */

@@ -97,7 +97,7 @@ function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
   proposal: Proposal,
-  { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner }: Extract<Intent, { kind: "claim" }>,
+  { evenIfReserved, ticket, needsTicket, heldRecord, knowsNoOwner, epochFloor = 0 }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
   const { rules, self, holder, pins } = claimant.deps;
@@ -138,7 +138,9 @@ function decideClaim(
   proposal.value = {
     owner: self,
     inc: holder.identity.inc,
-    epoch: rules.nextEpoch(rules.epochToExceed(current?.epoch ?? 0, [heldRecord, current?.run.version])),
+    epoch: rules.nextEpoch(
+      rules.epochToExceed(Math.max(current?.epoch ?? 0, epochFloor), [heldRecord, current?.run.version]),
+    ),
     run: {
       name: isTicketConfirmed ? ticket : claimant.newRunName(),
       unfenced,

@@ -3,10 +3,9 @@ import { fleetPresence } from "../core/fleet-presence.ts";
 /** Returns no tag outside a fleet, or for a user who cannot read its files. The first start then awaits every host. */
 export async function creationTags(guest: string, stateDir: string): Promise<readonly string[]> {
   if (fleetPresence(stateDir) !== "there") return [];
-  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
-  const { creationTag } = await import("@berth/agent/policy/creation-tag");
+  const { tagForNewGuest } = await import("@berth/agent/policy/current-creation-tag");
   try {
-    return [creationTag(guest, openFleetHome(stateDir).members)];
+    return [tagForNewGuest(guest, stateDir)];
   } catch {
     return [];
   }

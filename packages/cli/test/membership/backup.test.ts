@@ -1,5 +1,5 @@
 /** A host that lost its disk regains its identity from a backup, but none of its outdated protocol state. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { loadFleetKey } from "@berth/agent/membership/fleet-key";
@@ -110,4 +110,65 @@ describe("an interrupted berth fleet restore", () => {
     expect((await berth(restore, "h9")).stderr).toContain("this host has its own state");
     expect((await storeOf("h9")).records).toHaveLength(2);
   });
+});
+
+describe("the configuration in a backup", () => {
+  const at = (...names: string[]) => join(directory, ...names);
+  const textOf = (...names: string[]) => readFileSync(at(...names), "utf8");
+  const packaged = readFileSync(new URL("../../../../deploy/config.yaml", import.meta.url), "utf8");
+
+  /** Writes a configuration directory, and returns the option that selects it. */
+  function configure(name: string, files: Record<string, string>): string {
+    mkdirSync(at(name, "conf.d"), { recursive: true });
+    for (const [file, text] of Object.entries({ "config.yaml": packaged, ...files }))
+      writeFileSync(at(name, file), text, { mode: 0o600 });
+    return `--config ${at(name, "config.yaml")}`;
+  }
+
+  it("is installed, except for the watchdog device and the files that the new machine has", async () => {
+    const saved = {
+      "config.yaml": "classes: [old]\n",
+      "conf.d/volumes.yaml": "volume_dir: /srv/guests\n",
+      "conf.d/site.yaml": "shutdown_timeout: 1\n",
+      "conf.d/watchdog.yaml": "watchdog: /dev/absent\n",
+    };
+    await berth(`fleet backup ${at("copy")} ${configure("old", saved)}`);
+    const option = configure("new", { "conf.d/site.yaml": "shutdown_timeout: 2\n" });
+    const { stderr } = await berth(`fleet restore ${at("copy")} ${option}`, "h9");
+    expect(textOf("new/config.yaml")).toBe(saved["config.yaml"]);
+    expect(textOf("new/conf.d/volumes.yaml")).toBe(saved["conf.d/volumes.yaml"]);
+    expect(statSync(at("new/conf.d/volumes.yaml")).mode & 0o777).toBe(0o600);
+    expect(existsSync(at("new/conf.d/watchdog.yaml"))).toBe(false);
+    expect(textOf("new/conf.d/site.yaml")).toBe("shutdown_timeout: 2\n");
+    expect(textOf("h9/saved-configuration/conf.d/site.yaml")).toBe(saved["conf.d/site.yaml"]);
+    expect(stderr).toContain(at("h9/saved-configuration/conf.d/site.yaml"));
+  });
+
+  it("decides where the state is restored", async () => {
+    await berth(`fleet backup ${at("copy")} ${configure("old", { "conf.d/state.yaml": `state_dir: ${at("h9")}\n` })}`);
+    await run(
+      `fleet restore ${at("copy")} ${configure("new", { "config.yaml": `state_dir: ${at("h8")}` })}`.split(" "),
+    );
+    expect(openFleetHome(at("h9")).self).toBe("h1");
+  });
+});
+
+it("restores a backup without guests and configuration, and says what it lacks", async () => {
+  const copy = join(directory, "copy");
+  await berth(`fleet backup ${copy}`);
+  const backup = JSON.parse(readFileSync(copy, "utf8"), (key, value) => (key.startsWith("saved-") ? undefined : value));
+  writeFileSync(copy, JSON.stringify(backup));
+  expect((await berth(`fleet restore ${copy}`, "h9")).stderr).toContain("guests wait for `berth accept-data`");
+  expect(existsSync(join(directory, "h9", "saved-guests.json"))).toBe(true);
+});
+
+it("saves the stops of an agent that is not running, without the maintenance slot", async () => {
+  const [copy, stop] = [join(directory, "copy"), { guest: "db1", serial: 7, by: "ann" }];
+  const store = await openRecordStore(join(directory, "h2", "store"));
+  await store.put([{ kind: "stops", value: [stop, { ...stop, guest: "maintenance/" }] }]);
+  expect((await berth(`fleet backup ${copy}.locked`, "h2")).stderr).toContain("lacks the stops");
+  await store.close();
+  await berth(`fleet backup ${copy}`, "h2");
+  await berth(`fleet restore ${copy}`, "h9");
+  expect(JSON.parse(readFileSync(join(directory, "h9", "saved-guests.json"), "utf8")).stops).toEqual([stop]);
 });

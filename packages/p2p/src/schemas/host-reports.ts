@@ -83,6 +83,24 @@ const replica = z.strictObject({
   unmanaged: text.exactOptional(),
 });
 
+export const savedStopSchema = z.object({ serial: counter, by: text, untilMs: counter.exactOptional() });
+const earlierGuest = z.object({
+  guest: guestId,
+  record: z.object({ epoch: counter, serial: counter, writtenMs: z.number() }).exactOptional(),
+  isDisputed: z.literal(true).exactOptional(),
+  definedOn: z.array(hostId).max(count).exactOptional(),
+  stop: savedStopSchema.exactOptional(),
+  hasRun: z.literal(true).exactOptional(),
+});
+/** `records/src/rebuild/rebuild.ts` explains the fields. */
+export const rebuildShape = {
+  epoch: counter,
+  reported: z.array(hostId).max(count),
+  isComplete: z.boolean(),
+  hasStops: z.boolean(),
+  guests: z.array(earlierGuest),
+};
+
 export const hostReports = {
   /** Used for status output only, never for a decision about ownership. */
   facts: { feature: "notices", isStrict: true, shape: { facts } },
@@ -189,6 +207,11 @@ export const hostReports = {
   "fleet-settings": {
     isMembersOnly: true,
     shape: { version: z.literal(1), settings: z.array(z.unknown()).max(count) },
+  },
+  /** The fleet's last rebuild. Each part has its guests from `offset` on, out of `total`. */
+  rebuild: {
+    isMembersOnly: true,
+    shape: { version: z.literal(1), offset: counter, total: counter, part: z.object(rebuildShape) },
   },
   /** The free space of the sender's pools and shared stores. */
   space: {

@@ -14,7 +14,7 @@ import type { DefinedDomain } from "./leftovers.ts";
 import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
 
 export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
-  readonly startCheck: StartCheck;
+  readonly startCheck: StartCheck & { hasSurvivingDomain?(guest: GuestId): boolean };
   readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
   readonly recorder: {
     recordStart(guest: GuestId): Task;
@@ -83,7 +83,8 @@ export class StartSequence {
     }
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
-    const own = record?.applied === true ? yield* ports.definitionOf(guest) : undefined;
+    const mayBeNewer = record?.applied === true || startCheck.hasSurvivingDomain?.(guest) === true;
+    const own = mayBeNewer ? yield* ports.definitionOf(guest) : undefined;
     const verdict = yield* startCheck.checkData(guest, required, own, acquire, true);
     const current = startCheck.recordOf(guest);
     // Start over if a newer record arrived during the check, or one whose home has not been asked yet.
@@ -119,10 +120,11 @@ export class StartSequence {
   *#restore(record: StoredRecord, { facts }: StartVerdict, own: string | undefined): Task {
     const ports = this.#ports;
     const earlier = ports.records.earlierFirmware(record.guest);
+    const ranHere = (facts?.isOwn && record.applied) || ports.startCheck.hasSurvivingDomain?.(record.guest);
     for (const [index, recorded] of record.firmware.entries()) {
       const here = facts?.firmware[index];
       // The guest last ran here, so another local file is an operator's repair, even if no agent saw it being made.
-      if (facts?.isOwn && record.applied && !recorded.shared && here?.status.is === "present") continue;
+      if (ranHere && !recorded.shared && here?.status.is === "present") continue;
       // A start gets here without the recorded files only if it has the original or a waiver.
       const firmware = earlier.find(({ path }) => path === recorded.path) ?? recorded;
       if (canInstall(firmware, here) && !hasOriginal(recorded, here) && !hasOriginal(firmware, here))

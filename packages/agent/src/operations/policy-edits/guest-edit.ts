@@ -7,8 +7,8 @@ import * as z from "zod";
 import { importedPolicy } from "../../converge/imported-policy.ts";
 import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../converge/new-guest-schema.ts";
-import { openFleetHome } from "../../membership/fleet-home.ts";
-import { creationTag, creationTagName } from "../../policy/creation-tag.ts";
+import { creationTagName } from "../../policy/creation-tag.ts";
+import { tagForNewGuest } from "../../policy/current-creation-tag.ts";
 import { refusal } from "../host-checks.ts";
 import { refuseConflicts, refusePromised } from "./guest-conflicts.ts";
 import { editDevice, editDevices, editSize, parsed, statedDevices } from "./hardware-edits.ts";
@@ -38,7 +38,7 @@ export async function applyEdit(
   draft: PolicyDraft,
   config: BerthConfig,
 ): Promise<EditedPolicy> {
-  const created = (name: string) => creationTag(name, openFleetHome(config.stateDir).members);
+  const created = (name: string) => tagForNewGuest(name, config.stateDir);
   if (edit.kind === "new") {
     if (draft.load !== undefined) await refuseConflicts(edit.guest, draft.load, config);
     const tags = [...(edit.guest.tags ?? []), created(guest)];

@@ -1,4 +1,5 @@
-import { StartCheck, type StartCheckPorts } from "@berth/records/start/start-check";
+import { RebuildCheck, type RebuildCheckPorts } from "@berth/records/rebuild/rebuild-check";
+import type { StartCheckPorts } from "@berth/records/start/start-check";
 import { cachedMetadataOf, classifyDisk, diskHost, mayBeVolume, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../../core/host-context.ts";
 import { realTimers, taskOf } from "../../core/tasks.ts";
@@ -12,11 +13,13 @@ interface Dependencies
     DiskDependencies,
     Pick<StartCheckPorts, "records" | "recordExchange" | "localStates" | "renames"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
+  readonly rebuild: { readonly checkPorts: RebuildCheckPorts };
 }
 
-export function hostStartCheck(dependencies: Dependencies): StartCheck {
+export function hostStartCheck(dependencies: Dependencies): RebuildCheck {
   const { agent, home, policy, events, eventLog, records, recordExchange, localStates, network } = dependencies;
-  return new StartCheck({
+  return new RebuildCheck({
+    ...dependencies.rebuild.checkPorts,
     ...realTimers,
     ...hostDiskPorts(dependencies),
     ...hostPolicyPorts(dependencies),

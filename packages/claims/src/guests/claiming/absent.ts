@@ -147,6 +147,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
       leavesMissing: !skipsOwnerWait(context, g),
       knowsNoOwner: g.known === undefined && !g.claimRequested,
       heldRecord,
+      epochFloor: g.promise?.epochFloor,
     },
     // Naming the owner sends FENCE together with PREPARE, before the register shows which record is required.
     heldRecord === undefined ? ownerOf(g) : undefined,

@@ -212,7 +212,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
   const { inc } = context.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
   // Exceed the registered epoch, or this claim would be mistaken for the voters' claim when quorum mode returns.
-  let epoch = Math.max(g.known?.epoch ?? 0, registered ?? 0);
+  let epoch = Math.max(g.known?.epoch ?? 0, registered ?? 0, g.promise?.epochFloor ?? 0);
   for (const advert of context.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const value: OwnedClaim = {
     inc,
