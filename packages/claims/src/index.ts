@@ -1,6 +1,7 @@
 /** The ownership protocol as pure state machines: events and `now` go in, and one ordered batch comes out. */
 
 export type * from "./base/dead-man-types.ts";
+export type * from "./base/disk-request.ts";
 export type * from "./base/events.ts";
 export * from "./base/extender-types.ts";
 export type * from "./base/host.ts";

@@ -22,6 +22,9 @@ export interface RunningDefinition {
   readonly tried: Readonly<Record<string, string>>;
 }
 
+/** The value in `tried` of a change that was withheld, and is attempted again. It is stored, so it is fixed. */
+export const withheldChange = "it waited for another guest to release the disk";
+
 /** The hypervisor's normalized form of the policy's XML: what it would store if that XML were defined. */
 export interface NormalizedDefinition {
   /** The normalized current policy. @default the XML as written */

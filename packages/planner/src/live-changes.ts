@@ -5,6 +5,7 @@
  * hypervisor then reports it. A rejected change waits for the next start, with the hypervisor's reason.
  */
 import { type Difference, editDefinition, type XmlElement } from "@berth/domain-xml";
+import { withheldChange } from "./applied-definition.ts";
 import { describeDifference } from "./difference-text.ts";
 
 export interface LiveRequest {
@@ -49,8 +50,9 @@ export function liveWork<Call extends object>(
     const call = callFor(change);
     if (call === "met") continue;
     const why = typeof call === "string" ? call : tried[change.name];
-    if (why !== undefined) deferred.push({ change, why });
-    else if (typeof call !== "string" && fresh.has(change.name)) attempts.push({ change, call });
+    const isWithheld = why === withheldChange;
+    if (why !== undefined && !isWithheld) deferred.push({ change, why });
+    else if (typeof call !== "string" && (isWithheld || fresh.has(change.name))) attempts.push({ change, call });
   }
   return { attempts, deferred };
 }

@@ -17,6 +17,7 @@ import type { HostContext } from "../core/host-context.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { guestHold } from "../membership/holds.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
+import { DiskClaims, type DiskClaimsDependencies } from "./disk-claims.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { networksInUse } from "./networks-in-use.ts";
 import { Pass } from "./pass.ts";
@@ -26,9 +27,9 @@ import { reportUnplanned } from "./promise-outcome.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
 import { changeEvent } from "./reverts.ts";
 
-interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains" | "eventLog"> {
+interface Dependencies extends Pick<HostContext, "domains" | "eventLog">, DiskClaimsDependencies {
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
-  readonly hypervisors: { readonly connections: HypervisorConnections };
+  readonly hypervisors: DiskClaimsDependencies["hypervisors"] & { readonly connections: HypervisorConnections };
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore" | "isDeleted">;
   /** Converges managed guests, which run in a cloud and not on a host. */
   readonly managed: Pick<ManagedPass, "run">;
@@ -51,6 +52,7 @@ interface PreparedBatch {
 export class FleetPass {
   readonly #deps: Dependencies;
   readonly #locks: PromiseLocks;
+  readonly #diskClaims: DiskClaims;
   readonly #caches: ConnectionCaches;
   /** Separate caches for `prepare`: a plan for a few guests would evict the entries of all the others. */
   readonly #preparedCaches: ConnectionCaches;
@@ -60,6 +62,7 @@ export class FleetPass {
   constructor(dependencies: Dependencies) {
     const path = join(dependencies.config.stateDir, "promise-locks.json");
     this.#deps = dependencies;
+    this.#diskClaims = new DiskClaims(dependencies);
     this.#caches = new ConnectionCaches(dependencies.config);
     this.#preparedCaches = new ConnectionCaches(dependencies.config);
     this.#locks = new PromiseLocks(path, () => Math.floor(Date.now() / 1000));
@@ -83,6 +86,7 @@ export class FleetPass {
       this.#awaited(policy),
     );
     await rounds.run(policy.promises);
+    await this.#diskClaims.reportReleases(view.guests);
     const promises = rounds.reports.map((report) => withReason(report, views.get(report.name)));
     return {
       startedAt: startedAt.toISOString(),
@@ -161,6 +165,9 @@ export class FleetPass {
     const report = (await reports).get(guest);
     if (report?.outcome === "failed" || report?.outcome === "denied")
       throw new AgentError("OPERATION_FAILED", report.reason);
+    const [xml] = report?.steps.flatMap(({ step }) => (step.kind === "define-domain" ? step.xml : [])) ?? [];
+    const obstacle = await this.#diskClaims.beforeStart(guest, xml);
+    if (obstacle !== undefined) throw new AgentError("OPERATION_FAILED", obstacle);
     // The guest can run without a pool.
     if (report?.outcome === "repaired" && this.#isNew(guest)) await this.#addToPool(guest).catch(() => {});
   }
@@ -225,6 +232,8 @@ export class FleetPass {
         pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,
+        diskObstacle: (guest, disk) => this.#diskClaims.beforeAttach(guest, disk),
+        resolveVolume: this.#deps.policy.resolveVolume,
       },
     );
   }

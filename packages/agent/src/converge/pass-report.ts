@@ -73,6 +73,9 @@ export function failedPromises(report: PassReport | undefined): FailedPromise[] 
   );
 }
 
+/** The tag of a pending disk that is hot-plugged once it is free. All other pending changes need a restart. */
+export const awaitedDiskTag = "live";
+
 export function countOutcomes(reports: readonly PromiseReport[]): Record<Outcome, number> {
   const counts = { kept: 0, repaired: 0, failed: 0, denied: 0, skipped: 0 };
   for (const { outcome } of reports) counts[outcome] += 1;

@@ -1,3 +1,4 @@
+import type { GuestDisk } from "@berth/domain-xml";
 import type { Hypervisor, PollOptions, XmlResults } from "@berth/drivers/hypervisor";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, type GuestType, hypervisorOf, type Ownership } from "@berth/model";
@@ -13,10 +14,12 @@ import {
 } from "@berth/planner";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { runInSlices } from "@berth/runtime/process/time-slices";
+import { diskHost, type VolumeResolver } from "@berth/storage";
 import { readDefinitions } from "../guests/definitions/current-definitions.ts";
 import { findKnowledge } from "../guests/definitions/definition-knowledge.ts";
 import { rememberApplied } from "./applied-memory.ts";
 import type { ConnectionCaches } from "./connection-caches.ts";
+import { localUse, matchesDisk } from "./local-writers.ts";
 import type { PassEvent } from "./pass-event.ts";
 import type { FailureReport, HypervisorReport, PromiseReport } from "./pass-report.ts";
 import { type ExecutionInit, failureOf, type ItemResult, performPlan } from "./plan-execution.ts";
@@ -39,6 +42,9 @@ export interface PassInit {
   /** Options for observing the hypervisor. @default a full observation */
   readonly pollOptions?: PollOptions;
   readonly mayBegin?: ExecutionInit["mayBegin"];
+  /** Checks a disk against the guests of other hosts. @default a standalone host, which knows of none */
+  readonly diskObstacle?: ExecutionInit["diskObstacle"];
+  readonly resolveVolume?: VolumeResolver | undefined;
   /** Leaves out the steps of the checked plan that another component performs. @default all steps */
   readonly restrict?: (item: PromisePlan) => PromisePlan;
 }
@@ -129,6 +135,7 @@ export class Pass {
           ...(this.#init.signal !== undefined && { signal: this.#init.signal }),
           ...(this.#init.mayBegin !== undefined && { mayBegin: this.#init.mayBegin }),
           definitions: found.guest,
+          diskObstacle: (guest, disk) => this.#diskObstacle(hypervisor, guest, disk),
           onStep: (name, step, report) => this.#init.onEvent({ kind: "step", name, step, ...(report && { report }) }),
         })
       : new Map<PromisePlan, ItemResult>();
@@ -158,6 +165,15 @@ export class Pass {
         }),
       ] as const;
     });
+  }
+
+  async #diskObstacle(hypervisor: Hypervisor, guest: string, disk: GuestDisk): Promise<string | undefined> {
+    const { isOwn, obstacle } = await localUse(
+      hypervisor,
+      guest,
+      matchesDisk(disk, diskHost(this.#init.resolveVolume)),
+    );
+    return isOwn ? undefined : (obstacle ?? this.#init.diskObstacle?.(guest, disk));
   }
 
   async #plan(hypervisor: Hypervisor, promises: readonly EnvironmentPromise[]) {

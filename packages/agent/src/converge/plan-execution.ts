@@ -1,8 +1,17 @@
+import type { GuestDisk } from "@berth/domain-xml";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
-import { needsGuestCooperation, type PendingChange, type Plan, type PromisePlan, type Step } from "@berth/planner";
+import {
+  needsGuestCooperation,
+  type PendingChange,
+  type Plan,
+  type PromisePlan,
+  pluggedDisk,
+  type Step,
+  withheldChange,
+} from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
-import type { FailureReport, StepReport } from "./pass-report.ts";
+import { awaitedDiskTag, type FailureReport, type StepReport } from "./pass-report.ts";
 
 export interface ItemResult {
   readonly steps: readonly StepReport[];
@@ -19,6 +28,8 @@ export interface ExecutionInit {
   readonly definitions?: ReadonlyMap<string, string>;
   /** Called immediately before a change, if the driver can identify that point. An exception fails the step. */
   readonly mayBegin?: (step: Step) => void;
+  /** Returns why a running guest must not get a disk yet. */
+  readonly diskObstacle?: (guest: string, disk: GuestDisk) => Promise<string | undefined>;
   readonly onStep?: (name: string, step: Step, report: StepReport | undefined) => void;
 }
 
@@ -26,6 +37,8 @@ export interface ExecutionInit {
  * Executes a plan: stages in order, the items of a stage concurrently, and the steps of an item in order. The plan
  * makes all decisions, and a failed step ends only its own item. After an abort, running steps finish and no further
  * step begins.
+ *
+ * Disks are hot-plugged last and one at a time, so that the check of each sees what the plan has detached and attached.
  */
 export async function performPlan(
   plan: Plan,
@@ -41,11 +54,21 @@ export async function performPlan(
     const items = plan.items.filter((item) => item.stage === stage && item.steps.length > 0);
     await Promise.all(
       items.map(async (item) => {
-        results.set(item, await performItem(item, hypervisor, limiters, init));
+        const steps = item.steps.filter((step) => pluggedDisk(step) === undefined);
+        results.set(item, await performItem({ ...item, steps }, hypervisor, limiters, init));
       }),
     );
   }
+  for (const [item, earlier] of results) {
+    const steps = item.steps.filter((step) => pluggedDisk(step) !== undefined);
+    if (steps.length > 0 && !isDefinitionDeferred(item, earlier))
+      results.set(item, await performItem({ ...item, steps }, hypervisor, limiters, init, earlier));
+  }
   return results;
+}
+
+function isDefinitionDeferred({ steps }: PromisePlan, result: ItemResult): boolean {
+  return steps.some((step) => step.kind === "define-domain" && result.steps.every((report) => report.step !== step));
 }
 
 interface Limiters {
@@ -58,15 +81,27 @@ async function performItem(
   hypervisor: Hypervisor,
   limiters: Limiters,
   init: ExecutionInit,
+  earlier: ItemResult = { steps: [], asked: {}, waiting: [], interrupted: false },
 ): Promise<ItemResult> {
-  const steps: StepReport[] = [];
-  const asked: Record<string, string> = {};
-  const waiting: PendingChange[] = [];
-  let failure: FailureReport | undefined;
-  let interrupted = false;
+  const steps = [...earlier.steps];
+  const asked = { ...earlier.asked };
+  const waiting = [...earlier.waiting];
+  let { failure, interrupted } = earlier;
   for (const step of item.steps) {
+    const disk = pluggedDisk(step);
+    const withhold = () => {
+      if (disk !== undefined && step.asks !== undefined) asked[step.asks] = withheldChange;
+    };
     if (failure !== undefined) {
+      withhold();
       steps.push({ step, result: "not-run" });
+      continue;
+    }
+    const obstacle =
+      disk && (await init.diskObstacle?.(item.promise.name, disk).catch((error) => failureOf(error).message));
+    if (disk !== undefined && obstacle !== undefined) {
+      withhold();
+      waiting.push({ what: `attach ${disk.place}`, why: obstacle, tag: awaitedDiskTag });
       continue;
     }
     const report = await limiterOf(step, limiters).run(() => performStep(item, step, hypervisor, init));

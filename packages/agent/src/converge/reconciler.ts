@@ -2,13 +2,16 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext } from "../core/host-context.ts";
 import type { Service } from "../core/service.ts";
 import type { FleetPass } from "./fleet-pass.ts";
-import type { PassReport } from "./pass-report.ts";
+import { awaitedDiskTag, type PassReport } from "./pass-report.ts";
 import type { PolicyService } from "./policy-service.ts";
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "eventLog"> {
   readonly policyService: Pick<PolicyService, "reload">;
   readonly passes: Pick<FleetPass, "run">;
 }
+
+/** The period of the runs while a guest waits for a disk. */
+const diskRetryMs = 5_000;
 
 /** Performs one convergence run at a time. A request during a run schedules one more run. */
 export class Reconciler implements Service {
@@ -32,8 +35,7 @@ export class Reconciler implements Service {
     this.running = this.#run().finally(() => {
       this.running = undefined;
       if (this.#again) this.request();
-      else if (!this.#isStopped)
-        this.#timer = setTimeout(() => this.request(), this.#deps.agent.passPeriodSeconds * 1000);
+      else if (!this.#isStopped) this.#timer = setTimeout(() => this.request(), this.#periodMs());
     });
   }
 
@@ -45,6 +47,14 @@ export class Reconciler implements Service {
   stop(): void {
     this.#isStopped = true;
     clearTimeout(this.#timer);
+  }
+
+  #periodMs(): number {
+    const periodMs = this.#deps.agent.passPeriodSeconds * 1000;
+    const awaitsDisk = this.lastReport?.promises.some(({ pending }) =>
+      pending.some(({ tag }) => tag === awaitedDiskTag),
+    );
+    return awaitsDisk === true ? Math.min(periodMs, diskRetryMs) : periodMs;
   }
 
   async #run(): Promise<void> {

@@ -1,6 +1,6 @@
-import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
+import { domainSize, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
-import { canBeBuilt } from "@berth/planner";
+import { canBeBuilt, keptDisks } from "@berth/planner";
 import type { StateRecord } from "@berth/records/state-record";
 import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
@@ -11,7 +11,7 @@ export interface StartResourcesContext {
   /** False until this run's first hypervisor poll. The unknown state does not make a guest ineligible. */
   readonly isPolled: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
-  readonly recordOf: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
+  readonly recordOf: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks" | "policy"> | undefined;
   readonly identitySeed: string;
   readonly managedUuid: (guest: string) => string;
   readonly disks: DiskHost;
@@ -56,7 +56,7 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
       recorded?.uuid ??
       domain?.uuid ??
       guestUuid(promise.name, context.identitySeed),
-    disks: diskNames(promise, recorded?.xml, context.disks),
+    disks: diskNames(promise, recorded, context.disks),
     ...(acquiresDisks && { acquiresDisks }),
     recordedXml: recorded?.xml,
     memoryKib: known.memoryKib ?? memoryOf(recorded?.xml) ?? domain?.memoryKib.maximum ?? 0,
@@ -68,7 +68,12 @@ export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefin
   return record?.disks.some(({ source }) => mayBeAcquired(source)) === true;
 }
 
-function diskNames(promise: GuestPromise, recorded: string | undefined, host: DiskHost): readonly string[] {
+function diskNames(
+  promise: GuestPromise,
+  record: Pick<StateRecord, "xml" | "policy"> | undefined,
+  host: DiskHost,
+): readonly string[] {
+  const recorded = record?.xml;
   const before = namedDisks.get(promise);
   const nowMs = performance.now();
   const { resolveVolume, volumeGroups } = host;
@@ -78,7 +83,9 @@ function diskNames(promise: GuestPromise, recorded: string | undefined, host: Di
     return before.names;
   const { isStated, disks: promised } = promisedDefinition(promise);
   const parse = isStated || recorded === undefined ? undefined : parseXml(recorded);
-  const disks = (parse?.ok === true ? guestDisks(parse.root) : promised).filter(({ exclusive }) => exclusive);
+  // The record of a stopped guest still has a detached disk, which another guest may have claimed.
+  const defined = parse?.ok === true ? keptDisks(promise, record?.policy?.stated, parse.root) : promised;
+  const disks = defined.filter(({ exclusive }) => exclusive);
   const names = disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []);
   // Add jitter so that the retries do not coincide.
   const expiresMs =

@@ -47,7 +47,13 @@ export class PassFixture {
     this.#pass = new FleetPass({
       eventLog: { write() {} } as never,
       config: this.#config,
+      home: { self: "h1" },
+      protocol: { handle() {} },
+      records: { get: () => undefined, guests: [] },
+      recorder: { request() {} },
       hypervisors: {
+        of: async () => this.hypervisor,
+        hasMemory: () => false,
         connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
       },
       policy: this.#policy,

@@ -53,6 +53,31 @@ async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLi
   return { log, results };
 }
 
+test("a disk is checked after the other guests' steps, and withheld unless it is shareable or read-only", async () => {
+  const attach = (flag: string) =>
+    stepOf({
+      kind: "change-device",
+      domain: "taker",
+      how: "attach",
+      xml: `<disk><source file='/data'/>${flag}</disk>`,
+    });
+  const taker = item(
+    "taker",
+    1,
+    ["", "<shareable/>", "<readonly/>"].map((flag) => ({ ...attach(flag), asks: `disk${flag}` })),
+  );
+  const log: string[] = [];
+  const results = await performPlan({ items: [taker, item("giver", 2, [define("giver")])] }, hypervisor, {
+    onStep: (name, step, report) => report && log.push(step.asks ?? name),
+    diskObstacle: async () => {
+      log.push("check");
+      return "in use";
+    },
+  });
+  expect(log).toEqual(["disk<shareable/>", "disk<readonly/>", "giver", "check"]);
+  expect(results.get(taker)?.waiting).toContainEqual({ what: "attach /data", why: "in use", tag: "live" });
+});
+
 test("performs an item's steps in order, and starts a stage when the previous one has ended", async () => {
   const { log } = await perform([
     item("late", 2, [define("late"), start("late")]),

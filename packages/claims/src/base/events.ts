@@ -8,6 +8,7 @@ import type { HoldSubject, StopOrder } from "../formats/hold-messages.ts";
 import type { Message } from "../formats/messages.ts";
 import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
+import type { DiskRelease, DiskRequest } from "./disk-request.ts";
 import type { ExtenderReport } from "./extender-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";
 import type { Action, DeadManFeed } from "./ready.ts";
@@ -139,14 +140,21 @@ export type HostEvent =
   | { readonly kind: "message"; readonly from: HostId; readonly message: Message }
   /** The complete list of this host's domains. A guest that is not listed is confirmed to be off. */
   | { readonly kind: "observed"; readonly guests: readonly GuestObservation[] }
-  /** A running guest's watchdog device has fired, or its guest agent has been silent for longer than policy allows. */
+  /**
+   * A running guest's watchdog device has fired, or its guest agent has been silent for longer than policy allows.
+   * `writes-failing`: a pinned guest's writes fail while this host has no lease. `writes-fenced`: a fence broke them.
+   */
   | {
       readonly kind: "guest-fault";
       readonly guest: GuestId;
-      readonly fault: "watchdog-reset" | "watchdog-poweroff" | "agent-silent";
+      readonly fault: "watchdog-reset" | "watchdog-poweroff" | "agent-silent" | "writes-failing" | "writes-fenced";
     }
   /** The stop orders from the backups of a rebuilt fleet. They keep their serials, so any later order prevails. */
   | { readonly kind: "saved-stops"; readonly orders: readonly StopOrder[] }
+  /** The holder of one of a guest's `takenDisks` has released it, so the next claim may take it. */
+  | { readonly kind: "disk-released"; readonly guest: GuestId; readonly identity: string; readonly record: DiskRelease }
+  /** An owned guest is about to get a further disk. The response appears in the guest's view. */
+  | { readonly kind: "disk-request"; readonly guest: GuestId; readonly request: DiskRequest }
   /** An action has ended. Its effect counts only once it is observed, except that `failed` allows a retry. */
   | {
       readonly kind: "act-done";

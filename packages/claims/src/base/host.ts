@@ -9,6 +9,7 @@ import type { HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { GossipEntry, GuestAdvert } from "../formats/messages.ts";
 import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { PlacementSnapshot } from "../placement/snapshot.ts";
+import type { DiskResponse, TakenDisk } from "./disk-request.ts";
 import type { HostEvent } from "./events.ts";
 import type { DrainTerms } from "./move-state.ts";
 import type { Ready } from "./ready.ts";
@@ -113,6 +114,10 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps an owned guest from running as promised. Absent if nothing does, and in the result of `Host.guest`. */
   readonly trouble?: string;
+  /** The disks whose registers have kept this host from claiming the guest. */
+  readonly takenDisks?: readonly TakenDisk[];
+  /** The latest response to a `disk-request` under the present claim. */
+  readonly diskResponse?: DiskResponse;
   /** What the start of an owned guest waits for, such as another host's lock. */
   readonly startAwaits?: string;
   /** For a guest that was never claimed: a host that may be running it, and whose report its first start awaits. */

@@ -131,6 +131,8 @@ function isTicketVoid({ intent, guest }: Proposal, resources: readonly Proposal[
 export function write(claimant: Claiming, attempt: Attempt, group: readonly Proposal[]): void {
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
+  const inherited = leader.intent.kind === "refresh" ? group.flatMap((each) => each.inheritedUnfenced ?? []) : [];
+  if (inherited.length > 0) claimant.deps.onInheritedOwners(leader.guest, inherited);
   for (const each of group) {
     each.value ??= resourceValue(claimant, each, leader.guest, leader.value.run);
     each.phase = "accepting";

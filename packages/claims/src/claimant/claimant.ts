@@ -19,8 +19,9 @@ import { LateAccepts } from "./late-accepts.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStatus } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
-import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
-import { type ResourceId, resourceText } from "./resource-claims.ts";
+import { diskRequestOf, type Ended, type Intent, type Outcome, type Proposal, type SideIntent } from "./proposal.ts";
+import { isRequested, type ResourceId, resourceText } from "./resource-claims.ts";
+import { TakenDisks } from "./taken-disks.ts";
 
 /** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
@@ -29,6 +30,7 @@ export class Claimant implements Claiming {
   readonly deps: ClaimantDependencies;
   readonly fences: Fences;
   readonly lateAccepts = new LateAccepts();
+  readonly takenDisks = new TakenDisks();
   readonly attempts = new Map<string, Attempt>();
   readonly #attemptByRegister = new Map<GuestId, Attempt | undefined>();
   readonly #failures = new Map<GuestId, number>();
@@ -67,10 +69,11 @@ export class Claimant implements Claiming {
     if (attempt !== undefined) this.#remove(attempt, guest);
     this.#attemptByRegister.delete(guest);
     this.#failures.delete(guest);
-    this.#conflicts.delete(guest);
+    this.forgetConflict(guest);
   }
 
   forgetConflict(guest: GuestId): void {
+    this.takenDisks.forget(guest);
     this.#conflicts.delete(guest);
   }
 
@@ -114,7 +117,7 @@ export class Claimant implements Claiming {
     for (let size = 0; this.#waiting.length > 0; ) {
       const [next] = this.#waiting;
       if (next === undefined) break;
-      const wanted = this.deps.resourcesOf(next.guest, next.intent.kind).filter(this.deps.rules.takesMark);
+      const wanted = this.deps.resourcesOf(next.guest, next.intent).filter(this.deps.rules.takesMark);
       const resources = wanted.filter((resource) => !this.isProposing(resource) && !busy.has(resource));
       if (size + 1 + resources.length > Attempt.guestsMax) break;
       this.#waiting.shift();
@@ -204,7 +207,9 @@ export class Claimant implements Claiming {
     if (intent.kind === "hold" || intent.kind === "look") {
       const leader = attempt.proposals.get(intent.leader);
       if (leader === undefined) return;
-      if (outcome.kind === "elsewhere") this.#logConflict(leader, done.guest, outcome.value);
+      const request = diskRequestOf(leader.intent);
+      if (outcome.kind === "elsewhere" && request === undefined) this.#logConflict(leader, guest, outcome.value);
+      if (outcome.kind === "elsewhere" && isRequested(guest, request)) leader.diskHolder = outcome.value;
       if (outcome.kind === "elsewhere" && leader.intent.kind === "refresh") {
         // This host still owns the guest, so the refresh continues without this resource claim.
         leader.resources = leader.resources.filter((resource) => resource !== guest);
@@ -212,13 +217,20 @@ export class Claimant implements Claiming {
         write(this, attempt, attempt.groupOf(leader));
         return;
       }
+      if (outcome.kind === "elsewhere") this.takenDisks.add(leader.guest, guest, outcome.value?.heldBy);
       this.finish(attempt, leader, outcome.kind === "elsewhere" ? { ...outcome, value: undefined } : outcome);
       return;
     }
     this.#remove(attempt, guest);
     if (outcome.kind !== "failed") this.#failures.delete(guest);
-    if (outcome.kind === "chosen") this.#conflicts.delete(guest);
-    this.#outcomes.push({ ...outcome, guest, intent: intent.kind });
+    if (outcome.kind === "chosen") this.forgetConflict(guest);
+    const request = outcome.kind === "chosen" ? diskRequestOf(intent) : undefined;
+    const disk = request && {
+      request,
+      isChosen: done.resources.some((resource) => isRequested(resource, request)),
+      holder: done.diskHolder,
+    };
+    this.#outcomes.push({ ...outcome, guest, intent: intent.kind, ...(disk && { disk }) });
   }
 
   /** Logs the conflict once for each holder of the resource. */

@@ -5,9 +5,11 @@ import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Fences } from "./fences.ts";
 import type { LateAccepts } from "./late-accepts.ts";
 import type { Ended, Proposal, SideIntent } from "./proposal.ts";
+import type { TakenDisks } from "./taken-disks.ts";
 
 export interface Claiming {
   readonly deps: ClaimantDependencies;
+  readonly takenDisks: TakenDisks;
   readonly fences: Fences;
   readonly lateAccepts: LateAccepts;
   readonly attempts: ReadonlyMap<string, Attempt>;

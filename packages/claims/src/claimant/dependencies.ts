@@ -5,6 +5,7 @@ import type { StateVersion } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
+import type { Unfenced } from "../formats/run-id.ts";
 import type { StartupBarrier } from "../gossip/startup-barrier.ts";
 import type { StopOrders } from "../hold/stop-orders.ts";
 import type { Holder } from "../holder/holder.ts";
@@ -25,8 +26,10 @@ export interface ClaimantDependencies {
   readonly pins: Pins;
   /** Reports the pinned claim of a guest that holds a wanted resource. */
   readonly onPinnedHolder: (guest: GuestId, value: RegisterValue, now: Now) => void;
+  /** Reports the hosts that may still reach a disk which the refresh of an owned guest is about to take. */
+  readonly onInheritedOwners: (guest: GuestId, hosts: readonly Unfenced[]) => void;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
-  readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
+  readonly resourcesOf: (guest: GuestId, intent: Intent) => readonly ResourceId[];
   /** Whether this host may lack that version of the state record of a guest that has claimed a shared pool. */
   readonly lacksPoolRecord: (guest: GuestId, version: StateVersion | undefined) => boolean;
   /** The incarnation in the host's advert; 0 without one. */

@@ -1,5 +1,6 @@
 /** If another guest holds a resource, that guest's own register shows whether its resource claim is still valid. */
 
+import { isRecordCurrent } from "../base/state-version.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId } from "../base/types.ts";
 import type { RegisterValue } from "../formats/registers.ts";
@@ -7,8 +8,8 @@ import { noRun } from "../formats/run-id.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import type { Proposal } from "./proposal.ts";
-import { isPool, isUuid, resourceText } from "./resource-claims.ts";
+import { diskRequestOf, type Proposal } from "./proposal.ts";
+import { isPool, isRequested, isUuid, resourceText } from "./resource-claims.ts";
 import { unfencedAfter } from "./unfenced.ts";
 
 /** A resource held by a guest on a live host becomes free only when an operator stops that guest. @default 10 s */
@@ -79,7 +80,7 @@ function decideResource(
     claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
     return;
   }
-  const isFree = rules.isMarkFree(held.run.name, found);
+  const isFree = rules.isMarkFree(held.run.name, found) || isDetached(claimant, attempt, waiting, found);
   if (isUuid(waiting.guest)) waiting.inheritedVersion = rules.inheritedVersion(found?.run.version);
   if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
     waiting.inheritedUnfenced = isFree
@@ -97,6 +98,25 @@ function decideResource(
     return;
   }
   claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
+}
+
+/**
+ * Whether the holder's run continues without the disk. Only a record of its present claim shows that, and none older
+ * than its register names: a guest puts the record of a new disk into its register before it attaches the disk.
+ */
+function isDetached(
+  { takenDisks }: Claiming,
+  attempt: Attempt,
+  resource: Proposal,
+  found: RegisterValue | undefined,
+): boolean {
+  const [leader] = attempt.groupOf(resource);
+  const request = diskRequestOf(leader?.intent);
+  const record = isRequested(resource.guest, request)
+    ? request?.releasedIn
+    : leader && takenDisks.releaseOf(leader.guest, resource.guest);
+  if (record === undefined || found === undefined || record.guest !== resource.best?.value.heldBy) return false;
+  return record.epoch >= found.epoch && isRecordCurrent(record, found.run.version);
 }
 
 /** A pool stays active on its host after its guest has stopped, and only that guest's record shows this. */

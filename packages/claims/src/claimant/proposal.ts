@@ -1,3 +1,4 @@
+import type { DiskRequest } from "../base/disk-request.ts";
 import type { StateVersion } from "../base/state-version.ts";
 import type { Ballot, GuestId, HostId, VoterId } from "../base/types.ts";
 import type { StopOrder } from "../formats/hold-messages.ts";
@@ -29,9 +30,15 @@ export type Intent =
    * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or
    * when a majority has it and the others have had time to reply. `run`: the owner's current run, including the
    * hosts that are still to be fenced. `isUrgent`: ends as soon as a majority has it. `precedesStart`: the guest is
-   * off and waits for the result.
+   * off and waits for the result. `disk`: a further disk whose register is to be taken.
    */
-  | { readonly kind: "refresh"; readonly run?: Run; readonly isUrgent?: boolean; readonly precedesStart?: boolean }
+  | {
+      readonly kind: "refresh";
+      readonly run?: Run;
+      readonly isUrgent?: boolean;
+      readonly precedesStart?: boolean;
+      readonly disk?: DiskRequest;
+    }
   /** Releases a claim that this host has already dropped locally (protocol, step 10). */
   | {
       readonly kind: "release";
@@ -81,9 +88,25 @@ export interface Proposal {
   inheritedUnfenced: readonly Unfenced[] | undefined;
   /** For a UUID that a guest of another name has held: the state record that this guest's register names. */
   inheritedVersion: StateVersion | undefined;
+  /** For a refresh with a disk request: the disk's register, if another guest holds it. */
+  diskHolder?: RegisterValue | undefined;
 }
 
-export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & (Ended | Settled);
+export interface DiskOutcome {
+  readonly request: DiskRequest;
+  /** The disk's register now names the guest. */
+  readonly isChosen: boolean;
+  readonly holder: RegisterValue | undefined;
+}
+
+export function diskRequestOf(intent: Intent | SideIntent | undefined): DiskRequest | undefined {
+  return intent?.kind === "refresh" ? intent.disk : undefined;
+}
+
+export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"]; readonly disk?: DiskOutcome } & (
+  | Ended
+  | Settled
+);
 
 /** Follows `chosen` when the remaining voters have acknowledged an urgent refresh. */
 interface Settled {

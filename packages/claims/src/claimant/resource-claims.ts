@@ -6,6 +6,7 @@
  * in the ballot of the claim and needs no release of its own. A claimant that finds another guest there reads that
  * guest's register under its own ballot, which also prevents a pending claim of that guest from being chosen.
  */
+import type { DiskRequest } from "../base/disk-request.ts";
 import type { PromisedGuest } from "../base/types.ts";
 
 /** The name of a resource's register. It contains a slash, which libvirt forbids in guest names. */
@@ -17,6 +18,14 @@ const resourcesMax = 31;
 export function resourcesOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
   const resources = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
   return [...new Set(resources)].slice(0, resourcesMax);
+}
+
+export function diskIdentityOf(resource: ResourceId): string | undefined {
+  return resource.startsWith("disk/") ? resource.slice("disk/".length) : undefined;
+}
+
+export function isRequested(resource: ResourceId, request: DiskRequest | undefined): boolean {
+  return request?.identity !== undefined && request.identity === diskIdentityOf(resource);
 }
 
 export function isUuid(resource: ResourceId): boolean {

@@ -7,7 +7,7 @@ import type { HostEvent, OperatorCommand } from "../base/events.ts";
 import type { DeadManFeed } from "../base/ready.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../base/types.ts";
-import type { Intent, Outcome } from "../claimant/proposal.ts";
+import { diskRequestOf, type Intent, type Outcome } from "../claimant/proposal.ts";
 import { type ResourceId, resourcesOf } from "../claimant/resource-claims.ts";
 import type { GossipEntry } from "../formats/messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
@@ -84,11 +84,14 @@ export class GuestController {
   }
 
   /** Returns the resource claims of a proposal. A refresh of a guest that this host does not own takes none. */
-  resourcesOf(guest: GuestId, intent: Intent["kind"]): readonly ResourceId[] {
+  resourcesOf(guest: GuestId, intent: Intent): readonly ResourceId[] {
     const g = this.context.all.get(guest);
     const promise = g === undefined ? undefined : effectivePromise(g);
-    const holds = intent === "claim" || (intent === "refresh" && g?.claim.is === "owned");
-    return promise === undefined || !holds ? [] : resourcesOf({ ...promise, uuid: g?.observed?.uuid ?? promise.uuid });
+    const holds = intent.kind === "claim" || (intent.kind === "refresh" && g?.claim.is === "owned");
+    if (promise === undefined || !holds) return [];
+    const requested = diskRequestOf(intent)?.identity;
+    const disks = requested === undefined ? (promise.disks ?? []) : [requested, ...(promise.disks ?? [])];
+    return resourcesOf({ disks, uuid: g?.observed?.uuid ?? promise.uuid });
   }
 
   /** Whether the guest may start only once no other host can reach its disks. */

@@ -19,6 +19,7 @@ import { beginDrain, endDrain, offerTerms, setCordon } from "../guests/leaving/d
 import { strandedGuests } from "../guests/leaving/leaving.ts";
 import { noteSurrendered, onStores } from "../guests/leaving/lost-store.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "../guests/orders/held-guests.ts";
+import { onDiskRequest } from "../guests/running/added-disks.ts";
 import { onGuestFault } from "../guests/running/faults.ts";
 import { buildFeed } from "../guests/running/feed.ts";
 import { refusesExecution } from "../guests/running/owned.ts";
@@ -150,6 +151,12 @@ export class HostMachine implements Host {
         return;
       case "saved-stops":
         agentRun.holds.stops.merge(event.orders, now);
+        return;
+      case "disk-released":
+        guests.context.claimant.takenDisks.onReleased(event.guest, event.identity, event.record);
+        return;
+      case "disk-request":
+        onDiskRequest(guests.context, event.guest, event.request, now);
         return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);

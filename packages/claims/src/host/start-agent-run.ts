@@ -25,6 +25,7 @@ import { storedDrain } from "../guests/leaving/drain-terms.ts";
 import { storedLastRuns } from "../guests/leaving/last-runs.ts";
 import { SlotRequests } from "../guests/orders/slot-requests.ts";
 import { StopCommands } from "../guests/orders/stop-commands.ts";
+import { inheritOwners } from "../guests/running/disk-fence.ts";
 import { HoldOrders } from "../hold/hold-orders.ts";
 import { LeaseReturn } from "../hold/lease-return.ts";
 import { LongLease } from "../hold/long-lease.ts";
@@ -75,6 +76,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const pins = new Pins(rules, init);
   const claimant = new Claimant({
     pins,
+    onInheritedOwners: (guest, hosts) => inheritOwners(guests.context, guest, hosts),
     onPinnedHolder: (guest, value, at) => notePinnedHolder(guests.context, guest, value, at),
     rules,
     outbox,

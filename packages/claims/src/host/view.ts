@@ -28,6 +28,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
   const former = formerOwners(context, g);
   const stoppedBy = context.holds.stops.stoppedBy(guest);
   const awaitedHost = context.here.awaitedHosts.get(guest);
+  const takenDisks = context.claimant.takenDisks.of(guest);
   const view = {
     guest,
     phase,
@@ -39,6 +40,8 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...(isOwnerLate(context, g) && { isOwnerLate: true as const }),
     ...expected,
+    ...(takenDisks && { takenDisks }),
+    ...(g.diskResponse && { diskResponse: g.diskResponse }),
     ...pinView(context, g),
     ...(awaitedHost !== undefined && { awaitedHost }),
     ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),

@@ -24,6 +24,7 @@ function newClaimant() {
   const random = new Random(1);
   const claimant = new Claimant({
     pins: new Pins(rules, { host: "h1" }),
+    onInheritedOwners: () => {},
     onPinnedHolder: () => {},
     rules,
     outbox,

@@ -1,3 +1,4 @@
+import { awaitedDiskTag } from "../../converge/pass-report.ts";
 import { listed } from "../../status/findings/finding.ts";
 import { incidentItem, isIncident } from "../../status/incidents/incidents.ts";
 import { type Outage, outages } from "../../status/incidents/outages.ts";
@@ -108,7 +109,12 @@ export function replication({ status: { replication: items = [] } }: PageFacts):
 }
 
 export function pendingChanges({ pending }: PageFacts): Markup {
-  const rows = pending.map(({ name, what, why, tag }) => [name, what, why, tag]);
+  const rows = pending.map(({ name, what, why, tag }) => [
+    name,
+    what,
+    why,
+    tag === awaitedDiskTag ? "the disk is free" : tag,
+  ]);
   return shortTable("pending", "Pending changes", ["Guest", "Change", "Reason", "Until"], rows);
 }
 

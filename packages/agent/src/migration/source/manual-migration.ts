@@ -6,6 +6,7 @@ import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { legacyObstacleCode } from "../../core/legacy-text.ts";
 import { offeredDisks } from "../disks/disk-images.ts";
+import { refuseIfAwaitingDisk } from "./awaited-disk.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
 import { ProgressTracker } from "./progress-tracker.ts";
@@ -20,6 +21,7 @@ export async function followManualMigration(
   ready: () => void,
 ): Promise<void> {
   const { context, guest, to, signal } = departure;
+  refuseIfAwaitingDisk(context, guest);
   const disks = await offeredDisks((await mover.describe()).disks);
   // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
   const { lacksDisk, obstacle } = await context.rpc.call(to, "examine", { guest, disks }, signal);

@@ -7,6 +7,7 @@ import type { OfferedDisk } from "../calls.ts";
 import type { MigrationContext } from "../context.ts";
 import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
 import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
+import { refuseIfAwaitingDisk } from "./awaited-disk.ts";
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
 export interface LiveMethod {
@@ -30,6 +31,7 @@ export async function preflight(
 ): Promise<MigrationMethod> {
   const { links, rpc, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
+  refuseIfAwaitingDisk(context, guest);
   const isOlder = !links.supportsMigration(to);
   // Do not access storage again that is known to hang at the destination.
   const known = isOlder || kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;

@@ -359,6 +359,13 @@ export const findingRules = {
     whatToDo: "Each job continues by itself once the cause is gone. `berth cancel JOB` ends it if that is safe.",
     find: waitingJobs,
   },
+  DISK_AWAITED: {
+    level: "today",
+    title: "Guests that wait for a disk",
+    whatToDo:
+      "The disk is attached as soon as it is free. Stop or restart its former guest if that does not release it. If that guest's host is off, run `berth confirm-dead HOST`.",
+    find: policy.disksAwaited,
+  },
   POLICY_DRIFTED: {
     level: "today",
     title: "Policy has drifted from the guests",

@@ -55,6 +55,16 @@ export function policyDrifted({ status: { drifted = [] } }: FindingInput): Findi
   };
 }
 
+export function disksAwaited({ status: { awaited_disks: disks = [] } }: FindingInput): FindingResult | undefined {
+  const names = [...new Set(disks.map(({ name }) => name))];
+  if (names.length === 0) return undefined;
+  return {
+    headline: `A disk is not yet attached to ${listed(names)}`,
+    lines: atMost(disks.map(({ name, host, what, why }) => `${name} on ${host} waits to ${what}: ${why}`)),
+    guests: names,
+  };
+}
+
 /** Lists the alarms of the last hour, including those whose cause is resolved. */
 export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingResult | undefined {
   if (alarms.length === 0) return undefined;

@@ -150,6 +150,8 @@ export interface StatusItem extends SiteStatus {
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
   /** Absent if no guest has a mirrored disk. */
   readonly replication?: readonly ReplicationItem[];
+  /** Disks that running guests get once no other guest can write to them. Absent if there are none. */
+  readonly awaited_disks?: readonly Readonly<Record<"name" | "host" | "what" | "why", string>>[];
   /** Disks that policy no longer describes. Absent from older releases. */
   readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {

@@ -9,6 +9,7 @@ import { itemsOf } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
 import { describeObstacle, failedStep, mebibytes, promiseSource } from "./host-obstacles.ts";
 import type { Reachability } from "./reachability.ts";
+import { awaitedDisks } from "./waiting-changes.ts";
 
 export function explainPolicy(context: ExplainContext): ExplainStep[] {
   const promise = context.known?.promise;
@@ -44,6 +45,9 @@ function noReportText({ host }: Reachability): string {
 
 function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: ExplainContext): ExplainStep {
   const check = "definition";
+  const disk = awaitedDisks(snapshot).find(({ name, host }) => name === promise.name && host === on.host);
+  if (disk !== undefined)
+    return { check, verdict: "yes", text: `defined on ${on.host}; it waits to ${disk.what}: ${disk.why}` };
   if (!on.self) {
     const waiting =
       snapshot.troubles?.get(on.host)?.pending?.filter(({ name, tag }) => name === promise.name && tag !== driftTag) ??

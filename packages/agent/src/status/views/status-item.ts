@@ -16,7 +16,7 @@ import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { siteStatus } from "./site-status.ts";
-import { driftedDisks } from "./waiting-changes.ts";
+import { awaitedDisks, driftedDisks } from "./waiting-changes.ts";
 
 /** How far back alarms are shown. `berth events` has the older ones. */
 export const alarmsMs = 3_600_000;
@@ -58,6 +58,7 @@ function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Om
     not_kept: failedPromises(lastPass),
     not_kept_elsewhere: notKeptElsewhere(snapshot),
     drifted: driftedDisks(snapshot),
+    ...(awaitedDisks(snapshot).length > 0 && { awaited_disks: awaitedDisks(snapshot) }),
     guests: guestsOf(snapshot),
     ...(replicationItems(snapshot).length > 0 && { replication: replicationItems(snapshot) }),
     dead_man: deadManOf(snapshot),

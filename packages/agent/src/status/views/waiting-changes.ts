@@ -2,6 +2,7 @@
 
 import type { GuestId, HostId } from "@berth/claims";
 import { type DeferredChange, driftTag } from "@berth/p2p/agent-notice";
+import { awaitedDiskTag } from "../../converge/pass-report.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { StatusItem } from "../items/status-items.ts";
 import { reachabilityByHost } from "./reachability.ts";
@@ -19,6 +20,15 @@ export function driftedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["d
   );
   const others = reportedElsewhere(snapshot).filter(({ tag }) => tag === driftTag);
   return [...own, ...others.map(({ name, host, what, why }) => ({ name, host, what, remedy: why }))];
+}
+
+export function awaitedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["awaited_disks"]> {
+  const own = (snapshot.lastPass?.promises ?? []).flatMap(({ name, pending }) =>
+    pending.map((change) => ({ name, host: snapshot.self, ...change })),
+  );
+  return [...own, ...reportedElsewhere(snapshot)].flatMap(({ tag, ...change }) =>
+    tag === awaitedDiskTag ? change : [],
+  );
 }
 
 function reportedElsewhere(snapshot: AgentSnapshot): readonly ChangeElsewhere[] {

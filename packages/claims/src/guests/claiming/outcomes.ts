@@ -6,6 +6,7 @@ import { areRunsEqual } from "../../formats/run-id.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { exemptFromCordon } from "../leaving/drain-terms.ts";
+import { onDiskOutcome } from "../running/added-disks.ts";
 import { onPinWritten } from "../running/pinning.ts";
 import { onVersionConfirmed } from "../running/state-record.ts";
 import { requireObservation } from "../state/action.ts";
@@ -31,6 +32,7 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
   switch (outcome.kind) {
     case "chosen":
       onChosen(context, g, outcome, now);
+      if (outcome.disk !== undefined) onDiskOutcome(context, g, outcome.disk, now);
       return;
     case "settled":
       onSettled(g, outcome.value, now);

@@ -6,7 +6,8 @@
 
 import type { HostEvent } from "../../base/events.ts";
 import type { Now } from "../../base/time.ts";
-import type { HostId, PromisedGuest } from "../../base/types.ts";
+import type { GuestId, HostId, PromisedGuest } from "../../base/types.ts";
+import { allUnfenced } from "../../claimant/unfenced.ts";
 import { noRun, type Unfenced } from "../../formats/run-id.ts";
 import { beginAction } from "../actions.ts";
 import { setClaim } from "../claim-change.ts";
@@ -18,10 +19,7 @@ import type { GuestState } from "../state.ts";
 
 /** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
-  const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
-  const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
-  if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
+  const remaining = unfencedOwners(context, g, promise, now);
   const [next] = remaining;
   if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length))
     return false;
@@ -42,6 +40,30 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   noteStartBlocked(g, why);
   setPhase(g, "starting", "waiting until its disks are safe to use");
   return true;
+}
+
+/** Removes the former owners that are cut off from the claim, and returns the others. */
+export function unfencedOwners(
+  context: ControllerContext,
+  g: GuestState,
+  promise: PromisedGuest,
+  now: Now,
+): readonly Unfenced[] {
+  const hosts = (ownedClaim(g)?.run ?? noRun).unfenced;
+  const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
+  const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
+  if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
+  return remaining;
+}
+
+/** Stores the former hosts of an added disk with the claim, because the next refresh would erase them otherwise. */
+export function inheritOwners(context: ControllerContext, guest: GuestId, hosts: readonly Unfenced[]): void {
+  const g = context.all.get(guest);
+  const claim = g && ownedClaim(g);
+  if (g?.promise?.diskFence === undefined || claim === undefined) return;
+  const unfenced = allUnfenced([claim.run.unfenced, hosts.filter(({ host }) => host !== context.self)]);
+  if (unfenced !== undefined)
+    setClaim(context, g, { is: "owned", claim: { ...claim, run: { ...claim.run, unfenced } } });
 }
 
 export function onDiskFenced(
@@ -68,7 +90,7 @@ export function onDiskFenced(
   context.outbox.log({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 
-function isCutOff(context: ControllerContext, former: Unfenced): boolean {
+export function isCutOff(context: ControllerContext, former: Unfenced): boolean {
   return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
 }
 

@@ -1,3 +1,4 @@
+import type { DiskResponse } from "../../base/disk-request.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
 import type { OwnedClaim, ReleasedClaim } from "../../formats/registers.ts";
@@ -39,6 +40,7 @@ interface Fields {
   mayHaveMissedStop: boolean;
   /** Why the guest waits for its state record before it is resumed or released. */
   recordAwaited: string | undefined;
+  diskResponse: DiskResponse | undefined;
   nextRefreshMs: number;
 }
 
@@ -51,6 +53,7 @@ export const initialClaim: ClaimState = {
   hasUnsentDisks: false,
   mayHaveMissedStop: false,
   recordAwaited: undefined,
+  diskResponse: undefined,
   nextRefreshMs: 0,
 };
 
@@ -67,6 +70,7 @@ export function replaceClaim(g: Fields, claim: Claim): void {
   g.hasUnsentDisks = false;
   g.mayHaveMissedStop = false;
   g.recordAwaited = undefined;
+  g.diskResponse = undefined;
 }
 
 /** The previous agent run may have ended before a majority had the claim's state version. */
@@ -89,6 +93,10 @@ export function noteMayHaveMissedStop(g: Fields, mayHaveMissedStop: boolean): vo
 
 export function awaitRecord(g: Fields, why: string | undefined): void {
   g.recordAwaited = why;
+}
+
+export function noteDiskResponse(g: Fields, response: DiskResponse): void {
+  g.diskResponse = response;
 }
 
 export function publishVersion(g: Fields, atMs: number): void {

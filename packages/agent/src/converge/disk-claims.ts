@@ -1,0 +1,137 @@
+/** Asks the ownership protocol whether a guest may get a further disk, and supplies what the state records show. */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { DiskRequest, DiskResponse, GuestId, GuestView } from "@berth/claims";
+import type { GuestDisk } from "@berth/domain-xml";
+import { definedDisks, isAttached, isDefined, isReleased, type WantedDisk } from "@berth/records/disk-users";
+import { mapInSlices } from "@berth/runtime/process/time-slices";
+import { classifyDisk, diskHost, inspectDisks } from "@berth/storage";
+import type { HostContext } from "../core/host-context.ts";
+import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import { effectiveDefinition } from "../policy/effective-definition.ts";
+import type { StateRecordStore } from "../storage/records/state-record-store.ts";
+import type { StateRecorder } from "../storage/records/state-recorder.ts";
+import { localUse, matchesDisk } from "./local-writers.ts";
+
+export interface DiskClaimsDependencies extends Pick<HostContext, "config" | "policy"> {
+  readonly home: Pick<HostContext["home"], "self">;
+  readonly ownership: Pick<HostContext["ownership"], "guest">;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly recorder: Pick<StateRecorder, "request">;
+}
+
+/** How long a convergence run waits for a record or a ballot. The next run tries again. */
+const timeoutMs = 5_000;
+const pollMs = 50;
+
+export class DiskClaims {
+  readonly #deps: DiskClaimsDependencies;
+  #requests = 0;
+
+  constructor(dependencies: DiskClaimsDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Claims a disk that is already in a running guest's definition. Returns why it must not be attached yet. */
+  async beforeAttach(guest: GuestId, disk: GuestDisk): Promise<string | undefined> {
+    const { hypervisors, recorder, records } = this.#deps;
+    if (!hypervisors.hasMemory(guest)) return undefined;
+    const wanted = await this.#inspect(disk);
+    // Without this record, another host would take the disk for one that the guest has released.
+    recorder.request(guest);
+    const record = await poll(() => [records.get(guest)].find((held) => held && isDefined(held, wanted)));
+    return record ? this.#claim(guest, disk, wanted, record) : "the guest's new definition is not recorded yet";
+  }
+
+  /**
+   * Claims the disks that policy has added since a guest last ran, because a restart keeps the guest's claim. Returns
+   * why the guest must not start.
+   *
+   * @param xml the definition, if convergence has just changed it
+   */
+  async beforeStart(guest: GuestId, xml: string | undefined): Promise<string | undefined> {
+    const { hypervisors, records } = this.#deps;
+    const record = records.get(guest);
+    if (record === undefined || !hypervisors.hasMemory(guest)) return undefined;
+    const added = this.#promisedDisks(guest).filter(
+      ({ place }) =>
+        record.disks.every(({ source }) => source.place !== place) &&
+        definedDisks(xml ?? record.xml).some((disk) => disk.place === place),
+    );
+    for (const disk of added) {
+      const wanted = await this.#inspect(disk);
+      const local = await localUse(await hypervisors.of(guest), guest, wanted.isAt);
+      const obstacle = local.obstacle ?? (await this.#claim(guest, disk, wanted));
+      if (obstacle !== undefined) return `it waits for ${disk.place}: ${obstacle}`;
+    }
+    return undefined;
+  }
+
+  /** Lets unclaimed guests take the disks that running guests have released. */
+  async reportReleases(guests: readonly GuestView[]): Promise<void> {
+    const { policy, protocol } = this.#deps;
+    for (const { guest, takenDisks = [] } of guests)
+      for (const { identity, heldBy } of takenDisks) {
+        const host = diskHost(policy.resolveVolume);
+        const disk = this.#promisedDisks(guest).find((each) => classifyDisk(each, host).identity === identity);
+        const record = disk && this.#releaseBy(heldBy, await this.#inspect(disk));
+        if (record !== undefined) protocol.handle({ kind: "disk-released", guest, identity, record });
+      }
+  }
+
+  async #inspect(disk: GuestDisk): Promise<WantedDisk> {
+    const host = diskHost(this.#deps.policy.resolveVolume);
+    const [fingerprint = { shared: false, ids: [] }] = await inspectDisks([disk], host, this.#deps.home.self);
+    return { fingerprint, isAt: matchesDisk(disk, host) };
+  }
+
+  async #claim(guest: GuestId, disk: GuestDisk, wanted: WantedDisk, announcedIn?: DiskRequest["announcedIn"]) {
+    const { records, policy } = this.#deps;
+    const { identity } = classifyDisk(disk, diskHost(policy.resolveVolume));
+    const users = await mapInSlices(records.guests, (other) => {
+      const record = records.get(other);
+      return other !== guest && record !== undefined && isAttached(record, wanted) ? [other] : [];
+    });
+    const request = { identity, users: users.flat(), announcedIn };
+    const { obstacle, heldBy } = await this.#request(guest, request);
+    const releasedIn = heldBy === undefined ? undefined : this.#releaseBy(heldBy, wanted);
+    return releasedIn === undefined ? obstacle : (await this.#request(guest, { ...request, releasedIn })).obstacle;
+  }
+
+  /** A guest whose promise names the disk may be starting with it, which no record shows yet. */
+  #releaseBy(holder: GuestId, wanted: WantedDisk): DiskRequest["releasedIn"] {
+    const record = this.#deps.records.get(holder);
+    return record && isReleased(record, wanted) && !this.#promisedDisks(holder).some(wanted.isAt) ? record : undefined;
+  }
+
+  async #request(guest: GuestId, request: Omit<DiskRequest, "id">): Promise<DiskResponse> {
+    const { ownership, protocol } = this.#deps;
+    const id = ++this.#requests;
+    const response = await poll(() => {
+      const latest = ownership.guest(guest)?.diskResponse;
+      if (latest?.id === id) return latest;
+      protocol.handle({ kind: "disk-request", guest, request: { ...request, id } });
+      return undefined;
+    });
+    return response ?? { id, obstacle: "the voters have not confirmed yet that no other guest uses the disk" };
+  }
+
+  #promisedDisks(guest: GuestId): readonly GuestDisk[] {
+    const { policy, config } = this.#deps;
+    const promise = policy.promises.get(guest);
+    const disks = promise === undefined ? [] : effectiveDefinition(promise, { volumeDir: config.volumeDir }).disks;
+    return disks.filter(({ exclusive }) => exclusive);
+  }
+}
+
+async function poll<Result>(probe: () => Result | undefined): Promise<Result | undefined> {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (;;) {
+    const result = probe();
+    if (result !== undefined || performance.now() >= deadlineMs) return result;
+    await delay(pollMs);
+  }
+}
