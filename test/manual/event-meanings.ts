@@ -12,6 +12,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     GUEST_ENDED: "The guest stopped without an order from Berth.",
     GUEST_FROZEN: "The guest is frozen, because it could not be paused in time.",
     GUEST_IO_ERROR: "An I/O error paused the guest.",
+    WRITES_FENCED: "A storage fence has broken the writes of a pinned guest, which is paused or restarted.",
     GUEST_PAUSED: "An operator or the hypervisor paused the guest.",
     GUEST_REBOOTED: "An operator rebooted or reset the guest.",
     GUEST_RESUMED: "Berth resumed the guest.",

@@ -103,6 +103,17 @@ export class StoreProber implements Service {
     return this.#replicated.values();
   }
 
+  /** Whether the guest has stores that are probed, and the latest probe of each has succeeded. */
+  reachesStoresOf(guest: GuestId): boolean {
+    const results = [...this.#stores.values()]
+      .filter(({ guests }) => guests.includes(guest))
+      .map(({ history }) => history.result);
+    return (
+      results.length > 0 &&
+      results.every((result) => result !== undefined && result.is !== "unknown" && !isFailing(result))
+    );
+  }
+
   /** Signals that the policy, a state record or the set of active guests may have changed. */
   request(): void {
     this.#isStale = true;

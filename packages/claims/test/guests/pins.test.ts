@@ -314,3 +314,22 @@ describe("a guest that any host may run", () => {
     expect(view()?.pinnedTo).toBeUndefined();
   });
 });
+
+test("a pinned guest with broken writes is paused without a lease, and restarted only with one", () => {
+  const { fleet, partition, heal, actions, view } = site();
+  const report = (fault: "writes-failing" | "writes-fenced") => {
+    fleet.deliver("h1", { kind: "guest-fault", guest: "g", fault });
+    fleet.advance(10_000);
+  };
+  report("writes-failing");
+  partition();
+  report("writes-fenced");
+  expect(actions()).toEqual([]);
+  report("writes-failing");
+  expect(fleet.state("h1", "g")).toBe("paused");
+  heal();
+  expect(actions()).toEqual(["suspend g", "resume g"]);
+  report("writes-fenced");
+  expect(actions().slice(2)).toEqual(["destroy g", "start-paused g", "resume g"]);
+  expect(view()?.pinnedTo).toBe("h1");
+});

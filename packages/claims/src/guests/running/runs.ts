@@ -22,6 +22,7 @@ import type { GuestState } from "../state.ts";
 
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
+  fenced: "was stopped because a storage fence broke its writes",
   halted: "was halted by a KVM error",
   silent: "was stopped because its guest agent stopped responding",
   watchdog: "was powered off by its watchdog",

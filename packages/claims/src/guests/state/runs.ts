@@ -24,7 +24,7 @@ interface Runs {
   /** An operator ended the last run, which is no evidence against this host. */
   endedManually: boolean;
   /** Why this run is about to end as a crash. `halted`: by KVM. `silent`: its guest agent is unresponsive. */
-  failure: "halted" | "silent" | "watchdog" | undefined;
+  failure: "fenced" | "halted" | "silent" | "watchdog" | undefined;
   /** Until when a shutdown of this run may be the response to a request from Berth. */
   askedUntilMs: number;
   /** This run is up, as defined by the guest's promise. */
