@@ -63,6 +63,7 @@ import { PeerStatus } from "../status/peer-status/peer-status.ts";
 import { RollbackDetector } from "../status/peer-status/rollback-detector.ts";
 import { DiskAccess } from "../storage/disk-access.ts";
 import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
+import { PinnedWrites } from "../storage/fencing/pinned-writes.ts";
 import { FormerGuests } from "../storage/records/former-guests.ts";
 import { GuestMetadata } from "../storage/records/guest-metadata.ts";
 import { LocalStateService } from "../storage/records/local-state-service.ts";
@@ -140,6 +141,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.stores,
     services.fencing,
     services.scsiFence,
+    services.pinnedWrites,
     services.leaseChannel,
     services.ports,
     services.replicas,
@@ -258,6 +260,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
     guestHealth: new GuestHealth(base, base.guests),
     guestNetworks: new GuestNetworks(base),
+    pinnedWrites: new PinnedWrites(base),
     agentWatch: new AgentWatch(base),
     replication: new ReplicationMonitor(base),
     rollbacks: new RollbackDetector(base),
@@ -291,10 +294,14 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("frozen-guests-changed", (frozen) => services.fencing.onFrozenGuests(frozen));
   events.on("domains-polled", () => recorder.onPolled());
   events.on("dead-man-polled", (surrendered) => recorder.machine.beforeSurrender(surrendered));
+  events.on("dead-man-polled", (surrendered) => services.pinnedWrites.onSurrendered(surrendered));
   events.on("record-changed", (guest) => {
-    const { mode, acquiresDisks = false } = policy.guests.get(guest) ?? {};
+    const { mode, acquiresDisks = false, disks = [] } = policy.guests.get(guest) ?? {};
     const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
-    if (policy.needsDefinition(guest) || hasNewDisk || policyService.claimsPools) policyService.submitSoon();
+    // The next claim must not ask for a disk that has gone to another guest.
+    const hasLostDisk = disks.length > (services.records.get(guest)?.disks.length ?? disks.length);
+    if (policy.needsDefinition(guest) || hasNewDisk || hasLostDisk || policyService.claimsPools)
+      policyService.submitSoon();
   });
   events.on("hypervisors-changed", () => policyService.submit());
   events.on("definitions-changed", () => policyService.submitSoon());
