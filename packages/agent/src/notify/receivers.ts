@@ -46,9 +46,15 @@ export function receiversOf(config: NotifyConfig, timeoutMs = 15_000): Receiver[
 
 async function urlOf(setting: UrlSetting): Promise<URL> {
   if (typeof setting === "string") return new URL(setting);
-  const text = decodeSecret(await readBytesAsync(setting.file, "secret")).trim();
+  const content = decodeSecret(await readBytesAsync(setting.file, "secret"));
+  // Comments may precede the URL. It ends at the next comment or line of prose, and may be wrapped until then.
+  const [before = ""] = content
+    .replace(/^(\s*#.*\r?\n)+/, "")
+    .trim()
+    .split(/#|\n\s*(?:;|\/\/|(?!https?:)\S+[ \t]+[^\s#])/);
+  const text = before.trim();
   if (!isHttpUrl(text)) throw new DeliveryError("the file does not contain an http or https URL");
-  if (/\n|\shttps?:/.test(text))
+  if (/\shttps?:/.test(text))
     throw new DeliveryError("the file must contain only one URL; list a file for each receiver");
   return new URL(text);
 }

@@ -1,11 +1,13 @@
 import { writeFileSync } from "node:fs";
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import type { NotifyConfig } from "@berth/runtime/config/notify";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
 import { Channel } from "../../src/notify/channel.ts";
+import { deliver } from "../../src/notify/http-delivery.ts";
+import { routesTo } from "../../src/notify/http-routes.ts";
 import { type Receiver, receiversOf } from "../../src/notify/receivers.ts";
 import { alarm, serve } from "./support.ts";
 
@@ -134,4 +136,66 @@ test("the file of a URL may come from Windows, but may not have two URLs", async
   expect(await problemOf({ webhook: { file } })).toBeUndefined();
   writeFileSync(file, `${url}\n${url}\n`);
   expect(await problemOf({ webhook: { file } })).toContain("only one URL");
+});
+
+test.each([
+  "URL\n# the team's channel\n",
+  "URL\r\n# replaces https://old.example.org/hook\r\n",
+  "# the team's channel\n\nURL # until May\n",
+  "URL\nask Ann for a new one\n",
+])("the file %j names its URL", async (content) => {
+  const url = await serve(({ url: path }, response) => response.writeHead(path === "/T0KEN" ? 200 : 404).end());
+  const file = join(testDirectory(), "url");
+  writeFileSync(file, content.replace("URL", url));
+  expect(await problemOf({ webhook: { file } })).toBeUndefined();
+});
+
+test.each([
+  [200, 200, "", "proxy", /^delivered/],
+  [403, 200, "", "proxy direct", /^delivered/],
+  ["reset", 200, "", "proxy direct", /^delivered/],
+  ["silence", 200, "", "proxy direct", /^delivered/],
+  [429, 200, "", "proxy", /429/],
+  [503, 404, "", "proxy direct", /through the proxy: .*503; directly: .*404/],
+  [200, 200, "0.0.0.0/8", "direct", /^delivered/],
+  [200, 500, "0.0.0.0/8", "direct", /500/],
+  [200, "reset", "0.0.0.0/8", "direct proxy", /^delivered/],
+])(
+  "with %s from the proxy, %s from the receiver and no_proxy=%s, the routes are: %s",
+  async (proxy, direct, exempt, routes, result) => {
+    const tried: string[] = [];
+    const listener =
+      (route: string, reply: number | string): RequestListener =>
+      (_, response) => {
+        tried.push(route);
+        if (typeof reply === "number") response.writeHead(reply).end();
+        else if (reply === "reset") response.destroy();
+      };
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv("http_proxy", new URL(await serve(listener("proxy", proxy))).host).stubEnv("no_proxy", exempt);
+    // This address reaches the test's server, but does not count as the loopback.
+    const url = Object.assign(new URL(await serve(listener("direct", direct))), { hostname: "0.0.0.0" });
+    expect(await deliver(url, 3_000).then(() => "delivered", String)).toMatch(result);
+    expect(tried.join(" ")).toBe(routes);
+  },
+);
+
+test.each([
+  ["*", "chat.example.org", "direct"],
+  ["other, Example.org", "chat.example.org", "direct"],
+  ["*.example.org", "chat.example.org", "direct"],
+  ["example.org:443", "example.org", "direct"],
+  ["ample.org,example.org:80", "example.org", "proxy direct"],
+  ["192.0.2.1-192.0.2.9", "192.0.2.5", "direct"],
+  ["2001:db8::/32", "[2001:db8::5]", "direct proxy"],
+  ["192.0.2.0/30,192.0.2.0/99", "192.0.2.5", "proxy direct"],
+  ["192.0.2.0/24", "example.org", "proxy direct"],
+])("no_proxy=%s gives %s the routes: %s", (exempt, host, routes) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("https_proxy", "proxy.example.org").stubEnv("no_proxy", exempt);
+  expect(
+    routesTo(new URL(`https://${host}`))
+      .map((route) => (route?.proxy ? "proxy" : "direct"))
+      .join(" "),
+  ).toBe(routes);
 });
