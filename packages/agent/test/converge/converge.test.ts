@@ -286,3 +286,13 @@ test.each(["cloud_user_data=web.yaml", "cloud_password=see the vault", "libvirt_
     expect(reasonOf(report, "new")).toContain(tag.split("=")[0]);
   },
 );
+
+test.each(["libvirt_firmware=seabios", "cloud_address=dhcp", "cloud_default_user=debian"])(
+  "a guest is built although the value of %s is unknown",
+  async (tag) => {
+    const policy = fleetPolicy([{ ...guest("web", "create", { meta: tag }), resources: { env_memory: "65536" } }]);
+    const report = await converge(policy.replace(`"${tag}"`, `{ $&, "cloud_user_data=${btoa("#cloud-config\n")}" }`));
+    expect(outcomes(report)).toEqual({ web: "repaired" });
+    expect(JSON.stringify(report)).toContain("the tag is ignored");
+  },
+);

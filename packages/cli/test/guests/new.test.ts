@@ -267,7 +267,7 @@ describe("the options of berth new", () => {
 
   it.each([
     ["ssh-ed25519", "ssh-rsa", "not a complete ssh-rsa key"],
-    ["5/24", "5/33", "is not built"],
+    ["5/24", "5/33", "cloud_address cannot be used"],
   ])("lead to a warning of berth check if %s is edited to %s", async (before, after, message) => {
     const { stdout } = await create("web1", "--address", "192.0.2.5/24");
     const result = await run(["check", file("web1.cf", stdout.replace(before, after))]);

@@ -1,6 +1,7 @@
 import type { CloudLogin, EnvironmentResources, GuestPromise, StaticAddresses } from "@berth/model";
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
+import { type MetaTag, metaTags, parseMetaTag } from "./meta-tags.ts";
 import { isIntactKey, isPublicKey } from "./public-key.ts";
 import { addressProblem } from "./static-addresses.ts";
 
@@ -33,15 +34,19 @@ export function tagValues(meta: readonly string[], tag: string): readonly string
   });
 }
 
-/** A site may have used these names before Berth gave them a meaning, so an invalid value is only a warning. */
-const lenientTags: readonly (readonly [tag: string, pattern: RegExp, expected: string])[] = [
-  ["cloud_password", passwordHashPattern, "a hash, as `openssl passwd -6` prints it"],
-  ["cloud_user_data", /^[A-Za-z0-9+/]+={0,2}$/, "in base64, on one line"],
-  [deviceTag, /^<.*>$/s, "libvirt's XML of one device"],
-  [firmwareTag, /^efi$/, "efi"],
+/**
+ * A site may have used these names before Berth gave them a meaning, so an invalid value is only a warning. It can
+ * block the build only for the tags that release 0.3.0 already checked.
+ */
+const lenientTags: readonly (readonly [tag: MetaTag, pattern: RegExp, blocksBuild: boolean])[] = [
+  ["cloud_password", passwordHashPattern, true],
+  ["cloud_user_data", /^[A-Za-z0-9+/]+={0,2}$/, true],
+  [deviceTag, /^<.*>$/s, true],
+  [firmwareTag, /^efi$/, false],
+  ["cloud_default_user", /^keep$/, false],
 ];
 
-/** Reads the tags from which a guest is built. An invalid one prevents that, as cloud-init acts only at first boot. */
+/** Reads the tags from which a guest is built. An invalid login prevents that, as cloud-init acts only at first boot. */
 export function readBuildTags(
   iteration: PromiseIteration,
   reader: AttributeReader,
@@ -49,8 +54,9 @@ export function readBuildTags(
 ): Pick<GuestPromise, "login" | "devices" | "firmware" | "buildProblem"> {
   if (guest.meta.length === 0) return {};
   const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
-  const problems = guest.meta.map((entry) => lenientProblem(guest, entry));
-  const meta = guest.meta.filter((_, index) => problems[index] === undefined);
+  const known = guest.meta.filter((entry) => parseMetaTag(entry).tag !== undefined);
+  const problems = known.map((entry) => lenientProblem(guest, entry));
+  const meta = known.filter((_, index) => problems[index] === undefined);
   const warn = (message: string) =>
     iteration.context.state.findings.add("GUEST_META_INVALID", position, `meta: ${message}`, { severity: "warning" });
   const [account, devices] = [loginOf(meta), tagValues(meta, deviceTag)];
@@ -94,11 +100,11 @@ function addressTagProblem(ip: StaticAddresses, login: CloudLogin | undefined): 
   if (login === undefined)
     return { why: "cloud_address needs a cloud_key, cloud_password or cloud_user_data", blocksBuild: false };
   const problem = addressProblem(ip);
-  return problem === undefined ? undefined : { why: `cloud_address cannot be used: ${problem}`, blocksBuild: true };
+  return problem === undefined ? undefined : { why: `cloud_address cannot be used: ${problem}`, blocksBuild: false };
 }
 
 function lenientProblem({ type, resources }: Guest, entry: string): TagProblem | undefined {
-  for (const [tag, pattern, expected] of lenientTags) {
+  for (const [tag, pattern, blocksBuild] of lenientTags) {
     const [value] = tagValues([entry], tag);
     if (value === undefined) continue;
     if (
@@ -109,7 +115,7 @@ function lenientProblem({ type, resources }: Guest, entry: string): TagProblem |
       const why = `${tag} applies only to a guest of type kvm that is built from resources such as env_memory`;
       return { why, blocksBuild: false };
     }
-    if (!pattern.test(value)) return { why: `${tag} must be ${expected}`, blocksBuild: true };
+    if (!pattern.test(value)) return { why: `${tag} must be ${metaTags.get(tag)?.[0]}`, blocksBuild };
   }
   return undefined;
 }

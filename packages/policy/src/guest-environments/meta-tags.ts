@@ -4,7 +4,7 @@ import { evaluateClassExpression } from "../class-expression/class-expression.ts
 import type { PromiseIteration } from "../evaluate/run-promise.ts";
 
 /** Allowed values and description of each tag. Editors show them, and docs/meta-tags.md is generated from them. */
-export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]> = new Map([
+const table = [
   [
     "priority",
     [
@@ -26,7 +26,7 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     "agent_timeout",
     [
       "whole seconds from 10 to 86400",
-      "Restart the guest when its guest agent stops answering for this long. Default: never.",
+      "Restart the guest when its guest agent stops answering, and its disks and network are idle, for this long. Default: never.",
     ],
   ],
   [
@@ -54,6 +54,20 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     "cloud_hotplug",
     ["online", "With another `cloud_` tag, installs a udev rule that makes the guest use added CPUs and memory."],
   ],
+  ["cloud_default_user", ["keep", "cloud-init also creates the image's default user."]],
+  [
+    "cloud_address",
+    [
+      "an IP address with its prefix length",
+      "A static address for a guest with a login or user data. The tag may be repeated.",
+    ],
+  ],
+  [
+    "cloud_gateway",
+    ["an IP address", "With `cloud_address`, the default gateway. There may be one for IPv4 and one for IPv6."],
+  ],
+  ["cloud_dns", ["an IP address", "With `cloud_address`, a DNS server. The tag may be repeated."]],
+  ["libvirt_firmware", ["efi", "The guest is built with UEFI. An existing guest keeps its firmware."]],
   [
     "libvirt_device",
     [
@@ -68,7 +82,17 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
       "The first start need not wait for every host. The tag has no effect under another name or in another fleet.",
     ],
   ],
-]);
+] as const;
+
+export type MetaTag = (typeof table)[number][0];
+export const metaTags: ReadonlyMap<string, TagManual> = new Map<string, TagManual>(table);
+type TagManual = readonly [takes: string, doc: string];
+
+/** Every reader uses this, so that a tag has no effect until the table documents it. */
+export function parseMetaTag(entry: string): { readonly tag?: MetaTag; readonly value: string } {
+  const [, name = "", value = ""] = /^\s*(\w+)\s*=(.*)$/s.exec(entry) ?? [];
+  return { ...(metaTags.has(name) && { tag: name as MetaTag }), value: value.trim() };
+}
 
 /** Reads the placement tags. An invalid tag causes a warning and is ignored. */
 export function readPlacement(
@@ -77,8 +101,8 @@ export function readPlacement(
 ): { readonly placement?: PlacementTags } {
   let placement: PlacementTags = {};
   for (const entry of meta) {
-    const [, tag = "", rest = ""] = /^\s*(\w+)\s*=(.*)$/s.exec(entry) ?? [];
-    const value = rest.trim();
+    const { tag, value } = parseMetaTag(entry);
+    if (tag === undefined) continue;
     const read = readTag(tag, value, placement, iteration);
     if (read !== false) placement = { ...placement, ...read };
     else {
@@ -91,7 +115,7 @@ export function readPlacement(
 }
 
 function readTag(
-  tag: string,
+  tag: MetaTag,
   value: string,
   before: PlacementTags,
   { context }: PromiseIteration,
