@@ -24,6 +24,8 @@ export interface GuestProbes {
   agentAddressesWithTimeout(name: string, macs: readonly string[]): Promise<readonly string[]>;
   /** Never rejects. libvirt waits five seconds for the guest agent, and marks the domain as tainted. */
   ping(name: string): Promise<PingResult>;
+  /** Counts the disk requests and sent packets of the guest. Never rejects, but waits while QEMU is blocked. */
+  activity(name: string): Promise<number | undefined>;
   onSignal(listener: (name: string, signal: GuestSignal) => void): Promise<void>;
 }
 

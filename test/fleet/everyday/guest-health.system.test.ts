@@ -1,4 +1,4 @@
-import { cpSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { watchdogged } from "../../support/fleet/action-roms.ts";
@@ -31,10 +31,17 @@ beforeAll(async () => {
   h1 = fleet.host("h1");
   const rom = watchdogged.rom();
   cpSync(agentGuestFiles(), join(fleet.storage, "linux"), { recursive: true });
+  const image = join(fleet.storage, "linux.raw");
+  writeFileSync(image, Buffer.alloc(2 ** 20));
+  const disks = `<disk type='file'><source file='${image}'/><target dev='vda'/></disk><disk type='file' device='cdrom'><target dev='hdc'/></disk>`;
   const guests = [
     { name: "web", devices: nic },
     { name: "hangs", devices: watchdogged.devices, edit: (xml: string) => xml.replace(/(?<='rom'>)[^<]*/, rom) },
-    { name: "linux", meta: ["agent_timeout=10"], edit: () => agentGuestXml("linux", join(fleet.storage, "linux")) },
+    {
+      name: "linux",
+      meta: ["agent_timeout=10"],
+      edit: () => agentGuestXml("linux", join(fleet.storage, "linux")).replace("<devices>", `$&${disks}`),
+    },
   ].map((guest) => ({ ...guest, host: "h1" }));
   for (const host of fleet.hosts) host.writePolicy(fleetPolicy(guests, [], fleet.storage));
   await onH1(
@@ -66,13 +73,18 @@ it("reports the guest, bridge and NIC while the uplink is down", { timeout: 300_
   await expect.poll(() => outputOf("status"), within).not.toContain("has no uplink");
 });
 
-it("shows the guest agent's address, and restarts the guest when that agent hangs", { timeout: 600_000 }, async () => {
+it("shows the guest agent's address, and restarts the guest once agent and disk are silent", {
+  timeout: 600_000,
+}, async () => {
   await expect.poll(() => inLinux("ip address add 192.0.2.41/32 dev lo"), within).toContain("pid");
   await expect.poll(() => addressesOf("linux"), within).toEqual(["192.0.2.41"]);
   const run = await h1.libvirtd.virsh("domid", "linux");
-  await inLinux("sleep 1; kill -STOP $PPID");
+  await inLinux(
+    "sleep 1; kill -STOP $PPID; for n in $(seq 15); do sleep 2; echo write $n. | dd of=/dev/vda conv=fsync; done",
+  );
   await expect.poll(() => outputOf("events guest/linux"), within).toContain("its guest agent stopped responding");
   await expect.poll(() => h1.libvirtd.virsh("domstate", "linux"), within).toBe("running");
   expect(await h1.libvirtd.virsh("domid", "linux")).not.toBe(run);
+  expect((await onH1(`head -n 1 ${fleet.storage}/linux.raw`)).stdout).toContain("write 15.");
   await expect.poll(() => addressesOf("linux"), within).toEqual([]);
 });

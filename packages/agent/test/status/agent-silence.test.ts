@@ -10,7 +10,9 @@ const excuses: Excuses = {
   isStorageLost: false,
   isHypervisorDown: false,
 };
-const ping = (result: PingResult, second: number) => ({ ping: { result, sentMs: second * 1_000 } });
+const ping = (result: PingResult, second: number, activity = 0) => ({
+  ping: { result, activity, sentMs: second * 1_000 },
+});
 
 /** The timeout is 30 s and the guest agent responds until second 9. `change` returns null to skip an evaluation. */
 function restartAt(change: (second: number) => Partial<SilenceInput> | null | false = () => false): number | undefined {
@@ -63,4 +65,13 @@ test("the timeout does not run while libvirtd delays a ping", () => {
 test("ignores a ping that overlapped a pause", () => {
   const paused = { excuses: { ...excuses, isPaused: true } };
   expect(restartAt((second) => (second === 20 ? paused : second === 21 && ping("silent", 17)))).toBe(52);
+});
+
+test("the timeout runs from the last disk request or sent packet", () => {
+  const everyTwenty = (second: number) => Math.floor(Math.min(second, 200) / 20);
+  expect(restartAt((second) => second >= 10 && ping("silent", second - 1, everyTwenty(second)))).toBe(230);
+});
+
+test("a guest whose activity cannot be read does not count as idle", () => {
+  expect(restartAt((second) => second >= 10 && { ping: { result: "silent", sentMs: second * 1_000 } })).toBeUndefined();
 });

@@ -90,6 +90,21 @@ export class LibvirtGuestProbes implements GuestProbes {
     }
   }
 
+  /** The bulk statistics are not used for disks, because they omit the counters when QEMU cannot be asked. */
+  async activity(name: string): Promise<number | undefined> {
+    try {
+      await using connection = await this.#open();
+      const { domains } = connection;
+      const domain = await domains.lookupByName(name);
+      const { reads, writes } = await domains.blockStats(domain, "", noDeadline);
+      const [nics] = await domains.stats([domain], { interface: true }, {});
+      const sent = [...(nics?.params ?? [])].filter(([key]) => /^net\.\d+\.tx\.pkts$/.test(key));
+      return sent.reduce((sum, [, packets]) => sum + Number(packets), reads + writes);
+    } catch {
+      return undefined;
+    }
+  }
+
   async onSignal(listener: (name: string, signal: GuestSignal) => void): Promise<void> {
     await this.#reads.domains.onWatchdog(({ domain, action }) => {
       if (action === "reset" || action === "poweroff") listener(domain.name, `watchdog-${action}`);

@@ -7,7 +7,9 @@ export interface Silence {
   readonly evaluatedMs: number;
   /** The last time at which something other than the guest could have explained the missing responses. */
   readonly excusedMs: number;
+  /** Since when the guest agent has been silent and `activity` unchanged. */
   readonly sinceMs?: number;
+  readonly activity?: number | undefined;
 }
 
 /** Conditions that explain missing responses and that a restart would not fix. */
@@ -24,6 +26,8 @@ export interface Excuses {
 export interface Ping {
   readonly result: PingResult;
   readonly sentMs: number;
+  /** The guest's count of disk requests and sent packets after a silent ping, if it could be read. */
+  readonly activity?: number | undefined;
 }
 
 export interface SilenceInput {
@@ -54,6 +58,9 @@ export function evaluateSilence(before: Silence, input: SilenceInput): { silence
   if (ping === undefined) return { silence: { ...before, evaluatedMs: nowMs }, restart: false };
   const silence = { hasAnswered, evaluatedMs: nowMs, excusedMs: before.excusedMs };
   if (ping.result === "answered" || !hasAnswered) return { silence, restart: false };
-  const sinceMs = before.sinceMs ?? nowMs;
-  return { silence: { ...silence, sinceMs }, restart: nowMs - sinceMs >= timeoutMs };
+  const { activity } = ping;
+  // A guest that still works has lost only its guest agent.
+  const isIdle = activity !== undefined && activity === before.activity;
+  const sinceMs = isIdle ? (before.sinceMs ?? nowMs) : nowMs;
+  return { silence: { ...silence, sinceMs, activity }, restart: nowMs - sinceMs >= timeoutMs };
 }

@@ -115,7 +115,9 @@ export class AgentWatch implements Service {
     const sentMs = clock.now().bootMs;
     this.#pinging.add(guest);
     const hypervisor = await hypervisors.of(guest).catch(() => undefined);
-    watched.ping = { result: (await hypervisor?.guestProbes?.ping(guest)) ?? "unknown", sentMs };
+    const result = (await hypervisor?.guestProbes?.ping(guest)) ?? "unknown";
+    const activity = result === "silent" ? await hypervisor?.guestProbes?.activity(guest) : undefined;
+    watched.ping = { result, sentMs, activity };
     this.#pinging.delete(guest);
     this.#next();
   }
