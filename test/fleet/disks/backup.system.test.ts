@@ -1,7 +1,7 @@
 /** Runs the manual's backup script, and restores its result after each change. The tests depend on their order. */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { diskSite, diskXml } from "./site.ts";
+import { diskSite, diskXml, soon } from "./site.ts";
 
 const script = `${fileURLToPath(new URL("../../../deploy/examples/backup/backup-guests", import.meta.url))} /run/backup 0`;
 const { sh, run, write, contents, contentsOf, runs } = diskSite(
@@ -35,12 +35,14 @@ test("a backup after the disk has grown has the writes beyond the old size", asy
   expect(await restored()).toBe("01 02 00 03");
 });
 
-test("a backup after a revert has the reverted data", async () => {
+test("a backup after a revert, which a hold allows, has the reverted data", async () => {
+  await run("hold guest/web --for 10m");
   await run("snapshot create web before");
   await write("web", 4);
   await backUp();
   expect(await restored()).toBe("04 02 00 03");
   await run("snapshot revert web before --yes");
+  await run("hold guest/web --end");
   await runs("web");
   await backUp();
   expect(await restored()).toBe("01 02 00 03");
@@ -87,4 +89,46 @@ test("a backup of images succeeds although libvirt ends its job late", async () 
     chmod +x virsh; rm -f /run/backup/web/last; PATH=/run/late:$PATH ${script}`);
   expect(await contentsOf("/run/backup/web/current/vda.qcow2")).toBe(await contents("web"));
   expect(await sh("virsh domjobinfo web")).toMatch(/None/);
+});
+
+const job = () => sh("virsh domjobinfo web");
+const withScratch = (path = "/run/none") =>
+  `rm -f /run/backup/web/last; ! SCRATCH_DIR=/run/scratch PATH=${path}:$PATH setsid -w ${script} 2>&1`;
+
+test("a backup does not begin if the guest could fill the scratch space", async () => {
+  await sh("mkdir /run/scratch; mount -t tmpfs -o size=4M tmpfs /run/scratch");
+  expect(await sh(withScratch())).toContain("/run/scratch has only 4 MiB free");
+});
+
+test.each([
+  ["virtnbdbackup", '/usr/bin/virtnbdbackup --startonly "$@" || exit', 9],
+  ["qemu-img", "", 3],
+])(
+  "a copy by %s ends and fails once the scratch space runs short, and the guest loses no write",
+  async (tool, begin, byte) => {
+    const before = await chain();
+    // This copy lasts as long as libvirt's job, and then claims success.
+    await sh(`mount -o remount,size=32M /run/scratch; mkdir /run/slow-${tool}; cd /run/slow-${tool}
+    echo '#!/bin/sh
+      ${begin}
+      while virsh backup-dumpxml web > /dev/null; do sleep 0.2; done' > ${tool}
+    chmod +x ${tool}; [ ${tool} = virtnbdbackup ] || ln -s /bin/false head`);
+    const output = sh(withScratch(`/run/slow-${tool}`));
+    await expect.poll(job, soon).toMatch(/Backup/);
+    await write("web", byte);
+    await sh("mount -o remount,size=4M /run/scratch");
+    await expect.poll(job, soon).toMatch(/None/);
+    await write("web", byte, "1M 7M");
+    expect(await output).toContain("could fail the writes of web");
+    expect(await contents("web")).toBe(`0${byte}`);
+    expect(await chain()).toBe(before);
+    expect(await sh("ls /run/scratch")).toBe("");
+  },
+);
+
+test("--end-jobs ends the job of a killed run", async () => {
+  await sh(`mount -o remount,size=32M /run/scratch; ${withScratch("/run/bin")}`);
+  expect(await job()).toMatch(/Backup/);
+  await sh(script.replace("/run/backup 0", "--end-jobs"));
+  expect(await job()).toMatch(/None/);
 });
