@@ -62,6 +62,8 @@ const errorConditions = [
   "ROUTE_UNKNOWN",
   "FIELD_UNKNOWN",
   "FLEET_KEY_ABSENT",
+  /** The guest has another job. Nothing was changed, so the request can be repeated. */
+  "JOB_CONFLICT",
   /** The request was sent, but its deadline has passed. The agent may only be busy. */
   "RESPONSE_LATE",
 ] as const;

@@ -37,7 +37,7 @@ export const jobRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/jobs",
     permission: "admin",
-    summary: "a guest command; 202 with its job once a quorum has stored that, or the plan of a dry run",
+    summary: "a guest command; 202 with its job once that is stored, or the plan of a dry run",
     schema: jobRequestSchema,
     handle(context, request) {
       const { requests } = jobsOf(context);

@@ -1,7 +1,7 @@
 /** Connects the tasks of `@berth/records` to promises and real timers. */
 import { Refusal } from "@berth/records/refusal";
 import { call, run, type Task, type Timers } from "@berth/records/task";
-import { AgentError } from "@berth/runtime/agent-error";
+import { AgentError, conditionOf } from "@berth/runtime/agent-error";
 
 /** These timers do not keep the process alive. */
 export const realTimers: Timers = {
@@ -25,7 +25,8 @@ export function promiseOf<Value>(task: Task<Value>): Promise<Value> {
   return new Promise((resolve, reject) =>
     run(task, (outcome) => {
       if (outcome.ok) resolve(outcome.value);
-      else reject(outcome.error instanceof Refusal ? new AgentError("REFUSED", outcome.error.message) : outcome.error);
+      else if (!(outcome.error instanceof Refusal)) reject(outcome.error);
+      else reject(new AgentError("REFUSED", outcome.error.message, { condition: conditionOf(outcome.error) }));
     }),
   );
 }

@@ -1,10 +1,10 @@
-import type { GuestId, HostId } from "@berth/claims";
+import type { HostId } from "@berth/claims";
+import { type Job, needsQuorum, stepTraits } from "@berth/records/jobs/job";
 import { AgentError } from "@berth/runtime/agent-error";
 import { guestHold, holdAgainst, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { type Command, operationOf } from "./command-table.ts";
-import { refuseDuringJob } from "./guest-checks.ts";
 import { hasQuorum, refusal } from "./host-checks.ts";
 import type { Effect } from "./operation.ts";
 
@@ -58,15 +58,22 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
   return { fleet, asSeenBy: self, host, ...effect };
 }
 
-/** Checks a guest command where it is given, and again on the host that runs its job. @throws AgentError */
+/**
+ * Checks a job where its command is given, and again on the host that runs it.
+ * @param changesRunningGuest the command waits until the running guest follows the policy, which a hold prevents
+ * @throws AgentError
+ */
 export function checkJob(
-  { id, guests }: { readonly id?: string | undefined; readonly guests: readonly GuestId[] },
+  job: Pick<Job, "guests" | "steps">,
   snapshot: AgentSnapshot,
+  changesRunningGuest = false,
 ): void {
-  for (const guest of guests) {
-    refuseHeld(guestHold(snapshot.claims, guest));
-    refuseDuringJob(guest, snapshot, (job) => job.id !== id);
-  }
+  if (changesRunningGuest || job.steps.some(({ kind }) => stepTraits[kind].changesPower))
+    for (const guest of job.guests) refuseHeld(guestHold(snapshot.claims, guest));
+  if (needsQuorum(job)) requireJobQuorum(snapshot);
+}
+
+export function requireJobQuorum(snapshot: AgentSnapshot): void {
   if (!hasQuorum(snapshot))
     throw refusal(
       `${snapshot.self} has no quorum, which has to record the job`,

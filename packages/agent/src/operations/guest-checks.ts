@@ -101,8 +101,8 @@ export function refuseDuringJob(
   const job = jobs.find((each) => isUnderWay(each) && each.guests.includes(guest) && conflicts(each));
   if (job === undefined) return;
   const waits = job.state === "waiting" ? `, which waits: ${job.reason}` : "";
-  throw refusal(
-    `another command is still working on ${guest}: \`berth ${job.command}\`${waits}`,
-    `\`berth get jobs\` shows its progress, and \`berth cancel ${shortId(job)}\` ends it if that is safe.`,
-  );
+  throw new AgentError("REFUSED", `another command is still working on ${guest}: \`berth ${job.command}\`${waits}`, {
+    condition: "JOB_CONFLICT",
+    remedy: `\`berth get jobs\` shows its progress, and \`berth cancel ${shortId(job)}\` ends it if that is safe.`,
+  });
 }

@@ -26,5 +26,5 @@ const ownCodes = ["REFUSED", "NOT_FOUND", "USAGE", "POLICY_INVALID"] as const;
 export function asOwnError(error: unknown): never {
   if (!(error instanceof AgentError)) throw error;
   const code = ownCodes.find((each) => each === error.code);
-  throw code === undefined ? error : new CliError(code, error.message, error);
+  throw code === undefined ? error : new CliError(code, error.message, { ...error, cause: error });
 }

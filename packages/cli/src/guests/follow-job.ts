@@ -18,6 +18,10 @@ const progressStep = 5;
 /** `--timeout` applies to these steps, and to a job that waits. Work on images takes as long as it takes. */
 const timedSteps: readonly JobItem["step"][] = ["policy", "retire", "undefine", "forget"];
 
+export function isTimed({ state, step }: JobItem): boolean {
+  return state !== "running" || timedSteps.includes(step);
+}
+
 /** Submits a job and prints its progress. An interrupt cancels the job where that is safe; a hangup does not. */
 export async function followJob(
   jobs: JobApi,
@@ -40,7 +44,7 @@ export async function followJob(
     }
     const left = progressText(job);
     if (left !== undefined && left !== shown) session.note(left);
-    if (job.step !== step || (job.state === "running" && !timedSteps.includes(step))) sinceMs = performance.now();
+    if (job.step !== step || !isTimed(job)) sinceMs = performance.now();
     [shown, step] = [left ?? shown, job.step];
     if (performance.now() - sinceMs > 1_000 * timeoutSeconds + pollMs)
       throw new CliError(

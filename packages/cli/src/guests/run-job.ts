@@ -15,14 +15,27 @@ import { stateDirOf } from "../membership/fleet-options.ts";
 import { confirmPush, showPush } from "../policy/push-preview.ts";
 import { catchUp, findSigner, type SignOptions } from "../policy/sign.ts";
 import { awaitEffects } from "./await-effects.ts";
+import { inTurn } from "./await-turn.ts";
 import { asOwnError, fleetAccess } from "./fleet-access.ts";
 import { followJob, noteSentence } from "./follow-job.ts";
 
 /** @param confirm called after the plan was shown, also in a dry run; it may refuse */
-export async function runJob(
+export function runJob(
   command: GuestCommand,
   options: SignOptions,
   session: Session,
+  confirm?: () => Promise<void>,
+): Promise<JobPlan> {
+  return inTurn(command, options, session, (checkInterrupt) =>
+    planAndFollow(command, options, session, checkInterrupt, confirm),
+  );
+}
+
+async function planAndFollow(
+  command: GuestCommand,
+  options: SignOptions,
+  session: Session,
+  checkInterrupt: () => void,
   confirm?: () => Promise<void>,
 ): Promise<JobPlan> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
@@ -51,6 +64,7 @@ export async function runJob(
   }
   if (policy?.unchanged === false)
     await confirmPush(policy, command.kind === "new" ? options : { ...options, yes: true }, session);
+  checkInterrupt();
   await followJob(jobs, { ...request, id, paths }, options, session).catch(asOwnError);
   if (effects.length > 0 && host !== null && "guest" in command)
     await awaitEffects(

@@ -1,11 +1,12 @@
 /**
  * Writes jobs to a majority of the voters. Any two majorities share a voter, so a host that takes a job over learns of
  * every step that may have begun, its predecessor can begin no other, and two jobs cannot both get the same guest.
+ * Only a job that changes nothing but the policy can begin without a majority, and only if no reachable host objects.
  */
 import type { HostId } from "@berth/claims";
 import { Refusal } from "../refusal.ts";
 import { response, run, type Task } from "../task.ts";
-import { compareJobs, isFinished, type Job, type JobBallot } from "./job.ts";
+import { compareJobs, continuesAlone, isFinished, type Job, type JobBallot, needsQuorum } from "./job.ts";
 import type { JobReplica, JobVote } from "./job-replica.ts";
 
 export interface JournalPorts<J extends Job> {
@@ -21,6 +22,10 @@ export interface JournalPorts<J extends Job> {
 /** The host no longer runs the job, and must not act on it. */
 export class JobNotStored extends Refusal {}
 
+class JobConflict extends JobNotStored {
+  readonly condition = "JOB_CONFLICT";
+}
+
 export class JobJournal<J extends Job> {
   readonly #ports: JournalPorts<J>;
   /** The highest round that a voter has reported for each job that this host has failed to take over. */
@@ -30,17 +35,20 @@ export class JobJournal<J extends Job> {
     this.#ports = ports;
   }
 
+  /** Stores a new job, and returns the version to run. @throws like {@link write} */
+  *begin(job: J): Task<J> {
+    const { isChosen, votes } = yield* this.#collect(job, undefined);
+    if (isChosen) return job;
+    if (needsQuorum(job) || votes.some(({ isAccepted }) => !isAccepted)) throw notStored(job, votes);
+    const marked = { ...job, serial: job.serial + 1, withoutQuorum: true };
+    yield* this.write(marked);
+    return marked;
+  }
+
   /** @throws JobNotStored; the errors of this host's disk */
   *write(job: J): Task {
     const { isChosen, votes } = yield* this.#collect(job, undefined);
-    if (isChosen) return;
-    const other = votes.find(({ isAccepted }) => !isAccepted)?.job;
-    if (other === undefined) throw new JobNotStored("no quorum has stored the job; see `berth status`");
-    throw new JobNotStored(
-      other.id === job.id
-        ? "another host has taken the job over"
-        : `another command is still working on ${other.guests.join(" and ")}; see \`berth get jobs\``,
-    );
+    if (!isChosen) throw notStored(job, votes);
   }
 
   /** Makes this host the runner of a job, and returns its newest version, which may be finished. @throws JobNotStored */
@@ -70,7 +78,8 @@ export class JobJournal<J extends Job> {
     return yield* response((respond) => {
       const judge = () => {
         const isUnopposed = count.pending === 0 && votes.every(({ isAccepted }) => isAccepted);
-        const isChosen = 2 * (count.accepted + (isUnopposed ? count.older : 0)) > voters.length;
+        const hasMajority = 2 * (count.accepted + (isUnopposed ? count.older : 0)) > voters.length;
+        const isChosen = hasMajority || (isUnopposed && continuesAlone(job, ports.self));
         if (count.isOver || (!isChosen && count.pending > 0)) return;
         count.isOver = true;
         respond({ isChosen, votes: [...votes] });
@@ -88,4 +97,11 @@ export class JobJournal<J extends Job> {
       judge();
     });
   }
+}
+
+function notStored(job: Job, votes: readonly JobVote<Job>[]): JobNotStored {
+  const other = votes.find(({ isAccepted }) => !isAccepted)?.job;
+  if (other === undefined) return new JobNotStored("no quorum has stored the job; see `berth status`");
+  if (other.id === job.id) return new JobNotStored("another host has taken the job over");
+  return new JobConflict(`another command is still working on ${other.guests.join(" and ")}; see \`berth get jobs\``);
 }

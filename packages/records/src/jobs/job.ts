@@ -10,17 +10,21 @@ interface StepTraits {
   readonly isDestructive?: true;
   /** The guest's hypervisor takes no part in the step, or the guest may need its recovery in order to fail over. */
   readonly runsAnywhere?: true;
+  /** The step pushes a policy or waits for its effect, and does nothing else. */
+  readonly isPolicyOnly?: true;
+  /** The step stops, starts or deletes the guest, which a hold forbids. */
+  readonly changesPower?: true;
 }
 
 const traits = {
-  stop: { isReversible: true, runsAnywhere: true },
-  start: { isRepeatable: true, runsAnywhere: true },
-  policy: { isRepeatable: true, runsAnywhere: true },
+  stop: { changesPower: true, isReversible: true, runsAnywhere: true },
+  start: { changesPower: true, isRepeatable: true, runsAnywhere: true },
+  policy: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
   /** Promises the guest as deleted. */
-  retire: { isDestructive: true, runsAnywhere: true },
-  undefine: { isRepeatable: true, runsAnywhere: true },
+  retire: { isPolicyOnly: true, changesPower: true, isDestructive: true, runsAnywhere: true },
+  undefine: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
   /** Removes the promise of a deleted guest. */
-  forget: { isRepeatable: true, runsAnywhere: true },
+  forget: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
   "new-disk": { isReversible: true },
   "create-disk": { isReversible: true },
   "use-disk": { isReversible: true },
@@ -67,6 +71,8 @@ export interface Job extends JobBallot {
   readonly hasBegun: boolean;
   /** The only host that can reach the job's files. */
   readonly boundTo?: HostId | undefined;
+  /** No quorum stored the job when it began, so its host continues it without one. */
+  readonly withoutQuorum?: boolean | undefined;
   /** Why the job cannot continue now. */
   readonly waitsFor?: string | undefined;
   readonly failure?: JobFailure | undefined;
@@ -74,6 +80,15 @@ export interface Job extends JobBallot {
 
 export function isFinished({ phase }: Pick<Job, "phase">): boolean {
   return phase !== "forward" && phase !== "backward";
+}
+
+/** A job that does no more than `berth policy push` can run without a quorum, as that command can. */
+export function needsQuorum({ steps }: Pick<Job, "steps">): boolean {
+  return steps.some(({ kind }) => !stepTraits[kind].isPolicyOnly);
+}
+
+export function continuesAlone({ withoutQuorum, host }: Job, self: HostId): boolean {
+  return withoutQuorum === true && host === self;
 }
 
 /** Whether a step is in effect that cannot be taken back. */

@@ -26,6 +26,29 @@ test("a job changes nothing without a majority", () => {
   expect(fleet.effects).toEqual([]);
 });
 
+test("only a job that changes nothing but the policy begins without a majority, and only its host resumes it", () => {
+  expect(() => now(without(new JobFleet(), "h2", "h3").journal("h1").begin(clone))).toThrow("no quorum");
+  const fleet = without(new JobFleet(), "h1", "h2", "h3");
+  const job = now(fleet.journal("h1").begin(jobOf(["policy"])));
+  expect(() => now(fleet.journal("h2").takeOver(job))).toThrow("no quorum");
+  expect(now(fleet.journal("h1").takeOver(job)).round).toBe(1);
+  expect(() => now(fleet.journal("h1").begin(jobOf(["policy"], { id: "b" })))).toThrow("another command");
+});
+
+test("a job that began without a majority yields to a successor", () => {
+  const fleet = without(new JobFleet(), "h2", "h3");
+  const job = now(fleet.journal("h1").begin(jobOf(["policy"])));
+  now(without(fleet, "h1").journal("h2").takeOver(job));
+  expect(() => now(fleet.journal("h1").write({ ...job, serial: 3 }))).toThrow("taken the job over");
+});
+
+test("a job that began with a majority needs one for each step", () => {
+  const fleet = new JobFleet();
+  const job = now(fleet.journal("h1").begin(jobOf(["policy"])));
+  without(fleet, "h2", "h3");
+  expect(() => now(fleet.journal("h1").write({ ...job, serial: 2 }))).toThrow("no quorum");
+});
+
 test("a second job for one of the names is refused on a host that has missed the first, until that is finished", () => {
   const fleet = new JobFleet();
   const write = (id: string, guest: string) =>

@@ -9,7 +9,7 @@ import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
 import type { JobItem } from "../../status/items/job-items.ts";
 import type { WantedGuest } from "../../status/views/push-capacity.ts";
 import type { FleetAccess } from "../fleet-access.ts";
-import { refusal } from "../host-checks.ts";
+import { hasQuorum, refusal } from "../host-checks.ts";
 import { type GuestJob, newJob } from "../jobs/job-schema.ts";
 import { text } from "../operation.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
@@ -67,7 +67,7 @@ export interface JobPlan {
 /** The agent's API for jobs. */
 export interface JobApi {
   plan(request: JobRequest): Promise<JobPlan>;
-  /** Resolves once a quorum has stored the job. */
+  /** Resolves once the job is stored. */
   submit(request: JobRequest): Promise<JobItem>;
   /** @param id or its first characters */
   get(id: string): Promise<JobItem>;
@@ -106,7 +106,12 @@ export async function planJob(
     await preview({ kind: "new", guest: command.definition });
     await refuseExisting(guests[0], fleet);
   }
-  const { host, steps, sentences, effects = [] } = await planners[command.kind](command as never, { fleet, id });
+  const planned = await planners[command.kind](command as never, { fleet, id });
+  const { host, sentences, effects = [] } = planned;
+  // Work on storage needs a quorum. Outside a pool, the guest's first start can create its disk instead.
+  const defersDisk =
+    command.kind === "new" && command.definition.pool === undefined && !hasQuorum(await fleet.snapshot());
+  const steps = planned.steps.filter(({ kind }) => !defersDisk || kind !== "new-disk");
   const paths = steps.flatMap((step) => step.paths ?? []);
   const unconfirmed = paths.filter((path) => confirmed?.includes(path) === false);
   if (unconfirmed.length > 0)

@@ -1,7 +1,7 @@
 /** Runs the jobs of this host, and continues those that were interrupted here or elsewhere. */
 
 import { type HostId, versionHost } from "@berth/claims";
-import { compareJobs, isFinished } from "@berth/records/jobs/job";
+import { compareJobs, continuesAlone, isFinished } from "@berth/records/jobs/job";
 import { type RunnerFacts, runnerOf } from "@berth/records/jobs/job-runner";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Service } from "../../core/service.ts";
@@ -55,14 +55,14 @@ export class JobEngine implements Service {
     });
   }
 
-  /** Resolves once a quorum has stored the new job. @throws AgentError REFUSED */
+  /** Resolves once the new job is stored. @throws AgentError REFUSED */
   async begin(proposed: GuestJob): Promise<GuestJob> {
     const { journal, replica } = this.#deps.jobStore;
-    const job = { ...proposed, host: this.#deps.home.self };
+    let job = { ...proposed, host: this.#deps.home.self };
     if (this.#busy.has(job.id) || replica.get(job.id) !== undefined) return replica.get(job.id) ?? job;
     this.#busy.add(job.id);
     try {
-      await promiseOf(journal.write(job));
+      job = await promiseOf(journal.begin(job));
     } catch (error) {
       // Some voters may have the job, and would refuse the guest's next one.
       if (replica.get(job.id) !== undefined)
@@ -93,7 +93,9 @@ export class JobEngine implements Service {
     );
     if (due.length === 0) return;
     const snapshot = this.#source.snapshot();
-    if (hasQuorum(snapshot)) for (const job of due) void this.#whileBusy(job.id, () => this.#resume(job, snapshot));
+    for (const job of due)
+      if (hasQuorum(snapshot) || continuesAlone(job, snapshot.self))
+        void this.#whileBusy(job.id, () => this.#resume(job, snapshot));
   }
 
   stop(): void {
@@ -127,7 +129,7 @@ export class JobEngine implements Service {
     if (!facts.isRunnerLost && (await jobStore.fetch(known.host, known.id).catch(() => "unknown")) !== undefined)
       return;
     if (compareJobs(jobStore.replica.get(known.id) ?? known, known) !== 0) return;
-    const successor = runnerOf(known, facts);
+    const successor = hasQuorum(snapshot) ? runnerOf(known, facts) : known.host;
     if (successor !== home.self) {
       if (successor !== known.host) await jobStore.fetch(successor, known.id).catch(() => {});
       return;

@@ -5,14 +5,16 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { promiseOf } from "../../core/tasks.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import { type JobItem, shortId } from "../../status/items/job-items.ts";
-import { checkJob } from "../check-request.ts";
+import { checkJob, requireJobQuorum } from "../check-request.ts";
 import type { FleetAccess } from "../fleet-access.ts";
-import { changesPolicy, commandText, guestsOf } from "../guest-commands/guest-command.ts";
+import { refuseDuringJob } from "../guest-checks.ts";
+import { neededRight, waitsForOtherJobs } from "../guest-commands/command-rights.ts";
+import { commandText, guestsOf } from "../guest-commands/guest-command.ts";
 import { type JobApi, type JobPlan, type JobRequest, planJob } from "../guest-commands/plan-job.ts";
 import { notFound, refusal } from "../host-checks.ts";
 import { membersWithout } from "../member-checks.ts";
 import { anonymous, type Operations } from "../operations.ts";
-import { requireDeliverable } from "../policy-edits/push-checks.ts";
+import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
 import { authorizeTasks } from "../tasks/guest-tasks.ts";
 import { taskText } from "../tasks/plan-task.ts";
 import type { TaskDependencies } from "../tasks/task-context.ts";
@@ -55,7 +57,7 @@ export class JobRequests implements JobApi {
   }
 
   async plan(request: JobRequest): Promise<JobPlan> {
-    return (await this.#plan(request)).plan;
+    return (await this.#plan(request, true)).plan;
   }
 
   async submit(request: JobRequest): Promise<JobItem> {
@@ -85,6 +87,7 @@ export class JobRequests implements JobApi {
     return this.#auditingRefusal(job.operator, job.command, from, async () => {
       if (from !== home.self) authorizeTasks(this.#deps, from);
       await this.#refresh(job.guests);
+      await this.#refuseDuringOthers(job.guests, job.id);
       checkJob(job, await fleet.snapshot());
       await this.#audit(job, from, "");
       return jobEngine.begin(job);
@@ -116,19 +119,29 @@ export class JobRequests implements JobApi {
     return this.get(job.id);
   }
 
-  #plan(request: JobRequest): ReturnType<typeof planJob> {
+  #plan(request: JobRequest, isDryRun = false): ReturnType<typeof planJob> {
     const { config, fleet, home, jobSigning } = this.#deps;
     const { command, operator = anonymous } = request;
     return this.#auditingRefusal(operator, commandText(command), home.self, async () => {
-      const signer = changesPolicy(command) ? await jobSigning.authorize(request.policy_token) : undefined;
+      const signer = await jobSigning.authorize(request.policy_token, neededRight(command));
       await this.#refresh(guestsOf(command));
       const id = this.#sameDeletion(request)?.id ?? request.id;
-      checkJob({ id, guests: guestsOf(command) }, await fleet.snapshot());
+      if (!isDryRun || !waitsForOtherJobs(command)) await this.#refuseDuringOthers(guestsOf(command), id);
+      const snapshot = await fleet.snapshot();
+      // Without a quorum, a job is accepted only where `berth policy push` would succeed now.
+      const mayOnlyPush = waitsForOtherJobs(command) || command.kind === "new";
+      if (!mayOnlyPush || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
       const { plan, job } = await planJob({ ...request, id, operator }, fleet, async () => config);
+      checkJob(job, snapshot, plan.effects.length > 0);
       if (plan.policy === undefined) return { plan, job };
       await requireDeliverable(plan.policy, signer, home.stateDir, fleet.snapshot);
       return { plan, job: signer === undefined ? { ...job, grant: jobSigning.grant(job) } : job };
     });
+  }
+
+  async #refuseDuringOthers(guests: readonly string[], id: string | undefined): Promise<void> {
+    const snapshot = await this.#deps.fleet.snapshot();
+    for (const guest of guests) refuseDuringJob(guest, snapshot, (job) => job.id !== id);
   }
 
   /** Scripts repeat a deletion that has timed out. The repetition follows the job that is under way. */

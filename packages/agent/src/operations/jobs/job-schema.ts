@@ -57,6 +57,8 @@ export const jobSchema = ballotSchema.extend({
   at: count,
   hasBegun: z.boolean(),
   boundTo: text.optional(),
+  /** Release 0.4.0 drops this field, and then waits for a quorum. */
+  withoutQuorum: z.boolean().optional(),
   waitsFor: text.optional(),
   failure: failureSchema.optional(),
   /** An operator has taken note of the failure. */
