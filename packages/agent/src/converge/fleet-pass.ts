@@ -105,10 +105,16 @@ export class FleetPass {
     if (known === undefined) return { kind: "elsewhere", reason: "its claim is not known yet" };
     const { guest, claim, owned, reason, record } = known;
     // Policy is applied on top of the recorded definition, so that definition must be restored first.
-    if (owned && !this.#deps.startCheck.awaitsRestore(guest, record?.version))
+    if (owned && !this.#deps.startCheck.awaitsRestore(guest, record?.version) && !this.#isUndefinedAtHome(guest))
       return this.#holds(guest, claim?.epoch ?? 0, leaseRemainingMs);
     const owner = owned ? undefined : (claim?.owner ?? undefined);
     return { kind: "elsewhere", reason, ...(owner === undefined ? {} : { owner }) };
+  }
+
+  /** Whether a deletion has removed the recorded definition, which only a start brings back after a rollback. */
+  #isUndefinedAtHome(guest: GuestId): boolean {
+    const { startCheck, domains } = this.#deps;
+    return !domains.byName.has(guest) && startCheck.recordOf(guest)?.extension?.off !== undefined;
   }
 
   #holds(guest: GuestId, epoch: number, validUntilMs: number): Ownership {

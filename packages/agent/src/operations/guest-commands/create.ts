@@ -4,7 +4,7 @@ import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
-import { guestHosts, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";
+import { findKeptDisks, guestHosts, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";
 
 export async function planNew(
   { definition: guest }: CommandOf<"new">,
@@ -36,9 +36,13 @@ export async function planClone(command: CommandOf<"clone">, { fleet, id }: Plan
   await refuseExisting(name, fleet);
   if (pool !== undefined) await poolHost(pool, fleet, guest.host);
   const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
+  // A clone has its own UUID and disks, but its record replaces that of an earlier guest.
+  const kept = new Set((await findKeptDisks(name, fleet)).flatMap(({ recorded }) => recorded));
+  const warning = `warning: an earlier guest named ${name} has left ${[...kept].join(", ")}. Its disks stay, but no rollback brings it back once the clone has run.`;
   return {
     host: guest.host,
     sentences: [
+      ...(kept.size > 0 ? [warning] : []),
       ...plan.sentences,
       isDown ? `${name} stays off until its environment_state is "create".` : `${name} starts once it is copied.`,
     ],

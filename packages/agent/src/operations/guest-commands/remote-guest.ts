@@ -89,17 +89,25 @@ export async function requireOnHosts(
   return others === "" ? [] : [`warning: ${what} was not found on ${others}; ${guest} can run only where it exists.`];
 }
 
-/** Refuses a new guest that would start on a disk which an earlier guest of its name has left. */
-export async function refuseKeptDisks({ name, pool, image, hostClass }: NewGuest, fleet: FleetAccess): Promise<void> {
+/**
+ * Asks each reachable host what an earlier guest of this name has left.
+ * @param builtOn the class of the hosts that would build a disk for the name
+ */
+export async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string) {
   const { up } = await guestHosts(fleet);
-  const mayRunOn = (host: string) => host === hostClass || !up.includes(hostClass);
+  const builds = (host: string) => builtOn !== undefined && (host === builtOn || !up.includes(builtOn));
   const ask = (host: string) =>
-    fleet.guestCall(host, "keptDisks", { guest: name, isBuilt: pool === undefined && mayRunOn(host) }).then(
+    fleet.guestCall(host, "keptDisks", { guest, isBuilt: builds(host) }).then(
       (kept) => ({ host, ...kept }),
       // An older or stalled host must not keep the fleet from creating guests. The others answer for its records.
       () => ({ host, recorded: [], files: [] }),
     );
-  const answers = await Promise.all(up.map(ask));
+  return Promise.all(up.map(ask));
+}
+
+/** Refuses a new guest that would start on a disk which an earlier guest of its name has left. */
+export async function refuseKeptDisks({ name, pool, image, hostClass }: NewGuest, fleet: FleetAccess): Promise<void> {
+  const answers = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
   const result = `${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`;
   const [disk] = answers.flatMap(({ recorded }) => recorded);
   if (disk !== undefined)

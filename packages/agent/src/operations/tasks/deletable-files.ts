@@ -8,7 +8,6 @@ import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
-import { creationTag } from "../../policy/creation-tag.ts";
 import { givenFiles } from "../jobs/created-files.ts";
 import { readJobs } from "../jobs/job-files.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
@@ -64,7 +63,7 @@ function creationCheck({ home, policy, config, pools }: TaskDependencies, guest:
   const given = givenFiles(jobs).filter((file) => file.guest === guest);
   const promise = policy.promises.get(guest);
   // A first start creates a local disk without a job. `berth new` has made sure that the path was free.
-  const isFromNew = promise?.meta.includes(creationTag(guest, home.members)) === true;
+  const isFromNew = promise !== undefined && policy.guests.get(guest)?.hasNoEarlierCopy === true;
   const built = isFromNew ? builtPath(promise, config) : undefined;
   return async ({ path, inode }: InspectedDisk) => {
     const last = given.findLast((file) => file.path === path);
