@@ -2,12 +2,10 @@
  * Computes the record of a definition after a convergence run, so that the next run finds both policy and definition
  * unchanged and skips the comparison. This also absorbs whatever the hypervisor rewrites, drops or adds.
  */
-import { editDefinition, type GuestDisk, guestDisks, parseXml, writeXml, type XmlElement } from "@berth/domain-xml";
-import type { GuestPromise } from "@berth/model";
+import { editDefinition, parseXml, writeXml } from "@berth/domain-xml";
 import { type AppliedDefinition, type RunningDefinition, withheldChange } from "./applied-definition.ts";
 import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
-import { taggedDevices, withDeviceChanges } from "./tagged-devices.ts";
 
 export interface ExecutedItem {
   readonly item: PromisePlan;
@@ -65,16 +63,4 @@ function withExternalChanges(definition: string, change: readonly [string, strin
   if (from?.ok !== true || to?.ok !== true || onto?.ok !== true) return definition;
   const edit = editDefinition({ from: from.root, to: to.root, onto: onto.root, stated: undefined }, "changes");
   return edit.differences.length === 0 ? definition : writeXml(edit.definition);
-}
-
-/** Returns the disks of a definition, without those whose tags have been removed since `statedBefore`. */
-export function keptDisks(
-  promise: GuestPromise,
-  statedBefore: string | undefined,
-  definition: XmlElement,
-): readonly GuestDisk[] {
-  const [devices, disks] = [taggedDevices(promise), guestDisks(definition)];
-  if ("code" in devices || promise.buildProblem !== undefined) return disks;
-  const next = guestDisks(withDeviceChanges(devices, statedBefore, definition).definition);
-  return disks.filter(({ place }) => next.some((disk) => disk.place === place));
 }

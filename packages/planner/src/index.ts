@@ -11,4 +11,4 @@ export * from "./plan-check.ts";
 export * from "./plan-types.ts";
 export { checkRequest, parseRequest } from "./request-check.ts";
 export * from "./step.ts";
-export { statedTags } from "./tagged-devices.ts";
+export { keptDisks, statedTags } from "./tagged-devices.ts";

@@ -3,6 +3,8 @@ import {
   type DefinitionEdit,
   devicesIn,
   editDefinition,
+  type GuestDisk,
+  guestDisks,
   newElement,
   parseXml,
   type XmlElement,
@@ -61,6 +63,18 @@ export function withDeviceChanges(
 /** Returns the device tags in a `statedText`. Undefined for the text of a guest with `env_spec`. */
 export function statedTags(stated: string | undefined): readonly string[] | undefined {
   return stated?.startsWith("[") ? (JSON.parse(stated)[4] ?? []) : undefined;
+}
+
+/** Returns the disks of a definition, without those whose tags have been removed since `statedBefore`. */
+export function keptDisks(
+  promise: GuestPromise,
+  statedBefore: string | undefined,
+  definition: XmlElement,
+): readonly GuestDisk[] {
+  const [devices, disks] = [taggedDevices(promise), guestDisks(definition)];
+  if ("code" in devices || promise.buildProblem !== undefined) return disks;
+  const next = guestDisks(withDeviceChanges(devices, statedBefore, definition).definition);
+  return disks.filter(({ place }) => next.some((disk) => disk.place === place));
 }
 
 function domainOf(devices: readonly XmlElement[]): XmlElement {

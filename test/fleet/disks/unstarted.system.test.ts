@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
 import { diskSite, diskXml, soon } from "./site.ts";
 
 const { on, sh, run, write, contents, contentsOf, runs } = diskSite(
@@ -63,4 +64,28 @@ test("a guest that was imported while off is found on its host, and its deletion
   await runs("young");
   expect([await cpusOf("young"), await contents("young")]).toEqual(["2", "04 00"]);
   expect(await contentsOf("old-vda.first.qcow2")).toBe("04 00");
+});
+
+test("a running guest gets a new disk, and one that a guest on another host gave up", async () => {
+  await sh("mkdir moved");
+  await run(`pool add moved dir:${nasPath}/moved`);
+  for (const [guest, host] of [
+    ["giver", "h1"],
+    ["taker", "h2"],
+  ] as const) {
+    await on(host).sh("ip link add moved0 up type bridge");
+    await run(`new ${guest} --pxe --bridge moved0 --memory 64M --cpus 1 --disk 4M --host ${host} --pool moved --push`);
+    await on(host).runs(guest);
+  }
+  await sh("qemu-img create -f qcow2 data.qcow2 4M");
+  await run(`attach giver --disk ${nasPath}/data.qcow2`);
+  expect(await sh("virsh domblklist giver")).toContain("data.qcow2");
+  await run("stop giver");
+  await run("detach giver --disk vdb --yes");
+  await run("start giver");
+  await runs("giver");
+  expect(await sh("virsh domblklist giver")).not.toContain("data.qcow2");
+  await run("attach taker --disk 2M");
+  await run(`attach taker --disk ${nasPath}/data.qcow2`);
+  expect(await h2.sh("virsh domblklist taker")).toMatch(/vdb .*vdc .*data\.qcow2/s);
 });
