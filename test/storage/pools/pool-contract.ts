@@ -144,6 +144,18 @@ export function poolContract(
     expect(await volumes("-")).toHaveLength(3);
   });
 
+  it("gives a deleted guest's name to a new one only after its volumes are gone", async () => {
+    const create = `cd /run; ${documented(kind.type).guests[0]?.command} ${smallGuest} --host h1`;
+    await berth("delete web --yes");
+    expect(await bed.sh("h1", `${create} >&2 || echo $?`)).toBe("6");
+    await berth("delete web --disks --yes");
+    expect(await volumes("web")).toEqual([]);
+    await bed.sh("h1", create);
+    await runs();
+    expect(await bed.sh("h1", "virsh domblklist web")).toContain((await volumes("web"))[0]);
+    await berth("stop web --yes");
+  });
+
   it("keeps its guests after its removal", async () => {
     await berth("pool remove main");
     await berth("start web");

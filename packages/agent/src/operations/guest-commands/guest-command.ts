@@ -6,7 +6,6 @@ import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { JobStep } from "../jobs/job-schema.ts";
 import { name } from "../operation.ts";
-import { neededRight } from "./command-rights.ts";
 import type { Effect } from "./hardware-effects.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
@@ -97,8 +96,4 @@ export function commandText(command: GuestCommand): string {
   if (command.kind === "repair-replicas") return `pool repair ${command.guest}`;
   const words = [...command.kind.split("-").reverse(), guestsOf(command)[0]];
   return [...words, ...("name" in command ? [command.name] : [])].join(" ");
-}
-
-export function changesPolicy(command: GuestCommand): boolean {
-  return neededRight(command) === "policy";
 }

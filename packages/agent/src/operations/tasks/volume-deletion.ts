@@ -1,5 +1,5 @@
 import type { GuestId } from "@berth/claims";
-import { disksByTarget, parseXml, readDisk, volumeNameIn } from "@berth/domain-xml";
+import { disksByTarget, isVolumeFor, parseXml, readDisk, volumeNameIn } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { ownerObstacle, removeOrRefusal } from "@berth/records/jobs/storage/volume-removal";
 import type { DiskSource } from "@berth/storage";
@@ -36,7 +36,7 @@ export async function deleteVolumes(
     candidates.map(async (volume) => ({
       volume,
       place: placeOf(deps, volume),
-      why: await whyNotOwn(deps, volume, task),
+      why: await whyNotOwn(deps, guest, volume, task),
     })),
   );
   // A volume that is kept anyway needs no answer from other hosts.
@@ -75,18 +75,26 @@ export async function deleteVolumes(
 }
 
 async function whyNotOwn(
-  { pools }: TaskDependencies,
+  deps: TaskDependencies,
+  guest: GuestId,
   { pool, name }: GuestVolume,
   { pool: named, foreign = false }: TaskOf<"delete-volumes">,
 ): Promise<string | undefined> {
-  const ownerOf = pools.ownerReader(pools.volumes(pool));
+  const ownerOf = deps.pools.ownerReader(deps.pools.volumes(pool));
   if (named !== undefined) return ownerObstacle(await ownerOf(name), foreign);
   if (foreign) return undefined;
   if (volumeNameIn(name) === undefined) return "Berth has not created it; --foreign-volumes deletes it too";
+  if (!isVolumeFor(guest, name) && !hasRunWith(deps, guest, placeOf(deps, { pool, name })))
+    return `it was created for another guest, and ${guest} has not run with it; --foreign-volumes deletes it too`;
   // The guest's record or promise names the volume, which is enough for one that states no fleet.
   return (await ownerOf(name)) === "other-fleet"
     ? "another fleet has created it; --foreign-volumes deletes it too"
     : undefined;
+}
+
+function hasRunWith({ startCheck }: TaskDependencies, guest: GuestId, place: string): boolean {
+  const { disks = [], extension } = startCheck.recordOf(guest) ?? {};
+  return disks.some(({ source }) => source.place === place) && !extension?.unopened?.includes(place);
 }
 
 export async function recoverVolumeDeletion(
