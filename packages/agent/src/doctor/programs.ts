@@ -35,7 +35,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
   "libvirt-clients": { programs: "virsh", relation: "Recommends", neededBy: "guests" },
   mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
-  "qemu-utils": { programs: "qemu-img", relation: "Recommends", neededBy: "guests" },
+  "qemu-utils": { programs: "qemu-img qemu-io", relation: "Recommends", neededBy: "guests" },
   systemd: {
     programs: "journalctl systemctl systemd-detect-virt systemd-notify",
     relation: "Recommends",
