@@ -145,7 +145,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "packages/p2p/test/**/{hostile-peers,paths,silent-losses,suspicion}.integration.test.ts",
       "packages/sim/test/seeds/seeds-{adoption,blocked,crashes,data,former,maintenance,pins,replicas,site,stores}.integration.test.ts",
     ],
-    needs: ["libvirt"],
+    needs: ["libvirt", "fuse"],
   },
   firewall: {
     description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",

@@ -59,7 +59,11 @@ describe("a code decides, and the text only if there is no code", () => {
     ["another code", "its backing image is fine", "OTHER", "its disks are not shared"],
   ])("for the refusal of a manual migration: %s", async (_case, why, code, message) => {
     const response = moveCalls.examine[1].parse({ obstacle: { why, remedy: "", code }, copied: [], lacksDisk: true });
-    const departure = { guest: "db", to: "h2", context: { rpc: { call: async () => response } } };
+    const departure = {
+      guest: "db",
+      to: "h2",
+      context: { domains: { byName: new Map() }, rpc: { call: async () => response } },
+    };
     const mover = { describe: async () => ({ disks: [] }) };
     await expect(followManualMigration(departure as never, mover as never, "", () => {})).rejects.toThrow(message);
   });
