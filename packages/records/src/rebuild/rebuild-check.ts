@@ -1,6 +1,6 @@
 /** Adds to the start check what a guest must pass once after a rebuild, when no register says which state is its last. */
 import { type GuestId, type StateVersion, versionHost } from "@berth/claims";
-import { volumeName } from "@berth/domain-xml";
+import { isVolumeFor } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { reasonOf } from "@berth/model/reason-of";
 import { sourceAt } from "../disks.ts";
@@ -188,10 +188,7 @@ export class RebuildCheck extends StartCheck {
 
 /** A move to a pool keeps the old disk, so only the new volume shows that a record is from before the move. */
 function unrecordedVolume({ guest, xml, disks }: StoredRecord, volumes: readonly string[]): string | undefined {
-  const found = volumes.find((name) => {
-    const [, target = "", job = "", moved] = /-([a-z]+)-([\da-f]{8})(-moved)?$/.exec(name) ?? [];
-    if (name !== volumeName(guest, target, job, moved !== undefined)) return false;
-    return ![xml, ...disks.flatMap(({ backing }) => backing)].some((text) => text.includes(name));
-  });
+  const recorded = [xml, ...disks.flatMap(({ backing }) => backing)];
+  const found = volumes.find((name) => isVolumeFor(guest, name) && !recorded.some((text) => text.includes(name)));
   return found && `its record is from before the fleet was rebuilt, and lacks the volume ${found}, which may be newer`;
 }
