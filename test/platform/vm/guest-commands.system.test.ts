@@ -61,7 +61,8 @@ test("AppArmor has denied no access to a disk or a backup", async () => {
   const records = (await sh("journalctl -b -o cat --grep apparmor=")).split("\n");
   // After a backup job, libvirt withdraws the access to all its files before QEMU has reopened the last ones read-only.
   // The steps above have compared their contents.
-  const afterBackup = /name="(\/var\/tmp\/backup\.|\/srv\/backup\/vd|[^"]*\/copy[^"]*\.berth-).* denied_mask="r"/;
+  const afterBackup =
+    /name="(\/var\/tmp\/backup-guests\.|\/srv\/backup\/vd|[^"]*\/copy[^"]*\.berth-).* denied_mask="r"/;
   const relevant = records.filter((record) => !afterBackup.test(record));
   expect(relevant.filter((record) => /DENIED.* name="[^"]*(\/srv\/|backup|berth)/.test(record))).toEqual([]);
 });
