@@ -20,7 +20,7 @@ async function rebuildFrom(backup: string): Promise<void> {
   await sh("for guest in $(virsh list --all --name); do virsh undefine $guest --snapshots-metadata; done");
   await run(`fleet restore ${nasPath}/${backup}`);
   await fleet().startBerth();
-  await expect.poll(() => run("reset-quorum --reason restored --confirm e2e"), soon).toBeDefined();
+  await expect.poll(() => run("reset-quorum --operator tester --reason restored --confirm e2e"), soon).toBeDefined();
 }
 
 const running = () => sh("virsh list --name | sort | xargs");
