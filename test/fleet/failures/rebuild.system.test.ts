@@ -42,7 +42,7 @@ test("a rebuilt fleet keeps a guest's data and a stop, and starts no guest below
   expect(guests.find(({ guest }) => guest === "db")?.claim?.epoch).toBeGreaterThan(100_000);
   await expect.poll(status, soon).toContain("berth accept-data web --overlay");
   expect(await running()).toBe("db");
-  await run("accept-data web --overlay --yes");
+  await run("accept-data web --overlay --operator tester --yes");
   await runs("web");
   expect(await contents("web")).toBe("02 00");
 });
@@ -53,7 +53,7 @@ test("after a rebuild from a backup without records, guests wait for the command
   await sh(`umask 077; sed 's/,"saved-guests.json":"[^"]*"//' backup > older`);
   await rebuildFrom("older");
   await expect.poll(status, soon).toMatch(/without a record.*berth accept-data db/);
-  await run("accept-data db --yes");
+  await run("accept-data db --operator tester --yes");
   await runs("db");
   expect(await contents("db")).toBe("01 00");
   expect(await running()).toBe("db");
