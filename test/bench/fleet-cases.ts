@@ -25,7 +25,7 @@ export const fleetCases: readonly FleetCase[] = [
   failoverCase("lan"),
   failoverCase("fast"),
   failoverCase("lan-watchdog"),
-  { name: "failover-release", limitSeconds: 600, measure: (init) => releaseCase(init, releases.latest) },
+  { name: "failover-release", limitSeconds: 600, measure: (init) => releaseCase(init, releases.firstPackage) },
   { name: "failover-records", limitSeconds: 600, measure: (init) => releaseCase(init, releases.stopTable, "locked") },
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
   ...idleSizes.slice(0, 1).map(idleCase),

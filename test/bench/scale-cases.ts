@@ -42,7 +42,7 @@ async function* duplicateCase({ size }: CaseInit): AsyncGenerator<CaseResult> {
     [7_000, 16_300, 40_000],
     [7_000, 9_150, 12_300, 16_450, 21_600, 28_750, 39_900],
   );
-  for await (const { current, other } of compareDuplicate(installReleasedCheckout(releases.latest), partitionsMs))
+  for await (const { current, other } of compareDuplicate(installReleasedCheckout(releases.firstPackage), partitionsMs))
     yield {
       figures: [
         { group: "duplicate", program: "berth, gossip mode", ms: current },

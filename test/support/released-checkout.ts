@@ -8,11 +8,13 @@ const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
 export const releases = {
   first: "26da7e084d488f104e926d78c9a569aaefce6604",
-  latest: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
+  /** The first release with a Debian package, and the last without stops and cordons. */
+  firstPackage: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
   /** The last release that keeps stops outside the registers. */
   stopTable: "e1c77372b6880bbfb396d4598777ede59b241098",
   /** The last release without pinned claims and the standby. */
   unpinned: "b746111f56cd8c8a4c63302d191b85dd7f1d8396",
+  latest: "a6eb01e578941fa4b772313bafa87de0d1cf8928",
 } as const;
 
 const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.slice(0, 10)}-${process.getuid?.()}`);
@@ -21,6 +23,8 @@ const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.
 export const releasedCheckout = directoryOf(releases.first);
 
 export const stopTableCheckout = directoryOf(releases.stopTable);
+
+export const latestCheckout = directoryOf(releases.latest);
 
 export function releasedCommitProblem(): string | undefined {
   const { first } = releases;
@@ -38,9 +42,7 @@ export function installReleasedCheckout(commit: string = releases.first): string
 /** The Debian package of a release, once `npm run test:setup` has built it for a suite that needs it. */
 export const packageOf = (commit: string) => `${directoryOf(commit)}.deb`;
 
-export const releasedPackage = packageOf(releases.latest);
-
-export function buildReleasedPackage(commit: string = releases.latest): void {
+export function buildReleasedPackage(commit: string): void {
   withCheckout(commit, [], (cwd) => {
     const env = { ...process.env, DEB_COMPRESS: "-Znone" };
     renameSync(execFileSync("deploy/deb.sh", [cwd], { cwd, env, encoding: "utf8" }).trim(), packageOf(commit));

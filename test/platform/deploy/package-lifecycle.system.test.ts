@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../../support/debian-package.ts";
 import { uuidOf } from "../../support/fleet/fleet-policy.ts";
 import { tickingRom } from "../../support/fleet/ticking-guest.ts";
-import { releasedPackage } from "../../support/released-checkout.ts";
+import { packageOf, releases } from "../../support/released-checkout.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
 import { suiteDirectory } from "../../support/test-directory.ts";
 
@@ -27,7 +27,7 @@ beforeAll(async () => {
   otherRelease(first, at("broken"), { version: "0.5.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
   otherRelease(first, at("faulty"), { version: "0.5.0+4", code: `if (${takesOver}) process.exit(1);` });
-  copyFileSync(releasedPackage, at("released"));
+  copyFileSync(packageOf(releases.firstPackage), at("released"));
   writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
   writeFileSync(join(host.share, "promises.cf"), policy);
   writeFileSync(join(host.share, "stray.xml"), guestXml("stray"));

@@ -20,7 +20,7 @@ describe.each([
   { name: "b746111", commit: releases.unpinned, hasStops: true, upgradedFirst: ["h1"] },
   { name: "e1c7737", commit: releases.stopTable, hasStops: true, upgradedFirst: ["h1"] },
   // This release keeps no firmware state, so only its witness can take part in the failover of a UEFI guest.
-  { name: "500fbbe", commit: releases.latest, hasStops: false, upgradedFirst: ["h1", "h2"] },
+  { name: "500fbbe", commit: releases.firstPackage, hasStops: false, upgradedFirst: ["h1", "h2"] },
 ])("a fleet of release $name", ({ name, commit, hasStops, upgradedFirst }) => {
   const machines = new MachineRoom();
   const boots: (string | undefined)[] = [];

@@ -20,10 +20,10 @@ import { installMoto, motoProblem, motoServer } from "../../support/moto.ts";
 import {
   buildReleasedPackage,
   installReleasedCheckout,
+  latestCheckout,
   packageOf,
   releasedCheckout,
   releasedCommitProblem,
-  releasedPackage,
   releases,
   stopTableCheckout,
 } from "../../support/released-checkout.ts";
@@ -41,6 +41,11 @@ export interface Prerequisite {
   /** A file that is downloaded or built rather than installed as a package. */
   readonly download?: { readonly path: () => string; readonly fetch: () => void };
 }
+
+const releasedPackage = (commit: string): Prerequisite => ({
+  obstacle: releasedCommitProblem,
+  download: { path: () => packageOf(commit), fetch: () => buildReleasedPackage(commit) },
+});
 
 const table = {
   ansible: {
@@ -130,18 +135,14 @@ const table = {
     obstacle: releasedCommitProblem,
     download: { path: () => stopTableCheckout, fetch: () => void installReleasedCheckout(releases.stopTable) },
   },
-  "released-package": {
+  "latest-release": {
     obstacle: releasedCommitProblem,
-    download: { path: () => releasedPackage, fetch: () => buildReleasedPackage() },
+    download: { path: () => latestCheckout, fetch: () => void installReleasedCheckout(releases.latest) },
   },
-  "stop-table-package": {
-    obstacle: releasedCommitProblem,
-    download: { path: () => packageOf(releases.stopTable), fetch: () => buildReleasedPackage(releases.stopTable) },
-  },
-  "unpinned-package": {
-    obstacle: releasedCommitProblem,
-    download: { path: () => packageOf(releases.unpinned), fetch: () => buildReleasedPackage(releases.unpinned) },
-  },
+  "first-package": releasedPackage(releases.firstPackage),
+  "stop-table-package": releasedPackage(releases.stopTable),
+  "unpinned-package": releasedPackage(releases.unpinned),
+  "latest-package": releasedPackage(releases.latest),
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },

@@ -204,7 +204,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/platform/deploy/package-lifecycle.system.test.ts",
       "test/platform/deploy/shutdown-order.system.test.ts",
     ],
-    needs: ["libvirt", "systemd-host", "released-package"],
+    needs: ["libvirt", "systemd-host", "first-package", "latest-package"],
   },
   placement: {
     description: "holds, crashes, memory shortage, broken hosts, and each verdict beside a real start and migration",
@@ -221,7 +221,15 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description:
       "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",
     files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-*.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "linux-guest", "released-package", "stop-table-package", "unpinned-package"],
+    needs: [
+      "libvirt",
+      "systemd-host",
+      "linux-guest",
+      "first-package",
+      "latest-package",
+      "stop-table-package",
+      "unpinned-package",
+    ],
     serial: true,
   },
   seeds: {
@@ -266,7 +274,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   upgrade: {
     description: "a host-by-host upgrade from the first release, and one with stops in force",
     files: ["test/fleet/failures/mixed-*.integration.test.ts"],
-    needs: ["first-release", "stop-table-release"],
+    needs: ["first-release", "stop-table-release", "latest-release"],
   },
   vm: {
     description: "a whole Debian machine in QEMU, with a watchdog device",
