@@ -47,6 +47,7 @@ modules_of() {
 }
 
 is_linked() {
+  # shellcheck disable=SC3013 # dash and BusyBox have -ef.
   [ $link -ef "/dev/$1" ] || [ -e "$link.d/$1" ]
 }
 
@@ -152,6 +153,7 @@ link_devices_in_use() {
     device=${path##*/}
     if [ "$device" = watchdog ] && [ -e $class/watchdog0 ]; then device=watchdog0; fi
     for descriptor in /proc/"$pid"/fd/*; do
+      # shellcheck disable=SC3013 # dash and BusyBox have -ef.
       if [ "$descriptor" -ef "$path" ]; then link_additional "$device"; fi
     done
     if [ "$pid" = 0 ] && grep -qsxF "watchdog: $path" $config; then link_additional "$device"; fi
@@ -210,7 +212,7 @@ wait_for_hardware() {
 
 prepare_recorded() {
   mkdir -p $link.d
-  hardware= problem=
+  hardware='' problem=''
   identity=$(sed -n 's/^identity=//p' $record) || true
   if ! grep -qsx version=1 $record; then
     problem="the record of the chosen watchdog device, $record, cannot be read"

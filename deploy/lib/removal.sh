@@ -115,7 +115,7 @@ remove_firewall_definitions() {
   for service in berth berth-direct berth-drbd berth-status; do
     path=$firewalld_services/$service.xml
     [ -e "$root$path" ] && is_ours $path || continue
-    if grep -Erqs --include='*.xml' "(<service +name|<include +service)=.$service[\"']" "$root/etc/firewalld"; then
+    if grep -Erqs --include='*.xml' "(<service +name|<include +service)=.${service}[\"']" "$root/etc/firewalld"; then
       print_line "kept $path, which firewalld still uses: run firewall-cmd --permanent --remove-service=$service, then delete the file"
     else remove $path; fi
   done
