@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { profiles } from "@berth/claims";

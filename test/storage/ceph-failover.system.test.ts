@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { agentClient } from "@berth/agent/api/client";
 import { RequestCounter } from "@berth/drivers/libvirt/request-counter";
 import { expect, onTestFinished } from "vitest";

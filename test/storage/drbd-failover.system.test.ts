@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { agentClient } from "@berth/agent/api/client";
 import type { StatusItem } from "@berth/agent/status/items/status-items";
 import { expect } from "vitest";

@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { expect } from "vitest";
 import { nfs3, nfs4, nfs4Fenced } from "./scenarios/lab-storages.ts";
 import { settle, timeFailover } from "./scenarios/scenarios.ts";

@@ -1,14 +1,20 @@
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Builds an uncompressed package of this checkout in `folder` and returns its path. */
-export function buildDebianPackage(folder: string, environment: Readonly<Record<string, string>> = {}): string {
-  const env = { ...process.env, DEB_COMPRESS: "-Znone", ...environment };
+/** Puts an uncompressed package of this checkout into `folder` and returns its path. It copies the runner's, if any. */
+export function buildDebianPackage(folder: string): string {
+  const built = process.env.TEST_PACKAGE;
+  if (built) {
+    const copy = join(folder, basename(built));
+    copyFileSync(built, copy);
+    return copy;
+  }
+  const env = { ...process.env, DEB_COMPRESS: "-Znone" };
   return execFileSync("deploy/deb.sh", [folder], { cwd: checkout, encoding: "utf8", env }).trim();
 }
 

@@ -2,67 +2,29 @@
  * Drives Debian's Cockpit in Chromium. `BERTH_PICTURES=DIRECTORY` keeps screenshots. The tests depend on their order.
  */
 
-import { writeFileSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
 import { seriousFaults } from "../../support/browser/accessibility.ts";
-import { Browser } from "../../support/browser/browser.ts";
+import {
+  browser,
+  click,
+  fill,
+  find,
+  frame,
+  gainAdministrativeAccess,
+  logIn,
+  password,
+  picture,
+  proceed,
+  soon,
+  textOf,
+} from "../cockpit/page.ts";
 import { Site } from "./site.ts";
 
 vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 
 const site = new Site();
-let browser: Browser;
 
-const address = "http://127.0.0.1:9090/berth";
 const publicKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"A".repeat(43)} root1`;
-const frame = "document.querySelector('iframe[name$=berth]')";
-const find = (selector: string) => `${frame}?.contentDocument.querySelector(${JSON.stringify(selector)})`;
-const soon = (expression: string) => expect.poll(() => browser.value(expression), { timeout: 90_000, interval: 250 });
-const textOf = (selector: string) => soon(`${find(selector)}?.textContent ?? ""`);
-
-async function click(selector: string, label = ""): Promise<void> {
-  const all = `[...${frame}?.contentDocument.querySelectorAll(${JSON.stringify(selector)}) ?? []]`;
-  await soon(
-    `${all}.filter((each) => each.textContent.includes("${label}")).slice(0, 1).map((each) => each.click()).length`,
-  ).toBe(1);
-}
-
-async function picture(name: string): Promise<void> {
-  if (process.env.BERTH_PICTURES) writeFileSync(`${process.env.BERTH_PICTURES}/${name}.png`, await browser.picture());
-}
-
-async function logIn(user: string): Promise<void> {
-  await browser?.close();
-  browser = await Browser.open({ width: 1600, height: 1000 }, site.machines.host("h3").pid);
-  await browser.go(address);
-  await soon("document.activeElement.id").toBe("login-user-input");
-  await browser.type(user);
-  await browser.value("document.getElementById('login-password-input').focus()");
-  await browser.type("open sesame");
-  await browser.value("document.getElementById('login-button').click()");
-}
-
-async function proceed(dryRun: RegExp): Promise<void> {
-  await textOf(":modal [role=status]").toContain("Nothing has changed yet");
-  await textOf(":modal pre").toMatch(dryRun);
-  await picture("dry-run");
-  await click(":modal [name=proceed]");
-  await textOf(":modal").toContain("Done.");
-  await click(":modal [name=Close]");
-}
-
-/** Opens a form, fills it in, and requests its dry run. */
-async function fill(action: string, values: Readonly<Record<string, string | true>>): Promise<void> {
-  await click(`[name=${action}]`);
-  for (const [name, value] of Object.entries(values)) {
-    const field = find(`:modal [name="${name}"]`);
-    await soon(`${field}?.disabled`).toBe(false);
-    const change = JSON.stringify(value === true ? { checked: true } : { value });
-    await browser.value(`Object.assign(${field}, ${change}).dispatchEvent(new Event("input", { bubbles: true }))`);
-  }
-  await soon(`${find(":modal [name=proceed]")}.disabled`).toBe(true);
-  await click(":modal button", "Dry run");
-}
 
 /** Checks the page on a phone and in both themes. */
 async function inspect(name: string): Promise<void> {
@@ -103,7 +65,7 @@ beforeAll(async () => {
     ["other1", "users"],
     ["root1", "sudo"],
   ])
-    site.on("h3", `useradd -m -G ${group} ${user} && echo '${user}:open sesame' | chpasswd`);
+    site.on("h3", `useradd -m -G ${group} ${user} && echo '${user}:${password}' | chpasswd`);
   site.on(
     "h3",
     "echo 'root1 ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/root1; qemu-img create -f qcow2 /srv/guests/cloud.qcow2 64M",
@@ -120,7 +82,7 @@ afterAll(async () => {
 });
 
 it("shows an administrator the facts before the checks", async () => {
-  await logIn("admin1");
+  await logIn(site.machines.host("h3"), "admin1");
   await click("#guests tbody a", "web1");
   await textOf("#guest").toMatch(/Migrate.*Uptime.*256MiB.*web1.qcow2, 20GiB.*on network lab.*Recent events.*Checks/s);
   await textOf("#hosts").toMatch(/CPUs?.* free/);
@@ -182,12 +144,9 @@ it("reboots, stops, starts and drains as the user who logged in", async () => {
   expect(site.berth("audit")).toMatch(/admin1.*stop web1/);
 });
 
-it("creates, changes and clones a guest with administrative access, and a job outlasts a reload", async () => {
-  await logIn("root1");
-  await textOf("main").toContain("no administrative access");
-  await browser.value("document.querySelector('#super-user-indicator button').click()");
-  await soon(`${find("[name=Create]")} != null`).toBe(true);
-  await browser.go(address);
+it("creates, changes and clones a guest with administrative access", async () => {
+  await logIn(site.machines.host("h3"), "root1");
+  await gainAdministrativeAccess();
   const size = { "--memory": "256M", "--cpus": "1", "--disk": "1G" };
   await fill("Create", {
     guest: "mail",
@@ -209,9 +168,7 @@ it("creates, changes and clones a guest with administrative access, and a job ou
   await proceed(/vdb/);
   await textOf("#guest").toMatch(/Disk vda.*2GiB.*Disk vdb.*3GiB/s);
   await fill("Clone", { clone: "mail2" });
-  await click(":modal [name=proceed]:enabled");
-  await textOf("#jobs tbody tr").toMatch(/berth clone mail/);
-  await browser.go(address);
+  await proceed(/mail2/);
   await textOf("#jobs tbody tr").toMatch(/berth clone mail mail2done/);
   await site.ownerOf("mail2", "h.");
   await textOf("#verdict").toMatch(/All \d+ guests running.*All \d+ would survive/s);
@@ -232,7 +189,7 @@ it("deletes a guest with its disks, in the name of the user", async () => {
 });
 
 it("shows an observer the facts, and allows no action", async () => {
-  await logIn("observer1");
+  await logIn(site.machines.host("h3"), "observer1");
   await click("#guests tbody a", "web1");
   await textOf("#guest").toContain("256MiB");
   await picture("observer");
@@ -242,6 +199,6 @@ it("shows an observer the facts, and allows no action", async () => {
 });
 
 it("tells any other user which group is needed", async () => {
-  await logIn("other1");
+  await logIn(site.machines.host("h3"), "other1");
   await textOf("main").toContain("neither in the group berth");
 });

@@ -1,4 +1,5 @@
 /** The guests write numbered blocks and respond over the network. Failure cases are in `long/`. */
+// @module-tag quick
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { readDisk } from "../../support/fleet/disk-record.ts";
 import type { Fleet } from "../../support/fleet/fleet.ts";

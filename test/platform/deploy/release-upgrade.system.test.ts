@@ -17,6 +17,7 @@ const packages = { earlier: "/share/earlier.deb", current: "/root/berth_*.deb" }
 const waitOptions = { timeout: 300_000, interval: 1_000 };
 
 describe.each([
+  { name: "a6eb01e", commit: releases.latest, hasStops: true, upgradedFirst: ["h1"] },
   { name: "b746111", commit: releases.unpinned, hasStops: true, upgradedFirst: ["h1"] },
   { name: "e1c7737", commit: releases.stopTable, hasStops: true, upgradedFirst: ["h1"] },
   // This release keeps no firmware state, so only its witness can take part in the failover of a UEFI guest.

@@ -1,4 +1,5 @@
 /** Runs in a machine with its own kernel, because the device resets whatever has it. */
+// @module-tag exclusive
 import { expect, it, onTestFinished } from "vitest";
 import { watchdogSetUpCommand } from "../../../packages/agent/src/dead-man/watchdog-reset-time.ts";
 import { Lab } from "./lab.ts";

@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { profiles } from "@berth/claims";
 import { describe, expect, it } from "vitest";
 import { bootMachine } from "./machine.ts";

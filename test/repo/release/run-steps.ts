@@ -1,51 +1,66 @@
-import { spawnSync } from "node:child_process";
-import { closeSync, existsSync, openSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import type { Attempt, Results } from "./results.ts";
 
 export interface Step {
   readonly name: string;
   readonly script: string;
+  readonly digest: string;
+  readonly isAlone: boolean;
+  /** How long the step took last time. */
+  readonly seconds?: number | undefined;
+  readonly suite?: string;
   readonly seed?: number;
 }
 
-interface Attempt {
-  readonly passed: boolean;
-  readonly seconds: number;
+export interface RunOptions {
+  readonly results: Results;
+  /** Stops the running steps, and starts no more. */
+  readonly signal: AbortSignal;
+  mayStart(step: Step): boolean;
+  print(line: string): void;
 }
 
-function attemptsOf(directory: string, { name }: Step): readonly Attempt[] {
-  const file = join(directory, `${name}.json`);
-  return existsSync(file) ? JSON.parse(readFileSync(file, "utf8")).attempts : [];
-}
+/** The table in which a step's test runner leaves its measurement. */
+export const tableBeside = (log: string) => `${log}.tsv`;
 
-export function hasPassed(directory: string, step: Step): boolean {
-  return attemptsOf(directory, step).at(-1)?.passed === true;
-}
-
-/** Runs the steps that have not passed yet. An interrupt also ends this process, so that step leaves no result. */
-export function runSteps(directory: string, steps: readonly Step[], say: (line: string) => void): void {
-  for (const step of steps.filter((each) => !hasPassed(directory, each))) {
-    const earlier = attemptsOf(directory, step);
-    const [file, log] = [
-      join(directory, `${step.name}.json`),
-      join(directory, `${step.name}.${earlier.length + 1}.log`),
-    ];
-    say(`${step.name}: ${step.script} > ${log}`);
-    const [output, beganMs] = [openSync(log, "w"), performance.now()];
-    const { status } = spawnSync("sh", ["-c", step.script], { stdio: ["ignore", output, output] });
-    closeSync(output);
-    const attempt: Attempt = { passed: status === 0, seconds: Math.round((performance.now() - beganMs) / 1000) };
-    writeFileSync(`${file}.new`, JSON.stringify({ version: 1, attempts: [...earlier, attempt] }));
-    renameSync(`${file}.new`, file);
+/** Runs the steps in order, two at a time unless one of them must be alone. */
+export async function runSteps(steps: readonly Step[], options: RunOptions): Promise<void> {
+  const running = new Set<Promise<unknown>>();
+  for (const step of steps) {
+    while (running.size > (step.isAlone ? 0 : 1)) await Promise.race(running);
+    if (options.signal.aborted || !options.mayStart(step)) continue;
+    const run: Promise<unknown> = runStep(step, options).then(() => running.delete(run));
+    running.add(run);
+    if (step.isAlone) await run;
   }
+  await Promise.all(running);
 }
 
-/** A pass does not hide an earlier failure, because a test that fails now and then is a defect. */
-export function resultTable(directory: string, steps: readonly Step[]): string {
-  const rows = steps.map((step) => {
-    const attempts = attemptsOf(directory, step);
-    const result = attempts.map(({ passed }) => (passed ? "passed" : "FAILED")).join(", then ") || "not run";
-    return `| ${step.name} | ${result} | ${attempts.at(-1)?.seconds ?? ""} | ${step.seed ?? ""} |`;
-  });
-  return ["| Step | Result | Seconds | Seed |", "|---|---|---|---|", ...rows].join("\n");
+async function runStep(step: Step, { results, signal, print }: RunOptions): Promise<void> {
+  const log = results.nextLog(step);
+  print(`${step.script} > ${log}`);
+  const [output, beganMs] = [openSync(log, "w"), performance.now()];
+  const env = { ...process.env, NO_COLOR: "1", TEST_TABLE: tableBeside(log) };
+  // The step has its own process group, so that stopping it reaches all of its processes.
+  const child = spawn("sh", ["-c", step.script], { env, detached: true, stdio: ["ignore", output, output] });
+  const stop = () => child.pid !== undefined && process.kill(-child.pid, "SIGTERM");
+  signal.addEventListener("abort", stop);
+  const [status] = await once(child, "exit");
+  signal.removeEventListener("abort", stop);
+  closeSync(output);
+  const reasons = [...readFileSync(log, "utf8").matchAll(/^Skipped \d+ in .*?: (.*)$/gm)].map(
+    ([, reason = ""]) => reason,
+  );
+  const outcome = signal.aborted ? "stopped" : outcomeOf(status, reasons);
+  const seconds = Math.ceil((performance.now() - beganMs) / 1_000);
+  results.add(step, { digest: step.digest, outcome, seconds, reasons, log });
+  print(`${step.name}: ${outcome} after ${seconds} s`);
+}
+
+/** Only a missing device or kernel feature excuses a skipped test; anything else can be installed or fixed. */
+function outcomeOf(status: number | null, reasons: readonly string[]): Attempt["outcome"] {
+  if (status !== 0 || reasons.some((reason) => !/there is no \/dev\/|this kernel /.test(reason))) return "FAILED";
+  return reasons.length > 0 ? "not verified" : "passed";
 }

@@ -2,20 +2,24 @@ import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { exitOnHelp } from "../script-help.ts";
 import { missingPackages, obstacleTo, prerequisites, taggedPrerequisites, unmet } from "./prerequisites.ts";
-import { requireSuites, suiteList, suites, tiers } from "./suites.ts";
+import { filesIn } from "./schedule.ts";
+import { requireSuites, selectors, suiteList, suites, tiers } from "./suites.ts";
 
 exitOnHelp(`Usage: npm run test:setup -- [--strict] [SUITE...]
 Installs the prerequisites of the three tiers and of the named suites. It skips and reports suites that cannot run on
 this machine. With --strict, any missing prerequisite is an error.
 
-${suiteList(suites)}`);
+${suiteList(selectors)}`);
 
 const args = process.argv.slice(2);
 const names = [...Object.keys(tiers), ...args.filter((arg) => arg !== "--strict")];
 requireSuites(names, "test:setup");
 
 const groups = [
-  ...names.map((name) => ({ title: `the suite ${name}`, needs: suites[name]?.needs ?? [] })),
+  ...[...new Set(filesIn(names).map(({ suite }) => suite))].map((name) => ({
+    title: `the suite ${name}`,
+    needs: suites[name]?.needs ?? [],
+  })),
   ...taggedPrerequisites.map((name) => ({ title: `tests tagged ${name}`, needs: [name] })),
 ];
 const wanted = groups.flatMap(({ needs }) => (needs.some(obstacleTo) ? [] : needs));

@@ -148,6 +148,7 @@ const table = {
     packages: { bindfs: "/usr/bin/bindfs" },
   },
   virtnbdbackup: { packages: { virtnbdbackup: "/usr/bin/virtnbdbackup" } },
+  shellcheck: { packages: { shellcheck: "/usr/bin/shellcheck" } },
   strace: { packages: { strace: "/usr/bin/strace" } },
   gcc: { packages: { gcc: "/usr/bin/gcc" } },
   libvirt: {
@@ -184,7 +185,7 @@ const table = {
     },
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
-  lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "this kernel mounts no cgroup v1") },
   time: { packages: { time: "/usr/bin/time" } },
   virtinst: { packages: { virtinst: "/usr/bin/virt-install" } },
   moto: {
@@ -240,13 +241,17 @@ export const taggedPrerequisites = [
   "dpkg",
   "faketime",
   "fuse",
+  "shellcheck",
   "strace",
   "systemd",
 ] as const satisfies PrerequisiteName[];
 
+/** A file with `quick` is in `npm test` however long it takes. One with `exclusive` depends on timing. */
+export const schedulingTags = ["quick", "exclusive"] as const;
+
 declare module "vitest" {
   interface TestTags {
-    tags: (typeof taggedPrerequisites)[number];
+    tags: (typeof taggedPrerequisites)[number] | (typeof schedulingTags)[number];
   }
 }
 

@@ -1,17 +1,12 @@
 import { spawnSync } from "node:child_process";
-import { matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { listFiles } from "../tidy/source-file.ts";
-import { excludedFrom, extendedSuites, slowFiles, suites } from "./suites.ts";
+import { matches, suitesOf } from "./schedule.ts";
+import { extendedSuites, suites } from "./suites.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const testFiles = listFiles(root).filter((path) => /\.(test|spec)\.[a-z]+$/.test(path));
-
-function suitesOf(path: string): string[] {
-  const matches = (globs: readonly string[]) => globs.some((glob) => matchesGlob(path, glob));
-  return Object.keys(suites).filter((name) => matches(suites[name]?.files ?? []) && !matches(excludedFrom(name)));
-}
 
 it.each([
   ["packages/agent/test/a.test.ts", "unit"],
@@ -32,8 +27,8 @@ it("has no test file with a misspelled tier suffix", () => {
 });
 
 it("has no glob that matches nothing", () => {
-  const globs = [...Object.values(suites).flatMap(({ files }) => files), ...slowFiles];
-  expect(globs.filter((glob) => !testFiles.some((path) => matchesGlob(path, glob)))).toEqual([]);
+  const globs = Object.values(suites).flatMap(({ files }) => files);
+  expect(globs.filter((glob) => !testFiles.some((path) => matches(path, [glob])))).toEqual([]);
 });
 
 it.each([[[]], [["nonsense"]]])("prints the list of extended suites for the arguments %j", (args) => {

@@ -7,8 +7,6 @@ export interface Suite {
   readonly files: readonly string[];
   /** Prerequisites of every test in the suite. A test or file can add more with Vitest's `tags` or `@module-tag`. */
   readonly needs: readonly PrerequisiteName[];
-  /** Runs one file at a time, because each keeps two CPUs busy. */
-  readonly serial?: true;
   /** If no other kind of suite is selected, runs the tests in a network namespace that has only loopback. */
   readonly loopbackOnly?: true;
 }
@@ -23,59 +21,6 @@ export const tiers = {
   system: { description: "real libvirt and QEMU", files: ["**/*.system.test.ts"], needs: ["libvirt"] },
 } as const satisfies Record<string, Suite>;
 
-/** Files of the integration and system tiers that `npm test` leaves out. They run when their tier is named. */
-export const slowFiles: readonly string[] = [
-  "packages/agent/test/api/stalled-agent.integration.test.ts",
-  "packages/agent/test/converge/dry-run-wire.system.test.ts",
-  "packages/agent/test/converge/masterfiles.system.test.ts",
-  "packages/agent/test/converge/resources.system.test.ts",
-  "packages/agent/test/converge/seed-policies.system.test.ts",
-  "packages/agent/test/daemon/failover.integration.test.ts",
-  "packages/agent/test/daemon/last-host.integration.test.ts",
-  "packages/agent/test/daemon/remote-commands.integration.test.ts",
-  "packages/agent/test/daemon/run-daemon.integration.test.ts",
-  "packages/agent/test/drivers/qemu-contract.system.test.ts",
-  "packages/agent/test/drivers/qemu-endings.system.test.ts",
-  "packages/agent/test/drivers/qemu-states.system.test.ts",
-  "packages/agent/test/drivers/test-driver-states.system.test.ts",
-  "packages/agent/test/guests/definitions/definitions.system.test.ts",
-  "packages/agent/test/guests/definitions/guest-kinds.system.test.ts",
-  "packages/agent/test/membership/joining.integration.test.ts",
-  "packages/agent/test/membership/membership-manager.integration.test.ts",
-  "packages/cli/test/commands/import-networks.system.test.ts",
-  "packages/cli/test/guests/guest-power.integration.test.ts",
-  "packages/cli/test/membership/three-commands.integration.test.ts",
-  "packages/cli/test/membership/witness.integration.test.ts",
-  "packages/cli/test/real-fleet.integration.test.ts",
-  "packages/cli/test/simulation/profile-change.integration.test.ts",
-  "packages/drivers/test/libvirt/killed-client.system.test.ts",
-  "packages/node-libvirt/test/daemon.system.test.ts",
-  "packages/node-libvirt/test/qemu.system.test.ts",
-  "packages/p2p/test/discovery/lan-discovery.integration.test.ts",
-  "packages/p2p/test/failure-detection/liveness.integration.test.ts",
-  "packages/p2p/test/gossip/mesh-width.integration.test.ts",
-  "packages/policy/test/differential.integration.test.ts",
-  "packages/sim/test/seeds/growth.integration.test.ts",
-  "packages/sim/test/seeds/seeds-commands.integration.test.ts",
-  "packages/sim/test/seeds/seeds-regressions.integration.test.ts",
-  "packages/sim/test/seeds/seeds.integration.test.ts",
-  "packages/sim/test/seeds/shrunk-fleets.integration.test.ts",
-  "test/chaos/profiles.system.test.ts",
-  "test/differential/differential.system.test.ts",
-  "test/fleet/failures/stops.integration.test.ts",
-  "test/fleet/host-needs.system.test.ts",
-  "test/fleet/operations/fleet-settings.integration.test.ts",
-  "test/fleet/operations/jobs.integration.test.ts",
-  "test/fleet/operations/outdated-push.integration.test.ts",
-  "test/fleet/pool-volumes.system.test.ts",
-  "test/fleet/site/commands.integration.test.ts",
-  "test/platform/deploy/bundle.integration.test.ts",
-  "test/platform/deploy/packages.integration.test.ts",
-  "test/platform/deploy/set-up.integration.test.ts",
-  "test/support/libvirtd.system.test.ts",
-  "test/repo/script-help.integration.test.ts",
-];
-
 /** Suites that are too slow for `npm test` or need large packages. Run one with `npm run test:extended -- NAME`. */
 export const extendedSuites: Readonly<Record<string, Suite>> = {
   ansible: {
@@ -88,9 +33,14 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/bench/bench.system.test.ts", "test/bench/soak.integration.test.ts"],
     needs: ["libvirt", "cfengine", "dpkg", "time"],
   },
+  cockpit: {
+    description: "the Cockpit page in Chromium, on one systemd host with ROM guests",
+    files: ["test/fleet/cockpit/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "chromium", "life-packages"],
+  },
   compose: {
     description: "the fleet of docker-compose.yml, in a private Docker engine",
-    files: ["test/platform/compose/compose.system.test.ts"],
+    files: ["test/platform/compose/*.system.test.ts"],
     needs: ["docker"],
   },
   containers: {
@@ -100,16 +50,14 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   debian13: {
     description:
-      "Debian 13: the system tier, the fault scenarios, the tutorial's transcript, and a rolling upgrade from Debian 12",
+      "Debian 13: the gate's system and fault tests, the tutorial's transcript, and a rolling upgrade from Debian 12",
     files: ["test/platform/debian13/*.test.ts"],
     needs: ["libvirt", "systemd-host", "debian13", "agent-guest"],
-    serial: true,
   },
   differential: {
     description: "360 random and all short storage sequences, on a fleet and on plain libvirt",
     files: ["test/differential/{fresh-sequences,reported-differences,upgraded-records}.system.test.ts"],
     needs: ["libvirt", "virtinst", "stop-table-release"],
-    serial: true,
   },
   disks: {
     description: "every command that can delete data, and the backup recipe, judged by the contents of the disks",
@@ -125,7 +73,6 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "everyday work with guests on real hosts",
     files: ["test/fleet/everyday/*.test.ts"],
     needs: ["libvirt", "agent-guest", "systemd-host", "cloud-image"],
-    serial: true,
   },
   faults: {
     description: "the long fault scenarios, on real hosts, on the embedded hypervisor and in the simulator",
@@ -150,7 +97,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   firewall: {
     description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",
     files: ["test/platform/firewall/*.system.test.ts"],
-    needs: ["libvirt", "systemd-host", "firewalls"],
+    needs: ["libvirt", "systemd-host", "firewalls", "ansible"],
   },
   firmware: {
     description: "a real Linux guest with UEFI and TPM through snapshot, power cuts and live migration",
@@ -161,13 +108,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "every command that changes a guest, with each fault before, during and after each of its steps",
     files: ["test/fleet/jobs/*.system.test.ts"],
     needs: ["libvirt", "fuse"],
-    serial: true,
   },
   life: {
     description: "a guest's whole life by command and in Cockpit, with installation by PXE and backups",
     files: ["test/fleet/life/*.test.ts"],
     needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages", "fuse", "virtnbdbackup"],
-    serial: true,
   },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
@@ -189,19 +134,18 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "live migration under cut links and power cuts, with UEFI and TPM",
     files: ["test/fleet/migration/long/*.test.ts"],
     needs: ["libvirt"],
-    serial: true,
   },
   mutation: {
     description:
       "100 random mechanical mutants of the record, start, replica and stop code, of which 90 must be caught",
     files: ["test/repo/mutation/mutation.integration.test.ts"],
     needs: [],
-    serial: true,
   },
   package: {
     description: "installation, upgrade, rollback and removal of the Debian package under systemd",
     files: [
       "test/platform/deploy/package-lifecycle.system.test.ts",
+      "test/platform/deploy/package-upgrade.system.test.ts",
       "test/platform/deploy/shutdown-order.system.test.ts",
     ],
     needs: ["libvirt", "systemd-host", "first-package", "latest-package"],
@@ -215,11 +159,10 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "every command on pools of NFS, Ceph and DRBD, and new guests in a shared thin pool",
     files: ["test/storage/pools/*.test.ts"],
     needs: ["libvirt", "ceph", "virtnbdbackup", "storage-lab", "systemd-host"],
-    serial: true,
   },
   releases: {
     description:
-      "a rolling upgrade from the packages of releases 0.2.0 and 0.3.0 and back, with a UEFI guest and a failover",
+      "a rolling upgrade from the packages of releases 0.2.0 to 0.4.0 and back, with a UEFI guest and a failover",
     files: ["test/platform/deploy/release-upgrade.system.test.ts", "test/fleet/operations/mixed-*.system.test.ts"],
     needs: [
       "libvirt",
@@ -230,7 +173,6 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "stop-table-package",
       "unpinned-package",
     ],
-    serial: true,
   },
   seeds: {
     description: "the simulator on 2,300 more seeds",
@@ -241,19 +183,16 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "a UPS, rolling reboots and notifications on systemd hosts with a real Linux guest",
     files: ["test/fleet/site/*.system.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest", "site-packages"],
-    serial: true,
   },
   standby: {
     description: "crashes and crash loops of agents, on real hosts and under systemd with the package and a witness",
     files: ["test/fleet/standby/*.test.ts"],
     needs: ["libvirt", "systemd-host"],
-    serial: true,
   },
   storage: {
     description: "failover and fencing on Ceph, and on NFS, iSCSI and DRBD in User-mode Linux",
     files: ["test/storage/*.test.ts"],
     needs: ["libvirt", "ceph", "fence-agents", "storage-lab"],
-    serial: true,
   },
   tasks: {
     description: "guest commands with a guest agent, on full storage, on templates, and with a backup after each",
@@ -269,7 +208,6 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "the tutorial on stock hosts with a real Linux guest: failover, live migration, no synced write lost",
     files: ["test/manual/tutorial/*.test.ts"],
     needs: ["libvirt", "systemd-host", "linux-guest"],
-    serial: true,
   },
   upgrade: {
     description: "a host-by-host upgrade from the first release, and one with stops in force",
@@ -280,7 +218,6 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "a whole Debian machine in QEMU, with a watchdog device",
     files: ["test/platform/vm/*.test.ts"],
     needs: ["libvirt", "vm-image"],
-    serial: true,
   },
   vsphere: {
     description: "the vSphere driver against VMware's simulator",
@@ -291,17 +228,22 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "the choice of watchdog devices and the time until their reset, in small emulated machines",
     files: ["test/platform/watchdog/*.test.ts"],
     needs: ["watchdog-machine"],
-    serial: true,
   },
   xen: {
     description: "Xen hosts, booted in QEMU",
     files: ["test/platform/vm/xen/*.test.ts"],
     needs: ["libvirt", "vm-image"],
-    serial: true,
   },
 };
 
 export const suites: Readonly<Record<string, Suite>> = { ...tiers, ...extendedSuites };
+
+/** The names that select files on a command line. */
+export const selectors: Readonly<Record<string, Pick<Suite, "description">>> = {
+  quick: { description: "what `npm test` runs: the three tiers without their slow files" },
+  gate: { description: "what CI runs: quick, and a real case of each area" },
+  ...suites,
+};
 
 /** Globs of the files that a suite's own globs match, but that belong to a more specific suite. */
 export function excludedFrom(name: string): readonly string[] {
@@ -312,14 +254,14 @@ export function excludedFrom(name: string): readonly string[] {
 
 /** Prints the list of suites and exits, unless `names` is non-empty and contains only known suites. */
 export function requireSuites(names: readonly string[], command: string): void {
-  const unknown = names.filter((name) => !Object.hasOwn(suites, name));
+  const unknown = names.filter((name) => !Object.hasOwn(selectors, name));
   if (names.length > 0 && unknown.length === 0) return;
   const problem = unknown.length > 0 ? `There is no test suite "${unknown[0]}".` : "Name a test suite.";
   console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", suiteList(extendedSuites)].join("\n"));
   process.exit(2);
 }
 
-export function suiteList(listed: typeof suites): string {
+export function suiteList(listed: typeof selectors): string {
   return Object.entries(listed)
     .map(([name, { description }]) => `  ${name.padEnd(14)}${description}`)
     .join("\n");

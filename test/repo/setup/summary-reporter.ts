@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import type { Reporter, TestCase, TestModule } from "vitest/node";
+import { suiteOfProject } from "./schedule.ts";
 import { extendedSuites } from "./suites.ts";
 
 export interface SummaryOptions {
@@ -31,7 +32,7 @@ export class SummaryReporter implements Reporter {
       const where = files.length > 3 ? `${files.length} files` : files.join(", ");
       return `Skipped ${group.length} in ${where}: ${reason}`;
     });
-    const ran = new Set(modules.map(({ project }) => project.name));
+    const ran = new Set(modules.map(({ project }) => suiteOfProject(project.name)));
     const others = Object.keys(extendedSuites).filter((name) => !ran.has(name));
     if (quickTiers.length > 0) lines.push(`Slow files were left out. To run them: npm test -- ${quickTiers.join(" ")}`);
     if (ran.has("unit") && ran.has("system"))
@@ -48,7 +49,7 @@ export class SummaryReporter implements Reporter {
   }
 
   #reason(test: TestCase): string {
-    const { name } = test.project;
+    const name = suiteOfProject(test.project.name);
     const ofSuite = this.#options.unmetBySuite.get(name);
     if (ofSuite !== undefined) return `the suite ${name} cannot run here: ${withRemedy(ofSuite, name)}`;
     const ofTag = test.tags.map((tag) => this.#options.unmetByTag.get(tag)).find((problem) => problem !== undefined);
@@ -70,6 +71,9 @@ function durations(modules: readonly TestModule[]): string {
       return { seconds: (collectDuration + duration) / 1000, module };
     })
     .toSorted((left, right) => right.seconds - left.seconds)
-    .map(({ seconds, module }) => `${seconds.toFixed(1)}\t${module.project.name}\t${module.relativeModuleId}\n`)
+    .map(
+      ({ seconds, module }) =>
+        `${seconds.toFixed(1)}\t${suiteOfProject(module.project.name)}\t${module.relativeModuleId}\n`,
+    )
     .join("");
 }

@@ -116,8 +116,14 @@ export interface Import {
   readonly offset: number;
 }
 
-export function importsOf(file: SourceFile): Import[] {
+/** Several checks need the imports, and walking every syntax tree takes seconds. */
+const importsByFile = new WeakMap<SourceFile, readonly Import[]>();
+
+export function importsOf(file: SourceFile): readonly Import[] {
+  const known = importsByFile.get(file);
+  if (known !== undefined) return known;
   const found: Import[] = [];
+  importsByFile.set(file, found);
   walk(file.ast, (node) => {
     if (!importing.has(node.type)) return;
     const source = node.source as SyntaxNode | null;

@@ -160,7 +160,7 @@ it("the plan names a network that the destination lacks, and the guest migrates 
 });
 
 it("a host-passthrough CPU migrates to an identical host, and an unsupported CPU feature is reported", async (context) => {
-  if (tinyGuestType() !== "kvm") context.skip("an emulated CPU is the same on every host");
+  if (tinyGuestType() !== "kvm") context.skip("there is no /dev/kvm, and an emulated CPU is the same on every host");
   await addGuest({ name: "own-cpu", edit: (xml) => xml.replace("<os>", "<cpu mode='host-passthrough'/><os>") });
   await movesLive("own-cpu");
   const mover = await openLibvirtMover(h2.libvirtd.qemuUri(), "own-cpu");

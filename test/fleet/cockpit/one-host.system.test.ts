@@ -1,0 +1,68 @@
+/** Cockpit on one host with the package and a ROM guest. Each test continues from the previous one's state. */
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { MachineRoom } from "../../support/transcript/machine-room.ts";
+import { Gate } from "../jobs/gate.ts";
+import { address, browser, click, fill, gainAdministrativeAccess, logIn, password, proceed, textOf } from "./page.ts";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 600_000 });
+
+const machines = new MachineRoom();
+const waitOptions = { timeout: 90_000, interval: 500 };
+const run = (line: string) => machines.host("h1").must(line);
+const succeeds = (line: string) => vi.waitFor(() => run(line), waitOptions);
+let gate: Gate;
+
+beforeAll(async () => {
+  await machines.open(["h1"]);
+  const { share } = machines.host("h1");
+  gate = new Gate(join(share, "gate"));
+  copyFileSync(join(import.meta.dirname, "../jobs/preload.ts"), join(share, "preload.mts"));
+  const dropIn = "[Service]\nEnvironment=NODE_OPTIONS=--import=/share/preload.mts TEST_GATE=/share/gate";
+  machines.startGuest("h1", "web1");
+  run(`set -e
+    mkdir -p /etc/systemd/system/berth-agent.service.d
+    echo '${dropIn}' > /etc/systemd/system/berth-agent.service.d/gate.conf
+    dpkg -i /share/*.deb
+    mkdir -p /etc/berth/conf.d; echo 'shutdown_timeout: 1' > /etc/berth/conf.d/site.yaml
+    berth import --all --host any > /root/site.cf
+    berth fleet init --profile standard
+    useradd -m -G sudo root1; echo 'root1:${password}' | chpasswd
+    echo 'root1 ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/root1
+    rm -f /run/nologin; systemctl start cockpit.socket`);
+  await succeeds("berth policy push /root/site.cf --wait");
+  await succeeds("berth events | grep 'CLAIMED.*web1'");
+  await logIn(machines.host("h1"), "root1");
+  await gainAdministrativeAccess();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  await machines.close();
+  gate?.close();
+});
+
+it("stops a guest after a dry run, in the name of the user", async () => {
+  await click("#guests tbody a", "web1");
+  await click("#guest [name=Stop]");
+  await proceed(/will be shut down/);
+  expect(run("virsh list --name")).not.toContain("web1");
+  expect(run("berth audit")).toMatch(/root1.*stop web1/);
+});
+
+it("a job outlasts a reload", async () => {
+  const job = gate.trace("web1", { index: 0, step: "clone", moment: "before", count: 1 });
+  const client = "pgrep -f '[b]erth.* clone '";
+  await fill("Clone", { clone: "web2" });
+  await click(":modal [name=proceed]:enabled");
+  await expect.poll(() => job.isHeld, waitOptions).toBe(true);
+  run(client);
+
+  await browser.go(address);
+  await succeeds(`! ${client}`);
+  await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2.*running/);
+  job.runTo(undefined);
+  await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2done/);
+  await succeeds("virsh domstate web2 | grep running");
+});
