@@ -4,7 +4,8 @@ import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
 import { scenarioDirectory, scenarioNames } from "./scenario/directories.ts";
 import { checkScenario } from "./scenario/scenario.ts";
-import { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";
+import { generateFleet } from "./seeds/generate-fleet.ts";
+import { type GeneratorOptions, replayCommand, switches } from "./seeds/generator-options.ts";
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
 import { runFleet } from "./seeds/run-fleet.ts";
 import { describeFailure, fleetText, runSeed, shorten } from "./seeds/seed-run.ts";
@@ -18,24 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --seed S --seeds K             run K fleets from seed S; stop at the first violation and print its replay command
   --seed random                  draw the seed, or the first seed, at random and print it
   --profile P --timing T         fix the profile (fast lan lan-watchdog standard wan) or timing (ordinary adversarial)
-  --rare                         add a cloned host, a host confirmed dead or a quorum reset to every fleet
-  --lasting                      lose one host of every fleet permanently
-  --people                       add class guards, removed and renamed guests, virsh commands and unreadable policy
-  --maintenance                  add live migrations, holds and profile changes that overlap with faults
-  --data                         add snapshots, disk moves, firmware writes, stale copies, missing prerequisites,
-                                 and state records that are written slowly, not at all or behind a broken link
-  --pins                         add guests with pinned claims, and move one by policy while its host is cut off
-  --adoption                     add a running guest whose host is late, stalled or isolated before it adopts the guest
-  --former                       add guests that leave policy and return after their registers were deleted
-  --blocked                      add firewalls that block TCP or UDP alone, and a mistaken confirm-dead
-  --crashes                      add agents that crash together or repeatedly, and a switch that reboots
-  --commands                     add stops, starts, cordons, mistaken fences, and sometimes hundreds of stops or holds
-  --stores                       add hosts that lose only their storage, so that their guests fail over
-  --replicas                     add disks replicated between two hosts, with link failures, disk failures and resyncs
-  --mixed                        let each seed choose which of the options above apply
-  --site                         add a shutdown of the whole site, and hosts that compete for the maintenance slot
-  --offline-changes              with --data: add changes to guests that are off, overlays on other storage and, with
-                                 --people, renames of guests with data
+${switches.map(({ flag, adds }) => `  --${flag.padEnd(29)}add ${adds}`).join("\n")}
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds
@@ -76,22 +60,7 @@ function readArguments() {
         hosts: { type: "string" },
         profile: { type: "string" },
         timing: { type: "string" },
-        rare: { type: "boolean" },
-        lasting: { type: "boolean" },
-        people: { type: "boolean" },
-        pins: { type: "boolean" },
-        adoption: { type: "boolean" },
-        former: { type: "boolean" },
-        crashes: { type: "boolean" },
-        blocked: { type: "boolean" },
-        commands: { type: "boolean" },
-        stores: { type: "boolean" },
-        site: { type: "boolean" },
-        maintenance: { type: "boolean" },
-        replicas: { type: "boolean" },
-        data: { type: "boolean" },
-        "offline-changes": { type: "boolean" },
-        mixed: { type: "boolean" },
+        ...Object.fromEntries(switches.map(({ flag }) => [flag, { type: "boolean" } as const])),
         "keep-going": { type: "boolean" },
         shorten: { type: "boolean" },
         jobs: { type: "string" },
@@ -113,50 +82,8 @@ function generatorOptions(): GeneratorOptions {
     ...(values.hosts === undefined ? {} : { hosts: toNumber("hosts", values.hosts) }),
     ...(values.profile === undefined ? {} : { profile: values.profile as ProfileName }),
     ...(values.timing === undefined ? {} : { timing: values.timing as Timing }),
-    ...(values.rare === undefined ? {} : { rare: values.rare }),
-    ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
-    ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
-    ...(values["offline-changes"] === undefined ? {} : { offlineChanges: values["offline-changes"] }),
-    ...(values.data === undefined ? {} : { data: values.data }),
-    ...(values.commands === undefined ? {} : { commands: values.commands }),
-    ...(values.stores === undefined ? {} : { stores: values.stores }),
-    ...(values.site === undefined ? {} : { site: values.site }),
-    ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
-    ...(values.crashes === undefined ? {} : { crashes: values.crashes }),
-    ...(values.blocked === undefined ? {} : { blocked: values.blocked }),
-    ...(values.pins === undefined ? {} : { pins: values.pins }),
-    ...(values.adoption === undefined ? {} : { adoption: values.adoption }),
-    ...(values.former === undefined ? {} : { former: values.former }),
-    ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
-    ...(values.people === undefined ? {} : { people: values.people }),
+    ...Object.fromEntries(switches.filter(({ flag }) => flag in values).map(({ name }) => [name, true])),
   };
-}
-
-function replayFlags(): string {
-  const parts = [];
-  for (const name of ["hosts", "profile", "timing"] as const) {
-    if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
-  }
-  for (const name of [
-    "rare",
-    "lasting",
-    "people",
-    "maintenance",
-    "data",
-    "offline-changes",
-    "pins",
-    "adoption",
-    "former",
-    "blocked",
-    "crashes",
-    "replicas",
-    "commands",
-    "stores",
-    "mixed",
-    "site",
-  ] as const)
-    if (values[name] === true) parts.push(` --${name}`);
-  return parts.join("");
 }
 
 function oneSeed(seed: number): number {
@@ -209,7 +136,7 @@ async function seeds(count: number): Promise<number> {
   print(["causes of guest pauses and terminations:", ...causes.sort()].join("\n"), 0);
   if (failures.length === 0) return 0;
   return print(
-    [...failures.map(failureText), `replay: npm run sim -- --seed SEED${replayFlags()} --shorten`].join("\n"),
+    [...failures.map(failureText), `replay: ${replayCommand("SEED", generatorOptions())} --shorten`].join("\n"),
     1,
   );
 }
@@ -221,7 +148,7 @@ function failureText({ seed, violation }: SeedTotals["failures"][number]): strin
 function shortestTrace(seed: number): number {
   const failure = runSeed(seed, generatorOptions());
   if (failure === undefined) return print(`seed ${seed} has no violation in this run`, 0);
-  return print(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${replayFlags()}`), 1);
+  return print(describeFailure(shorten(failure), replayCommand(seed, generatorOptions())), 1);
 }
 
 function scenarios(name: string, update: boolean): number {

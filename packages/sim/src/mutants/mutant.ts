@@ -2,7 +2,7 @@ import { LeaseExtender } from "@berth/claims/lease-keeper";
 import { Standby } from "@berth/claims/standby";
 import { createDeadManWith, createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 import type { Builds } from "../host/builds.ts";
-import type { GeneratorOptions } from "../seeds/generate-fleet.ts";
+import type { GeneratorOptions } from "../seeds/generator-options.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 

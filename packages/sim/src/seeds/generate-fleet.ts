@@ -4,7 +4,7 @@ import { withAgentCrashes } from "../faults/agent-crashes.ts";
 import { withBlockedProtocols } from "../faults/blocked-protocols.ts";
 import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
-import { endOf, type Fault, type FaultBody, type FaultKind, forEverMs } from "../faults/faults.ts";
+import { endOf, type Fault, type FaultBody, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
@@ -19,6 +19,7 @@ import { withSiteShutdown } from "../faults/site.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
+import type { GeneratorOptions } from "./generator-options.ts";
 
 /**
  * Generates a fleet from a seed: hosts, voters, profile, guests, timing and faults.
@@ -43,53 +44,6 @@ const sizes: readonly Size[] = [
 ];
 
 const profileNames: readonly ProfileName[] = ["fast", "fast", "lan", "lan", "lan", "lan-watchdog", "standard", "wan"];
-
-export interface GeneratorOptions {
-  readonly hosts?: number;
-  readonly profile?: ProfileName;
-  readonly timing?: FleetSpec["timing"];
-  /** Generates only these kinds of faults. Used by mutants. */
-  readonly kinds?: readonly FaultKind[];
-  /** Adds operator actions outside `berth`: class guards, renames, virsh, and unreadable policy after a power cut. */
-  readonly people?: boolean;
-  /** Adds live migrations and holds that overlap with the faults. */
-  readonly maintenance?: boolean;
-  /** Models the guests' data, with snapshots, disk moves, stale copies, missing prerequisites and faults of records. */
-  readonly data?: boolean;
-  /**
-   * With `data`, adds what Berth does not handle yet: changes to guests that are off, overlays on other storage than
-   * their base, and data for renamed guests. Never enabled by `mixed`.
-   */
-  readonly offlineChanges?: boolean;
-  /** Adds guests with pinned claims, and a policy that moves one while its host is cut off. */
-  readonly pins?: boolean;
-  /** Adds disks with a replica on each of two hosts, and failures of their link. */
-  readonly replicas?: boolean;
-  /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
-  readonly former?: boolean;
-  /** Adds a running guest whose host is late, stalled or isolated before it has adopted the guest. */
-  readonly adoption?: boolean;
-  /** Adds firewalls that block TCP or UDP alone, and an operator who takes a host without TCP for dead. */
-  readonly blocked?: boolean;
-  /** Adds agents that crash together or repeatedly, and a switch whose ports return at different times. */
-  readonly crashes?: boolean;
-  /** Adds stops, starts, cordons and mistaken fences, and in a few fleets hundreds of stops or holds. */
-  readonly commands?: boolean;
-  /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
-  readonly stores?: boolean;
-  /** Adds a shutdown of the whole site, and runs that compete for the maintenance slot. */
-  readonly site?: boolean;
-  /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. Used by mutants. */
-  readonly storage?: boolean;
-  /** Gives every fleet a rare fault (a cloned host, `confirm-dead` or `reset-quorum`), instead of one fleet in five. */
-  readonly rare?: boolean;
-  /** Permanently loses one host of every fleet that has three or more. */
-  readonly lasting?: boolean;
-  /** Lets each seed also enable any of the options in `randomOptions`. */
-  readonly mixed?: boolean;
-  /** Faults to add to every fleet besides the generated ones. Used by mutants. */
-  readonly extra?: readonly Fault[];
-}
 
 export function generateFleet(seed: number, given: GeneratorOptions = {}): FleetSpec {
   const options = given.mixed === true ? { ...randomOptions(seed), ...given } : given;

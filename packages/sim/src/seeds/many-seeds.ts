@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
+import { generateFleet } from "./generate-fleet.ts";
+import type { GeneratorOptions } from "./generator-options.ts";
 import { addTotals, emptyTotals, type SeedTotals, totalsOf } from "./seed-worker.ts";
 
 /** Totals of a run over many seeds. Failures are sorted by seed. */

@@ -3,7 +3,8 @@ import type { Violation } from "../oracle/violation.ts";
 import { renderLine, SimulationLog } from "../time/simulation-log.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
-import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
+import { generateFleet } from "./generate-fleet.ts";
+import type { GeneratorOptions } from "./generator-options.ts";
 import { runFleet } from "./run-fleet.ts";
 import { shrink } from "./shrink.ts";
 

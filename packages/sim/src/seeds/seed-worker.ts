@@ -1,7 +1,8 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { DataFigures } from "../oracle/data.ts";
 import type { Violation } from "../oracle/violation.ts";
-import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
+import { generateFleet } from "./generate-fleet.ts";
+import type { GeneratorOptions } from "./generator-options.ts";
 import { runFleet } from "./run-fleet.ts";
 
 export interface SeedTotals {

@@ -1,0 +1,56 @@
+/** Declares the generator's options once, for the command line, its help, test titles and replay commands. */
+import type { Fault, FaultKind } from "../faults/faults.ts";
+import type { ProfileName, Timing } from "../world/fleet-spec.ts";
+
+/** What each switch adds to a fleet. */
+const additions = {
+  rare: "a cloned host, a host confirmed dead or a quorum reset in every fleet",
+  lasting: "a host that is lost permanently",
+  people: "class guards, removed and renamed guests, virsh commands and unreadable policy",
+  maintenance: "live migrations, holds and profile changes",
+  data: "snapshots, disk moves, stale copies, missing prerequisites and failing records",
+  offlineChanges: "changes to guests that are off, and renames of guests with data (needs --data)",
+  pins: "pinned claims, one of which policy moves while its host is cut off",
+  adoption: "a late, stalled or isolated host during an adoption",
+  former: "guests that leave policy and return after their registers were deleted",
+  blocked: "firewalls that block TCP or UDP alone, and a mistaken confirm-dead",
+  crashes: "agents that crash together or repeatedly, and a switch that reboots",
+  commands: "stops, cordons, mistaken fences, and sometimes hundreds of stops or holds",
+  stores: "hosts that lose only their storage",
+  replicas: "replicated disks, whose links and disks fail",
+  mixed: "each seed's own choice of the options above",
+  site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",
+};
+
+type Switch = keyof typeof additions;
+
+export const switches = Object.entries(additions).map(([name, adds]) => ({
+  name: name as Switch,
+  flag: name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
+  adds,
+}));
+
+export interface CommandLineOptions extends Readonly<Partial<Record<Switch, boolean>>> {
+  readonly hosts?: number;
+  readonly profile?: ProfileName;
+  readonly timing?: Timing;
+}
+
+/** Only mutants use the further options. */
+export interface GeneratorOptions extends CommandLineOptions {
+  /** Generates only these kinds of faults. */
+  readonly kinds?: readonly FaultKind[];
+  /** Faults to add to every fleet besides the generated ones. */
+  readonly extra?: readonly Fault[];
+  /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. */
+  readonly storage?: boolean;
+}
+
+export function replayCommand(seed: number | "SEED", options: CommandLineOptions): string {
+  const valued = (["hosts", "profile", "timing"] as const).filter((name) => options[name] !== undefined);
+  return [
+    `npm run sim -- --seed ${seed}`,
+    ...valued.map((name) => `--${name} ${options[name]}`),
+    ...switches.filter(({ name }) => options[name] === true).map(({ flag }) => `--${flag}`),
+  ].join(" ");
+}
