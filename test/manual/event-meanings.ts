@@ -19,6 +19,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     GUEST_STARTED: "The guest was started, and is paused until its claim is confirmed.",
     GUEST_STOPPED: "The guest was shut down.",
     GUEST_STUCK: "The guest's process does not respond.",
+    GUEST_DELETED: "Policy deletes the guest, and it is off. A running guest of that name can be adopted again.",
     GUEST_SUSPENDED: "Berth paused the guest.",
     LEFT_TO_LIBVIRT: "The guest has left every policy, and runs unmanaged.",
     MEMORY_SAVED: "The guest stays off after `virsh save`.",

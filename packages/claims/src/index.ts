@@ -48,6 +48,7 @@ export * from "./placement/obstacles.ts";
 export * from "./placement/plan.ts";
 export { hashText } from "./placement/rendezvous.ts";
 export * from "./placement/snapshot.ts";
+export * from "./rules/lifetimes.ts";
 export * from "./rules/replicas.ts";
 export { powerOffDelayMs, shutdownWithinMaxMs } from "./shutdown/fleet-shutdown.ts";
 export { stopOrder } from "./shutdown/stop-order.ts";

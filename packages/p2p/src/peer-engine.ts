@@ -195,7 +195,6 @@ export class PeerEngine {
 
   membersChanged(): void {
     const members = this.#deps.members();
-    for (const member of members.others) this.#record(member).member = member;
     for (const [host, record] of this.#records) {
       if (members.host(host)?.peerId === record.member.peerId) continue;
       this.#pathsByRecord.get(record)?.stop();
@@ -205,6 +204,7 @@ export class PeerEngine {
       this.links.get(host)?.end(new AgentError("ABORTED", "no longer a member"));
       abortConnections(this.#allConnections(record.member), "no longer a member");
     }
+    for (const member of members.others) this.#record(member).member = member;
   }
 
   tick(): void {

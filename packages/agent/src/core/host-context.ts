@@ -48,6 +48,7 @@ export interface HostEvents {
   /** A guest did not start on this host, or did not reach another. The protocol has not seen the result yet. */
   "attempt-failed": [guest: GuestId, host: HostId, why: string];
   "policy-changed": [changed?: readonly GuestId[] | undefined];
+  "members-changed": [];
   "promised-guests-changed": [];
 }
 

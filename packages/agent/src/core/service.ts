@@ -17,6 +17,7 @@ export interface Service {
   readonly tickMs?: number;
   /** Called for each new connection: the peer may have restarted, and notices may have been lost. */
   onPeerUp?(host: HostId): void;
+  /** A replaced host is missing from one call, as if it had been removed and had joined again. */
   onMembersChanged?(members: ReadonlySet<HostId>): void;
   readonly handlers?: NoticeHandlers;
 }

@@ -115,6 +115,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const services = { ...commands, jobs: createJobServices(commands, source) };
   subscribe(services);
   subscribeRecords(services);
+  subscribeEndings(services);
   services.events.on("settings-changed", () => {
     services.notifier.onSettingsChanged();
     services.policyService.submitSoon();
@@ -153,7 +154,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.agentWatch,
     new ReplicaRejoin(services),
     new StandbyBriefing(services),
-    new FormerGuests(services),
+    services.formerGuests,
     new FleetPowerOff(services),
     maintenance,
     services.notifier,
@@ -198,6 +199,7 @@ function withFleet(base: ReturnType<typeof withState>) {
     isHeld: () => ownership.standing().holds?.orders[0] !== undefined,
     usesPins: () => ownership.standing().usesPins === true,
     operate: (command) => events.emit("internal-command", command),
+    onPeersReplaced: () => events.emit("members-changed"),
   });
   const settings = new SettingsService({ ...base, membership });
   return { ...base, membership, settings, agent: settings.agent };
@@ -263,6 +265,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     pinnedWrites: new PinnedWrites(base),
     agentWatch: new AgentWatch(base),
     replication: new ReplicationMonitor(base),
+    formerGuests: new FormerGuests(base),
     rollbacks: new RollbackDetector(base),
     spaceMonitor: new SpaceMonitor(base),
   };
@@ -358,6 +361,20 @@ function subscribeRecords(services: ReturnType<typeof withStatus>): void {
   events.on("domain-changed", (guest) => localStates.request([guest]));
   events.on("domains-polled", () => localStates.onPolled(services.domains.byName));
   events.on("policy-changed", () => localStates.request(services.domains.byName.keys()));
+}
+
+function subscribeEndings(services: ReturnType<typeof withStatus>): void {
+  const { events, formerGuests, startCheck, drawbacks, guests } = services;
+  events.on("promised-guests-changed", () => {
+    // The protocol gets the new promises after this event. Report the names that they take, and those that they free.
+    formerGuests.report();
+    queueMicrotask(() => formerGuests.report());
+  });
+  events.on("record-changed", (guest) => formerGuests.report([guest]));
+  events.on("protocol-note", ({ code, guest }) => {
+    if (code !== "GUEST_DELETED" || guest === undefined) return;
+    for (const each of [startCheck, drawbacks, guests]) each.onDeleted(guest);
+  });
 }
 
 function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: ReturnType<typeof withStatus>): void {

@@ -44,6 +44,8 @@ export interface MembershipManagerDependencies {
   readonly isHeld?: () => boolean;
   /** Whether the fleet has or wants pinned claims. No older release may join meanwhile. @default never */
   readonly usesPins?: () => boolean;
+  /** Called once the peer network has a new list, and thus accepts nothing more from former keys. */
+  readonly onPeersReplaced?: () => void;
   readonly log: Pick<AgentLog, "info" | "warn" | "error">;
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
   readonly networkKey?: string;
@@ -183,9 +185,14 @@ export class MembershipManager implements Service {
     const isMemberRemoved = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
     // The signing host stays connected briefly to notify the removed host. All other hosts disconnect it immediately.
     if (isSigner && isMemberRemoved)
-      this.#disconnect = setTimeout(() => network.replaceMembers(this.peers), disconnectDelayMs);
-    else network.replaceMembers(this.isRemoved ? [] : this.peers);
+      this.#disconnect = setTimeout(() => this.#replacePeers(this.peers), disconnectDelayMs);
+    else this.#replacePeers(this.isRemoved ? [] : this.peers);
     this.#logIfRemoved();
+  }
+
+  #replacePeers(peers: readonly Member[]): void {
+    this.#deps.network.replaceMembers(peers);
+    this.#deps.onPeersReplaced?.();
   }
 
   #queueRemovalNotices(before: MemberDocument, after: MemberDocument): void {

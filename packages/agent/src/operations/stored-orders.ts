@@ -5,7 +5,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { HostId } from "@berth/claims";
+import { endsWith, type FleetHost, type HostId, hostEndings, isReplaced } from "@berth/claims";
 import { hostReports, type Report } from "@berth/p2p/schemas/host-reports";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
@@ -38,6 +38,7 @@ export class StoredOrders implements Service {
   readonly #delivering = new Set<string>();
   /** The newest order by host and subject. A finished order stays, so that an outdated copy cannot return. */
   #orders: ReadonlyMap<string, StoredOrder>;
+  #members: readonly FleetHost[] = [];
 
   constructor(dependencies: OrderDependencies, ports: OrderPorts) {
     this.#deps = dependencies;
@@ -53,8 +54,10 @@ export class StoredOrders implements Service {
   /** Returns once the order is on this host's disk. File system errors propagate. */
   add(request: Pick<StoredOrder, "host" | "command" | "operator">): void {
     const serial = Math.max(Date.now(), (this.#orders.get(keyOf(request))?.serial ?? 0) + 1);
+    const addressee = this.#identityOf(request.host);
     const orders = new Map(this.#orders).set(keyOf(request), {
       ...request,
+      ...(addressee && { addressee }),
       from: this.#deps.home.self,
       serial,
       isDone: false,
@@ -84,13 +87,30 @@ export class StoredOrders implements Service {
     if (this.#orders.size > 0) this.#deps.network.sendNotice(host, this.#notice());
   }
 
-  onMembersChanged(members: ReadonlySet<HostId>): void {
-    this.#merge(this.waiting.filter(({ host }) => !members.has(host)).map((order) => ({ ...order, isDone: true })));
+  onMembers(members: readonly FleetHost[]): void {
+    const endings = hostEndings(this.#members, members);
+    this.#members = members;
+    const endingOf = (order: StoredOrder) => {
+      if (!members.some(({ host }) => host === order.host)) return "removal";
+      // An order for the new installation can arrive before the list that names it.
+      return order.addressee === undefined || this.#isForAnother(order) ? endings.get(order.host) : undefined;
+    };
+    const ended = this.waiting.filter((order) => endsWith("stored orders", endingOf(order)));
+    this.#merge(ended.map((order) => ({ ...order, isDone: true })));
+  }
+
+  #identityOf(name: HostId) {
+    return this.#members.find(({ host }) => host === name)?.identity;
+  }
+
+  #isForAnother({ host, addressee }: StoredOrder): boolean {
+    return isReplaced(addressee, this.#identityOf(host));
   }
 
   async #deliver(order: StoredOrder): Promise<void> {
     this.#delivering.add(keyOf(order));
-    const isDone = await this.#ports.deliver(order);
+    // Only the host itself is sure to know which installation has its name.
+    const isDone = this.#isForAnother(order) ? order.host === this.#deps.home.self : await this.#ports.deliver(order);
     this.#delivering.delete(keyOf(order));
     if (isDone) this.#merge([{ ...order, isDone }]);
   }

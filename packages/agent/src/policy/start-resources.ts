@@ -1,6 +1,7 @@
 import { domainSize, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import { canBeBuilt, keptDisks } from "@berth/planner";
+import { hasRecordedDisks } from "@berth/records/former-disks";
 import type { StateRecord } from "@berth/records/state-record";
 import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
@@ -58,6 +59,7 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
       guestUuid(promise.name, context.identitySeed),
     disks: diskNames(promise, recorded, context.disks),
     ...(acquiresDisks && { acquiresDisks }),
+    ...(hasRecordedDisks(recorded, known.uuid) && { hasRecordedDisks: true }),
     recordedXml: recorded?.xml,
     memoryKib: known.memoryKib ?? memoryOf(recorded?.xml) ?? domain?.memoryKib.maximum ?? 0,
   };

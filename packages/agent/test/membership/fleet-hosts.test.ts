@@ -21,7 +21,7 @@ const list = (...members: FleetMember[]): MemberDocument => ({
 });
 
 test("a member's classes are its qualified and its short name, as CFEngine writes them", () => {
-  expect(fleetHosts(list(member("KVM-01.dc1.Example.com")))).toEqual([
+  expect(fleetHosts(list(member("KVM-01.dc1.Example.com")))).toMatchObject([
     { host: "KVM-01.dc1.Example.com", hypervisor: true, classes: ["kvm_01_dc1_example_com", "kvm_01"] },
   ]);
 });

@@ -122,6 +122,11 @@ export type ActionOutcome = "done" | "failed" | "too-late";
 /** `disk`: another host holds the lock. `memory`: an operator saved the guest's memory and must restore it. */
 export type StartAwaits = "disk" | "memory";
 
+export interface FormerGuest {
+  readonly guest: GuestId;
+  readonly ending: "abandonment" | "deletion";
+}
+
 export interface ReachablePeer {
   readonly host: HostId;
   /** Time since anything was last received directly from the peer. */
@@ -225,6 +230,8 @@ export type HostEvent =
     }
   /** All promised guests. Replaces the previous set; a guest that is no longer listed is left alone. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }
+  /** The guests that have ended according to their state records. A name that policy promises is ignored. */
+  | { readonly kind: "former-guests"; readonly guests: readonly FormerGuest[] }
   /** Whether all members that may run guests recently reported this host's policy. Sent about once a second. */
   | { readonly kind: "same-policy"; readonly everywhere: boolean }
   /** All members, including this host. Until the first list arrives, no member is waited for. */

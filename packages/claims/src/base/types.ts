@@ -84,8 +84,16 @@ export interface Configuration {
   readonly reset?: { readonly deadHosts: readonly HostId[]; readonly operator: string; readonly reason: string };
 }
 
+/** Tells apart the installations that have had one host name. Stored and sent, so its field names are fixed. */
+export interface HostIdentity {
+  readonly key: string;
+  /** The id of its store. */
+  readonly store: string;
+}
+
 export interface FleetHost {
   readonly host: HostId;
+  readonly identity?: HostIdentity;
   /** False for witnesses and observers, which never run guests. */
   readonly hypervisor: boolean;
   /** A read-only member: it stores no guest state and serves no requests. */
@@ -127,6 +135,10 @@ export interface PromisedGuest {
   readonly onIsolated: OnIsolated;
   /** `running` and `suspended` need a claim; `down` keeps it stopped everywhere. */
   readonly wanted: "running" | "suspended" | "down";
+  /** Policy deletes the guest, so `wanted` is `down`. */
+  readonly isDeleted?: true;
+  /** A state record names disks of this very guest. After a deletion, such a promise is a rollback. */
+  readonly hasRecordedDisks?: true;
   /** A shutdown from inside the guest counts as a stop order. */
   readonly staysOff?: true;
   /** Who ordered the stop. Set by the protocol when `wanted` is `down` because of a stop order. */

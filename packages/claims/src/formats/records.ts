@@ -69,6 +69,15 @@ export interface ReturnedLease extends Pick<Identity, "inc" | "nonce" | "life"> 
   readonly attempt: number;
 }
 
+export interface StoredDeletion {
+  readonly guest: GuestId;
+  /** `begun`: policy deletes the guest. `done`: it is off. `reused`: policy promises the name again. */
+  readonly stage: "begun" | "done" | "reused";
+  /** The serials of the orders that were given for the deleted guest. */
+  readonly stop?: number;
+  readonly hold?: number;
+}
+
 export type DurableRecord =
   | { readonly kind: "identity"; readonly value: Identity }
   | { readonly kind: "config"; readonly value: Configuration }
@@ -78,6 +87,8 @@ export type DurableRecord =
   | { readonly kind: "adopting"; readonly guest: GuestId; readonly value: true | null }
   /** The guests that policy has promised on this host, most recent last. Any other guest is new to Berth. */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
+  /** Oldest first. Releases up to 0.4.0 ignore this record. */
+  | { readonly kind: "deletions"; readonly value: { readonly version: 1; readonly guests: readonly StoredDeletion[] } }
   /** Keeps a drained host from taking guests after an agent restart. Releases up to 0.2.0+500fbbe ignore `terms`. */
   | {
       readonly kind: "draining";

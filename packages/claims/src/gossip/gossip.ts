@@ -41,6 +41,8 @@ const slackMs = 1_000;
 const refreshHosts = 30;
 /** Entries named in one summary: 400 of at most 150 bytes stay below 64 KiB. */
 const summaryEntries = 400;
+/** Twice the highest first run number. Summaries are not signed, and must not exhaust a host's numbers. */
+const runNumberMax = 2 ** 49;
 
 export interface GossipDependencies {
   readonly outbox: Outbox;
@@ -54,6 +56,8 @@ export class Gossip {
   readonly #self: HostId;
   /** The agent's run number, or a higher one if peers still hold this host's entries from before a disk wipe. */
   #runNumber: number;
+  /** When a peer first listed an entry of this host's name with a higher run number. */
+  #hiddenSinceMs: number | undefined;
   readonly #peers = new Set<HostId>();
   readonly #lastSeenMs = new Map<HostId, number>();
   #linked: ReadonlySet<HostId> = new Set();
@@ -219,6 +223,12 @@ export class Gossip {
     this.#sendDigest(peer);
   }
 
+  /** Drops all that a former host has advertised. Its successor's run number may be lower. */
+  forget(host: HostId): void {
+    this.store.forget(host);
+    for (const each of [this.#peers, this.#lastSeenMs, this.#advertisedDirectly, this.#overfull]) each.delete(host);
+  }
+
   /** Records the connected peers. Traffic on a link proves that the peer is alive, just as its advert does. */
   onReachablePeers(peers: readonly ReachablePeer[], now: Now): void {
     this.#linked = new Set(peers.map(({ host }) => host));
@@ -247,6 +257,7 @@ export class Gossip {
         return;
       case "gossip-summary":
         if (message.buckets.length > 0) this.#lastChangeMs = now.bootMs;
+        this.#outrankPredecessor(message.have, now);
         this.#compare(from, message.buckets, message.have, now);
         return;
       case "gossip-want": {
@@ -295,11 +306,23 @@ export class Gossip {
     return entry.life > this.#runNumber || (own !== undefined && isNewer(entry, own) && entry.life === this.#runNumber);
   }
 
+  /**
+   * Raises the run number above that of a replaced host whose entries a peer keeps, as releases up to 0.4.0 do. Such
+   * entries stay in its summaries but never arrive, because the transport rejects the former key.
+   */
+  #outrankPredecessor(have: readonly Version[], now: Now): void {
+    const life = have.find((v) => v.origin === this.#self && v.life > this.#runNumber && v.life < runNumberMax)?.life;
+    if (life === undefined) return;
+    this.#hiddenSinceMs ??= now.bootMs;
+    if (now.bootMs - this.#hiddenSinceMs >= gossipMs) this.#raiseRunNumber(life);
+  }
+
   #raiseRunNumber(life: number): void {
     const published = [...this.#publishedJson.keys()].map(
       (key) => [key, this.store.get(this.#self, key)?.body] as const,
     );
     this.#runNumber = life + 1;
+    this.#hiddenSinceMs = undefined;
     for (const [key, body] of published) if (body !== undefined) this.#publish(key, body);
   }
 

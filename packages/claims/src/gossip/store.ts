@@ -181,10 +181,15 @@ export class GossipStore {
     return [...this.#entries.values()];
   }
 
+  /** Drops the origin's entries and its run number. */
+  forget(origin: HostId): void {
+    if (!this.#origins.delete(origin)) return;
+    for (const [id, entry] of this.#entries) if (entry.origin === origin) this.#remove(id, entry);
+  }
+
   #beginRun({ origin, life }: GossipEntry): Origin {
     const created: Origin = { life, guests: 0, unclaimed: new UnclaimedDomains() };
-    const isKnown = this.#origins.delete(origin);
-    if (isKnown) for (const [id, entry] of this.#entries) if (entry.origin === origin) this.#remove(id, entry);
+    this.forget(origin);
     this.#origins.set(origin, created);
     return created;
   }

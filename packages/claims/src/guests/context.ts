@@ -47,7 +47,9 @@ export interface ControllerContext {
   /** Notes that the current evaluation does not depend on the dead-man's heartbeat. */
   ignoreDeadMan(g: GuestState): void;
   /** Forgets that the guest was ever promised, so that it counts as new to Berth if it is promised again. */
-  forgetName(g: GuestState): void;
+  forgetName(guest: GuestId): void;
+  /** Whether the name was a deleted guest's, and no claim is known since. */
+  isNameReused(guest: GuestId): boolean;
   feedChanged(): void;
   advertChanged(g: GuestState): void;
 }

@@ -3,7 +3,7 @@
  * evaluation compares policy, the register, the observed state and the lease, and issues at most one action.
  */
 
-import type { HostEvent, OperatorCommand } from "../base/events.ts";
+import type { FormerGuest, HostEvent, OperatorCommand } from "../base/events.ts";
 import type { DeadManFeed } from "../base/ready.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../base/types.ts";
@@ -15,6 +15,7 @@ import { Advertiser } from "./advertiser.ts";
 import { onOutcome } from "./claiming/outcomes.ts";
 import { makePlan } from "./claiming/planning.ts";
 import { type ControllerContext, deadManAlive, stateOf } from "./context.ts";
+import { Deletions } from "./deletions.ts";
 import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
 import { autoBalance } from "./leaving/auto-balance.ts";
@@ -33,13 +34,22 @@ import { requestMove, requestRelease, withdrawMove } from "./state/departure.ts"
 import { effectivePromise } from "./state.ts";
 import { WorkQueue } from "./work-queue.ts";
 
-type Callbacks = "wakeGuest" | "touch" | "awaitSlot" | "ignoreDeadMan" | "forgetName" | "feedChanged" | "advertChanged";
+type Callbacks =
+  | "wakeGuest"
+  | "touch"
+  | "awaitSlot"
+  | "ignoreDeadMan"
+  | "forgetName"
+  | "isNameReused"
+  | "feedChanged"
+  | "advertChanged";
 
 export class GuestController {
   readonly context: ControllerContext;
   readonly #queue: WorkQueue;
   readonly #advertiser: Advertiser;
   readonly #promises: Promises;
+  readonly #deletions: Deletions;
   readonly #load: LoadCounter;
   /**
    * Guests that were evaluated while the dead-man's heartbeat was overdue, which is frequent on an overloaded host. The
@@ -58,14 +68,16 @@ export class GuestController {
       ignoreDeadMan: (g) => this.#awaitingDeadMan.delete(g.guest),
       wakeGuest: (g, atMs) => this.#queue.wake(g.guest, atMs),
       touch: (g) => this.#queue.touch(g.guest),
-      forgetName: (g) => this.#promises.forget(g.guest),
+      forgetName: (guest) => this.#promises.forget(guest),
+      isNameReused: (guest) => this.#deletions.stageOf(guest) === "reused",
       feedChanged: () => {
         this.feedDirty = true;
       },
       advertChanged: (g) => this.#advertiser.changed(g.guest),
     };
     this.#advertiser = new Advertiser(this.context);
-    this.#promises = new Promises(this.context);
+    this.#deletions = new Deletions(this.context);
+    this.#promises = new Promises(this.context, this.#deletions);
     this.#load = new LoadCounter(context);
   }
 
@@ -79,6 +91,7 @@ export class GuestController {
   /** Restores the state of the previous agent run. `feed` is present only if that run was in the same boot. */
   load(durable: readonly DurableRecord[], feed: DeadManFeed | undefined): void {
     for (const record of durable) if (record.kind === "promised") this.#promises.restore(record.value);
+    this.#deletions.restore(durable);
     recoverGuests(this.context, durable, feed);
     this.touchAll();
   }
@@ -128,6 +141,17 @@ export class GuestController {
     this.feedDirty = true;
     this.hostDirty = true;
     this.touchAll();
+  }
+
+  onFormerGuests(guests: readonly FormerGuest[], now: Now): void {
+    const { all, here } = this.context;
+    for (const { guest, ending } of here.policySeen && here.observedOnce ? guests : []) {
+      const g = all.get(guest);
+      if (g?.promise !== undefined || g?.claim.is === "owned") continue;
+      if (ending === "deletion" && this.#promises.has(guest) && !this.context.isNameReused(guest))
+        this.#deletions.onMissed(guest, now);
+      else this.#deletions.end(guest, "abandonment", now);
+    }
   }
 
   /** Applies changed stop orders. Cheap if there are no changes. */
@@ -220,6 +244,7 @@ export class GuestController {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;
       if (!deadManAlive(here, now)) this.#awaitingDeadMan.add(name);
+      if (this.#deletions.advance(g, now)) this.applyStops();
       this.#queue.evaluate(name, () => evaluate(this.context, g, now));
       this.#load.count(g);
       if (!isForgettable(this.context, g, now)) continue;
@@ -234,6 +259,8 @@ export class GuestController {
     makePlan(this.context, now);
     autoBalance(this.context, now);
     this.context.reports.tick(now);
+    this.#deletions.persist();
+    this.#promises.persist();
   }
 
   advertise(now: Now): void {

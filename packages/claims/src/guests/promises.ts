@@ -1,10 +1,11 @@
-/** Every name that was ever promised is tracked, because a running guest that was never promised predates Berth. */
+/** Tracks the promised names until their guests end, because a running guest of any other name predates Berth. */
 
 import type { Now } from "../base/time.ts";
 import type { GuestId, PromisedGuest } from "../base/types.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import { learnFromGossip } from "./adverts.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
+import type { Deletions } from "./deletions.ts";
 import { rememberNames } from "./forgetting.ts";
 import { runsIfPinned } from "./running/pinning.ts";
 import { forgetFailures, retry } from "./running/runs.ts";
@@ -14,12 +15,15 @@ import { isActive } from "./state.ts";
 
 export class Promises {
   readonly #context: ControllerContext;
+  readonly #deletions: Deletions;
   readonly #everPromised = new Set<GuestId>();
   /** The promises as policy states them, without stop orders applied. */
   #promised: readonly PromisedGuest[] = [];
   #stopsVersion = 0;
+  #hasChanged = false;
 
-  constructor(context: ControllerContext) {
+  constructor(context: ControllerContext, deletions: Deletions) {
+    this.#deletions = deletions;
     this.#context = context;
   }
 
@@ -27,8 +31,12 @@ export class Promises {
     for (const name of names) this.#everPromised.add(name);
   }
 
+  has(guest: GuestId): boolean {
+    return this.#everPromised.has(guest);
+  }
+
   forget(guest: GuestId): void {
-    if (this.#everPromised.delete(guest)) this.#persist();
+    if (this.#everPromised.delete(guest)) this.#hasChanged = true;
   }
 
   replace(promised: readonly PromisedGuest[], now: Now): void {
@@ -40,6 +48,7 @@ export class Promises {
     for (const g of all.values())
       if (g.promise !== undefined && !names.has(g.guest)) {
         dropPromise(g, now);
+        this.#deletions.onPromiseDropped(g.guest, now);
         advertChanged(g);
       }
     const wanted = promised.filter((p) => p.wanted !== "down");
@@ -49,6 +58,7 @@ export class Promises {
       here.policyReceivedMs = now.bootMs;
       here.newlyWanted = wanted.filter((p) => (all.get(p.guest)?.promise?.wanted ?? "down") === "down").length;
     }
+    for (const promise of promised) this.#deletions.onPromise(promise, now);
     for (const promise of promised) this.#applyPromise(this.#withStop(promise), now);
     // Before the first observation it is unknown what runs. If this agent run ends before then, the names must still be
     // new to the next run.
@@ -85,7 +95,7 @@ export class Promises {
     const g = stateOf(this.#context, promise.guest);
     if (g.lastPromise?.eligible !== promise.eligible) forgetStartFailures(g);
     if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
-    acceptPromise(g, promise, !this.#everPromised.has(promise.guest));
+    acceptPromise(g, promise, !this.has(promise.guest) && !this.#isDeleted(promise.guest));
     if (isActive(g) || holds.stops.overflow(g.guest) !== undefined) advertChanged(g);
     // Hosts that received this policy earlier may already have claimed the guest.
     if (isUnknown)
@@ -99,10 +109,21 @@ export class Promises {
   }
 
   #remember(names: ReadonlySet<GuestId>): void {
-    if (rememberNames(this.#everPromised, names)) this.#persist();
+    const present = new Set([...names].filter((guest) => !this.#isDeleted(guest)));
+    if (rememberNames(this.#everPromised, present)) this.#store();
   }
 
-  #persist(): void {
+  #isDeleted(guest: GuestId): boolean {
+    return this.#deletions.stageOf(guest) === "done";
+  }
+
+  /** Writes one record for all names that a step has forgotten. */
+  persist(): void {
+    if (this.#hasChanged) this.#store();
+  }
+
+  #store(): void {
+    this.#hasChanged = false;
     this.#context.outbox.persist({ kind: "promised", value: [...this.#everPromised] });
   }
 }

@@ -18,6 +18,7 @@ import type { ExtendedLeases } from "../lease-extender/extended-leases.ts";
 import type { HostShutdown } from "../shutdown/host-shutdown.ts";
 import type { Voter } from "../voter/voter.ts";
 import type { VoterSetChange } from "../voter-set/voter-set-change.ts";
+import type { FormerHosts } from "./former-hosts.ts";
 
 export interface AgentRun {
   readonly bootId: string;
@@ -39,6 +40,7 @@ export interface AgentRun {
   readonly pins: Pins;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
+  readonly formerHosts: FormerHosts;
   readonly startupBarrier: StartupBarrier;
   readonly guests: GuestController;
   readonly voter: Voter | undefined;

@@ -176,12 +176,15 @@ export class HostMachine implements Host {
       case "policy":
         guests.onPolicy(event.guests, now);
         return;
+      case "former-guests":
+        guests.onFormerGuests(event.guests, now);
+        return;
       case "same-policy":
         here.samePolicySinceMs = event.everywhere ? (here.samePolicySinceMs ?? now.bootMs) : undefined;
         return;
       case "members":
         startupBarrier.onMembers(event.hosts);
-        guests.context.reports.onMembers(event.hosts);
+        agentRun.formerHosts.onMembers(event.hosts);
         here.claimPace.onFleetSize(event.hosts.length);
         agentRun.collection.onMembers(event.hosts);
         guests.touchAll();
@@ -335,6 +338,7 @@ export class HostMachine implements Host {
     }
     claimant.tick(now);
     agentRun.extendedLeases.tick(now);
+    agentRun.formerHosts.tick(now);
     gossip.tick(now);
     agentRun.collection.tick(now);
     let rounds = 0;

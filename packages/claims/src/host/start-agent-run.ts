@@ -38,6 +38,7 @@ import { HostShutdown } from "../shutdown/host-shutdown.ts";
 import { Voter } from "../voter/voter.ts";
 import { VoterSetChange } from "../voter-set/voter-set-change.ts";
 import type { AgentRun } from "./agent-run.ts";
+import { FormerHosts } from "./former-hosts.ts";
 
 export interface AgentRunDependencies {
   readonly rules: Rules;
@@ -135,6 +136,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     extendedLeases,
     holds,
     stopCommands,
+    formerHosts: new FormerHosts(guests.context),
     slotRequests: new SlotRequests(guests, stopCommands),
     shutdown: new HostShutdown(guests, hasBooted, now),
     leaseReturn,

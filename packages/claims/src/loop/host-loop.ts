@@ -50,6 +50,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "own" | "host" 
   "voter-active": "all",
   "voter-host": "host",
   owned: "none",
+  deletions: "none",
   released: "none",
   adopting: "none",
   promised: "none",

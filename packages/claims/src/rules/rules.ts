@@ -31,6 +31,7 @@ import type { Hold, HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
+import { endsWith } from "./lifetimes.ts";
 import { pinRules } from "./pin-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
 import { shutdownRules } from "./shutdown-rules.ts";
@@ -236,6 +237,9 @@ export const productionRules = Object.freeze({
 
   replicas: replicaRules,
   pins: pinRules,
+  endsWith,
+  /** The register of a deleted guest does not show where a restored copy runs, so its next claim counts as a first. */
+  isFirstClaim: (epoch: number, isNameReused: boolean): boolean => epoch === 0 || isNameReused,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

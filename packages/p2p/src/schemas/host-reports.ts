@@ -198,6 +198,8 @@ export const hostReports = {
             from: hostId,
             serial: counter,
             isDone: z.boolean(),
+            /** The installation that the order is for. Releases up to 0.4.0 drop this field. */
+            addressee: z.object({ key: text, store: text }).exactOptional(),
           }),
         )
         .max(16 * count),

@@ -4,7 +4,7 @@
  * so none of them can outrank the record of a later one.
  */
 
-import { type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
+import { endsWith, type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
 import { inheritedDisk } from "../former-disks.ts";
@@ -173,8 +173,8 @@ export class HomeRecorder {
     if (ports.records.get(guest) !== held || this.#offState(guest) === undefined) return;
     yield* this.#deps.writer.commitAtHome(held, content);
     if (wasRemoved || content.extension?.off === "deleted") this.#removed.delete(guest);
-    // Lift the stop, because it applied to the deleted guest and not to the next guest of that name.
-    if (content !== held && content.extension?.off === "deleted") ports.endStop(guest);
+    if (content !== held && content.extension?.off === "deleted" && endsWith("stop", "disk deletion"))
+      ports.endStop(guest);
     for (const disk of content.disks) {
       if (disk.ids.length === 0 || held.disks.some((earlier) => isSameDisk(earlier, disk))) continue;
       const text = `${guest} was given another image on ${ports.self} while it was off, and will start from it: ${disk.source.place}`;
@@ -226,7 +226,7 @@ export class HomeRecorder {
     // A deletion keeps the images that the guest never ran with, and they hold none of its state.
     const isGone =
       gone.length > 0 && disks.every((disk) => gone.includes(disk) || extension?.unopened?.includes(disk.source.place));
-    if (!isGone) return extended(held, { off });
+    if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, { off });
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },
       { off: "deleted", formerUuids: extension?.formerUuids },

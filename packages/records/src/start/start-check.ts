@@ -1,6 +1,6 @@
 /** Checks a start against the guest's state record, for the agent, manual starts and the readiness check alike. */
 
-import { type GuestId, type HostId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
+import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
@@ -146,6 +146,10 @@ export class StartCheck {
   onStarted(guest: GuestId): void {
     this.#accepted.delete(guest);
     this.#overlaidUntilMs.delete(guest);
+  }
+
+  onDeleted(guest: GuestId): void {
+    if (endsWith("accepted data", "deletion")) this.#accepted.delete(guest);
   }
 
   /** Returns why the guest may start from data other than what it last wrote, or undefined if it may not. */

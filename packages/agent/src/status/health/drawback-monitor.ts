@@ -1,5 +1,5 @@
 /** Collects what speaks against a host that passes the readiness check: recent failures, and bridges without a link. */
-import type { Drawback, GuestId, HostId } from "@berth/claims";
+import { type Drawback, endsWith, type GuestId, type HostId } from "@berth/claims";
 import type { Report } from "@berth/p2p/schemas/host-reports";
 import type { HostContext } from "../../core/host-context.ts";
 import { Uplinks } from "../../core/host-facts/uplinks.ts";
@@ -89,6 +89,14 @@ export class DrawbackMonitor implements Service {
 
   onMembersChanged(members: ReadonlySet<HostId>): void {
     this.#replicated.onMembersChanged(members);
+    this.#failures = this.#failures.filter(({ failure }) => members.has(failure.host));
+  }
+
+  onDeleted(guest: GuestId): void {
+    const kept = this.#failures.filter(({ failure }) => failure.guest !== guest);
+    if (kept.length === this.#failures.length || !endsWith("failures", "deletion")) return;
+    this.#failures = kept;
+    this.tick();
   }
 
   /** Another host that gets the guest and then cannot start it reports that itself. */

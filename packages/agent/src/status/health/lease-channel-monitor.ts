@@ -8,7 +8,7 @@ import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { LeaseWorker } from "../../core/lease/lease-worker.ts";
 import type { ChannelEvent } from "../../core/lease/thread-messages.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
-import type { Service } from "../../core/service.ts";
+import { retainMembers, type Service } from "../../core/service.ts";
 import { peersOf } from "../../membership/member-readings.ts";
 import type { StandbyLink } from "../../standby/standby-link.ts";
 
@@ -75,7 +75,8 @@ export class LeaseChannelMonitor implements Service {
   }
 
   /** First called before the peer network is up, so that a restarted agent can extend the lease of its predecessor. */
-  onMembersChanged(): void {
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#missed, members);
     this.tick();
   }
 

@@ -1,4 +1,5 @@
 import type { HostId } from "@berth/claims";
+import { retainMembers, type Service } from "../../core/service.ts";
 
 /** The smallest reported skew: well above the error of NTP and the delay of a notice on a busy host. */
 const skewMinMs = 5_000;
@@ -11,7 +12,7 @@ interface Sample {
   readonly offsetMs: number;
 }
 
-export class ClockSkew {
+export class ClockSkew implements Service {
   readonly #samples = new Map<HostId, readonly Sample[]>();
 
   /** @param sample the boot time at which a notice arrived, and the peer's clock minus this host's at that time */
@@ -21,6 +22,10 @@ export class ClockSkew {
     if (Math.abs(sample.offsetMs) < skewMinMs) this.#samples.delete(host);
     else if (last === undefined || sample.bootMs - last.bootMs >= spacingMs)
       this.#samples.set(host, [...known, sample].slice(-samplesMin));
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#samples, members);
   }
 
   /** Returns the confirmed skews: how far each host's clock is ahead of this host's, or behind if negative. */

@@ -62,7 +62,7 @@ export class PeerStatus implements Service {
   }
 
   get services(): readonly Service[] {
-    return [this.facts, this.problems, ...this.reports.values(), this.eventFeed, this];
+    return [this.facts, this.problems, ...this.reports.values(), this.eventFeed, this.clockSkew, this];
   }
 
   snapshotReports(): SnapshotReports {

@@ -2,7 +2,9 @@
  * Discards the state records and applied definitions of former guests, and reports the remaining ones to the protocol.
  * A guest's registers are deleted only when no host has any trace of the guest (docs/protocol.md, "Retention").
  */
+
 import { type GuestId, versionHost } from "@berth/claims";
+import { formerGuest } from "@berth/records/former-disks";
 import { disksOf } from "@berth/records/written-disks";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks } from "@berth/storage";
@@ -51,6 +53,15 @@ export class FormerGuests implements Service {
     if (this.#isChecking || bootMs < this.#nextCheckMs) return;
     this.#nextCheckMs = bootMs + this.#retentionMs / checksPerRetention;
     void this.check();
+  }
+
+  /** Tells the protocol which of these guests have ended according to their records. */
+  report(names: readonly GuestId[] = this.#deps.records.guests): void {
+    const { home, domains, records, protocol } = this.#deps;
+    const guests = names
+      .flatMap((guest) => records.get(guest) ?? [])
+      .flatMap((record) => formerGuest(record, home.self, domains.byName.get(record.guest)?.uuid) ?? []);
+    if (guests.length > 0) protocol.handle({ kind: "former-guests", guests });
   }
 
   /** Discards whatever has expired. Never rejects. */

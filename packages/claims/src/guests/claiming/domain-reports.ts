@@ -6,7 +6,7 @@
 
 import type { Outbox } from "../../base/outbox.ts";
 import type { Now } from "../../base/time.ts";
-import type { FleetHost, GuestId, HostId } from "../../base/types.ts";
+import type { GuestId, HostId } from "../../base/types.ts";
 import type { DurableRecord } from "../../formats/records.ts";
 import type { Gossip } from "../../gossip/gossip.ts";
 import type { Rules } from "../../rules/rules.ts";
@@ -101,10 +101,9 @@ export class DomainReports {
     this.#set(host, [], { names: new Set(), machine: this.#of(host).at(-1)?.machine }, now);
   }
 
-  /** A host that joins again may have started guests meanwhile, so the report of a removed host is dropped. */
-  onMembers(members: readonly FleetHost[]): void {
-    const listed = new Set(members.map(({ host }) => host));
-    for (const host of this.#reports.keys()) if (!listed.has(host) && this.#reports.delete(host)) this.#persistAtMs = 0;
+  /** Drops the reports of former hosts. One that joins again may have started guests meanwhile. */
+  drop(hasEnded: (host: HostId) => boolean): void {
+    for (const host of this.#reports.keys()) if (hasEnded(host) && this.#reports.delete(host)) this.#persistAtMs = 0;
   }
 
   tick(now: Now): void {

@@ -38,7 +38,7 @@ export function possibleHost(
   promise: PromisedGuest,
   now: Now,
 ): HostId | undefined {
-  if ((g.known?.epoch ?? 0) > 0) return undefined;
+  if (!context.rules.isFirstClaim(g.known?.epoch ?? 0, context.isNameReused(g.guest))) return undefined;
   return context.startupBarrier.others.find(({ host }) => mayRun(context, host, g, promise, now))?.host;
 }
 
@@ -54,7 +54,7 @@ function mayRun(context: ControllerContext, host: HostId, g: GuestState, promise
   const { here, gossip, reports, rules } = context;
   if ((here.confirmedOff.get(host) ?? 0) >= (gossip.store.hosts.get(host)?.inc ?? 1)) return false;
   if (reports.lists(host, g.guest)) return rules.awaitsReportedCopy(!isLeftPaused(context, host, g, now));
-  if (promise.hasNoEarlierCopy === true) return false;
+  if (promise.hasNoEarlierCopy === true || (g.known?.epoch ?? 0) > 0) return false;
   return rules.awaitsReport(!reports.hasReported(host) || (reports.isArriving(host) && isFresh(context, host, now)));
 }
 

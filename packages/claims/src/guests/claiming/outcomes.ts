@@ -127,7 +127,7 @@ function onChosen(
   }
   endClaimRequest(g);
   const note = known?.run.note;
-  if (note?.kind === "crashing") inheritCrashes(g.runs, now);
+  if (note?.kind === "crashing" && !context.isNameReused(g.guest)) inheritCrashes(g.runs, now);
   const storeLostOn = note?.kind === "lost-store" ? note.host : undefined;
   const former = known?.owner ?? storeLostOn;
   // The host that lost its store may need no fence, but it could not release its locks.

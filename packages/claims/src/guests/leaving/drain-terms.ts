@@ -127,6 +127,17 @@ export function noteTakenElsewhere(context: ControllerContext, { guest, known }:
   );
 }
 
+/** Removes a former guest from the cordon's exemptions and the drain's terms. */
+export function forgetTerms(context: ControllerContext, guest: GuestId): void {
+  const { here } = context;
+  const without = (guests: Iterable<GuestId>) => [...guests].filter((other) => other !== guest);
+  if (here.cordon?.has(guest) === true) storeCordon(context, without(here.cordon));
+  if (!here.draining) return;
+  const { live, down } = here.drainTerms;
+  here.handedOver = new Map([...here.handedOver].filter(([other]) => other !== guest));
+  storeTerms(context, { ...here.drainTerms, live: without(live), down: down === "all" ? down : without(down) });
+}
+
 function storeCordon({ here, outbox }: ControllerContext, kept: readonly GuestId[] | undefined): void {
   here.cordon = kept && new Set(kept);
   outbox.persist({ kind: "cordon", value: here.cordon === undefined ? null : [...here.cordon] });

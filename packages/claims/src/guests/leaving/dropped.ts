@@ -28,7 +28,7 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
   setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   retainPromise(g, undefined);
   forgetFeedEntry(g);
-  context.forgetName(g);
+  if (context.rules.endsWith("promised name", "abandonment")) context.forgetName(g.guest);
   context.claimant.abandon(g.guest);
   const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;
   context.outbox.log({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });

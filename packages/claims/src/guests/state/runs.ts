@@ -147,6 +147,10 @@ export function inheritCrashes(runs: Runs, now: Now): void {
   runs.ended = "crashed";
 }
 
+export function forgetRuns(runs: Runs): void {
+  Object.assign(runs, noRuns());
+}
+
 export function forgetCrashes(runs: Runs): void {
   runs.short = 0;
   runs.hasTriedElsewhere = false;

@@ -54,6 +54,11 @@ export function forgetStartFailures(g: Fields): void {
   g.startFailures = 0;
 }
 
+/** Keeps only the former owners, whose locks may still be on the disks. */
+export function forgetStarts(g: Fields): void {
+  Object.assign(g, { ...initialStart, fencedOwners: g.fencedOwners });
+}
+
 export function noteStartBlocked(g: Fields, why: string): void {
   g.startProblem = why;
 }
