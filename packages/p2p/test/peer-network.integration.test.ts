@@ -32,6 +32,15 @@ describe("a fleet of three hosts", () => {
     expect(a.heard).toHaveLength(1);
   });
 
+  it("closes the link of a key whose name another key has taken", async () => {
+    await using fleet = await startFleet(2);
+    const { network } = fleet.host(0);
+    const { peerId } = await createHostKey();
+    network.replaceMembers(fleet.membersFor(0).map((each) => (each.hostId === "h1" ? { ...each, peerId } : each)));
+    expect(network.members().find(({ member }) => member.hostId === "h1")?.state).not.toBe("up");
+    expect(network.send("h1", renewal(1)).kind).toBe("dropped");
+  });
+
   it("keeps dialing a member if only some of its addresses lead to a machine with a different key", async () => {
     await using fleet = new Fleet({});
     const [host, other] = [await fleet.add(), await fleet.add()];

@@ -81,9 +81,33 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
 test("the name is free once the kept disks are deleted", async () => {
   await run("clone shop template --down");
   await run("delete shop --yes");
-  expect(await run("clone template shop --dry-run")).toContain("warning: an earlier guest named shop has left");
+  expect(await run("clone template shop", 6)).toContain("berth delete shop --disks");
   await run("delete shop --disks --yes");
   await run(create("shop", "--host h2 --pool slow --push"));
   await on("h2").runs("shop");
   expect(await on("h2").contents("shop")).toBe("00");
+});
+
+test("a stopped and deleted guest is adopted as it runs, once an operator has started it again", async () => {
+  await on("h2").sh("virsh dumpxml --inactive shop > /run/shop.xml");
+  await run("stop shop");
+  await run("delete shop --yes");
+  await on("h2").sh("virsh define /run/shop.xml; virsh start shop");
+  const pid = await on("h2").pidOf("shop");
+  await run("import shop --host any --push");
+  await on("h2").runs("shop");
+  expect(await on("h2").pidOf("shop")).toBe(pid);
+});
+
+test("a new guest does not get the TPM of a deleted one", async () => {
+  const secure = create("vault", "--uefi --host h1 --pool slow --push");
+  await run(secure);
+  await runs("vault");
+  const tpm = `/var/lib/libvirt/swtpm/${await sh("virsh domuuid vault")}/tpm2`;
+  await run("delete vault --disks --yes");
+  await sh(`touch ${tpm}/earlier`);
+  await run(secure);
+  await runs("vault");
+  expect(await sh(`ls ${tpm}`)).not.toContain("earlier");
+  expect(await sh(`ls ${tpm}.former-*`)).toContain("earlier");
 });

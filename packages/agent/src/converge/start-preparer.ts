@@ -1,4 +1,5 @@
 import type { GuestId, StateVersion } from "@berth/claims";
+import { FormerFirmware } from "@berth/records/start/former-firmware";
 import { StartSequence, type StartSequencePorts } from "@berth/records/start/start-sequence";
 import type { HostContext } from "../core/host-context.ts";
 import { promiseOf, taskOf } from "../core/tasks.ts";
@@ -7,15 +8,18 @@ import { definitionIn } from "../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
+import { setFirmwareAside } from "../storage/records/firmware-state.ts";
 import type { GuestMetadata } from "../storage/records/guest-metadata.ts";
+import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
 import type { FleetPass } from "./fleet-pass.ts";
 
 interface Dependencies
-  extends Pick<HostContext, "config">,
+  extends Pick<HostContext, "config" | "ownership" | "eventLog">,
     DiskDependencies,
-    Pick<StartSequencePorts, "records" | "startCheck"> {
+    Pick<StartSequencePorts, "startCheck"> {
+  readonly records: StateRecordStore;
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly recorder: Pick<StateRecorder, "machine" | "endStop">;
   readonly metadata: Pick<GuestMetadata, "removeDefinition">;
@@ -32,6 +36,24 @@ export class StartPreparer {
   constructor(dependencies: Dependencies) {
     const { config, policy, hypervisors, passes, records, startCheck, recorder, diskAccess, replicas } = dependencies;
     const definitions = new AppliedDefinitions(config);
+    const definitionOf = (guest: GuestId) =>
+      taskOf(async () => {
+        const hypervisor = await hypervisors.of(guest);
+        return definitionIn(await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) }), guest);
+      });
+    const isBuilt = (guest: GuestId) =>
+      hypervisors.hasMemory(guest) &&
+      !policy.needsDefinition(guest) &&
+      policy.promises.get(guest)?.resources.spec === undefined;
+    const formerFirmware = new FormerFirmware({
+      ...hostDiskPorts(dependencies),
+      records,
+      definitionOf,
+      guest: (guest) => dependencies.ownership.guest(guest),
+      log: (entry) => dependencies.eventLog.write(entry),
+      builtPromise: (guest) => (isBuilt(guest) ? policy.guests.get(guest) : undefined),
+      setAside: (path) => taskOf(() => setFirmwareAside(path)),
+    });
     this.#sequence = new StartSequence({
       ...hostDiskPorts(dependencies),
       startCheck,
@@ -44,11 +66,8 @@ export class StartPreparer {
       isManaged: (guest) => policy.isManaged(guest),
       needsDefinition: (guest) => policy.needsDefinition(guest),
       runsLocally: (guest) => hypervisors.hasMemory(guest),
-      definitionOf: (guest) =>
-        taskOf(async () => {
-          const hypervisor = await hypervisors.of(guest);
-          return definitionIn(await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) }), guest);
-        }),
+      definitionOf,
+      formerFirmware,
       define: (guest, xml, reason) =>
         taskOf(async () => {
           const hypervisor = await hypervisors.of(guest);

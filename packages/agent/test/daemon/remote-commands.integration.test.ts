@@ -1,6 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { createHostKey } from "@berth/p2p/identity/host-key";
+import { describe, expect, test, vi } from "vitest";
+import { changeMembers } from "../../src/membership/fleet-ledger.ts";
+import { withMember } from "../../src/membership/member-changes.ts";
 import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
@@ -60,4 +63,37 @@ describe("an operator on another host", () => {
     await fleet.stopAgent("h2");
     await fleet.until(() => ask("h2").catch(({ message }) => /cannot be reached/.test(message)), true);
   });
+});
+
+test("the adverts, reports and stored orders of a host end when another installation takes its name", async () => {
+  await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1" })] });
+  await fleet.agreedOwner("web1");
+  const keptOn = (host: string) => {
+    const { gossip, facts, storedOrders = [] } = fleet.snapshot(host);
+    return {
+      adverts: gossip.some(({ what }) => what.origin === "h3"),
+      facts: facts.has("h3"),
+      orders: storedOrders.length,
+    };
+  };
+  await fleet.cutPower("h3");
+  await fleet.until(() => fleet.snapshot("h1").peers.filter(({ state }) => state === "up").length, 1);
+  const cordon = () =>
+    fleet.agent("h1").operate({ host: "h3", command: { kind: "cordon" }, operator: "ann", strict: true });
+  await vi.waitFor(cordon, { timeout: 30_000, interval: 250 });
+  await fleet.until(() => keptOn("h2"), { adverts: true, facts: true, orders: 1 });
+
+  const { peerId } = await createHostKey();
+  const successor = {
+    hostId: "h3",
+    peerId,
+    disk: "new-store",
+    addresses: [],
+    role: "voter",
+    hypervisor: true,
+  } as const;
+  await changeMembers(fleet.host("h1").config.stateDir, Date.now(), (list) =>
+    withMember(list, successor, { replaces: true }),
+  );
+  for (const host of ["h1", "h2"]) await fleet.until(() => keptOn(host), { adverts: false, facts: false, orders: 0 });
 });

@@ -56,3 +56,29 @@ test("a stored drain outlasts the undrain with which a boot ends the drain of th
   h3.orders.onExecuted("undrain");
   expect(h3.executed).toEqual(["drain"]);
 });
+
+const members = (key: string, store = key) => [{ host: "h3", hypervisor: true, classes: [], identity: { key, store } }];
+
+test.each([
+  ["ends when its host is replaced", members("new"), []],
+  ["survives the rotation of its host's key", members("new", "old"), ["cordon"]],
+])("an order %s, even if a member with an outdated list delivers it", async (_, list, remaining) => {
+  const [h1, h3] = [host("h1"), host("h3")];
+  h1.orders.onMembers(members("old"));
+  h1.orders.add(order("cordon"));
+  h3.orders.onMembers(list);
+  await h1.tell(h3);
+  expect(h3.executed).toEqual(remaining);
+  h1.orders.onMembers(list);
+  expect(h1.orders.waiting.map(({ command }) => command)).toEqual(remaining);
+});
+
+test("a member that learns of a replacement late keeps the order for the new host", async () => {
+  const [h1, h2] = [host("h1"), host("h2")];
+  h1.orders.onMembers(members("new"));
+  h2.orders.onMembers(members("old"));
+  h1.orders.add(order("drain"));
+  await h1.tell(h2);
+  h2.orders.onMembers(members("new"));
+  expect(h2.orders.waiting).toHaveLength(1);
+});

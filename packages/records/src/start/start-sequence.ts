@@ -10,6 +10,7 @@ import type { StoredRecord } from "../state-record.ts";
 import type { Task } from "../task.ts";
 import { isBarrier } from "./chain-check.ts";
 import { canInstall, hasOriginal } from "./firmware.ts";
+import type { FormerFirmware } from "./former-firmware.ts";
 import type { DefinedDomain } from "./leftovers.ts";
 import type { Acquire, StartCheck, StartVerdict } from "./start-check.ts";
 
@@ -21,6 +22,7 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
     readonly home: { record(guest: GuestId): Task };
     readonly history: { restore(record: StoredRecord): Task };
   };
+  readonly formerFirmware?: FormerFirmware;
   readonly diskAccess: { use(guest: GuestId, purpose: "start", work: (acquire: Acquire) => Task): Task };
   readonly replicas: { guard(guest: GuestId, acquire: Acquire): Acquire };
   /** Whether the guest runs outside the fleet, as in a cloud. */
@@ -64,10 +66,13 @@ export class StartSequence {
     yield* this.#ports.recorder.recordStart(guest);
     if (formerName !== undefined) this.#ports.endStop(formerName);
     this.#ports.startCheck.onStarted(guest);
+    this.#ports.formerFirmware?.onStarted(guest);
   }
 
   *#start(guest: GuestId, required: StateVersion | undefined, acquire: Acquire, start: () => Task): Task {
     yield* this.#prepare(guest, required, this.#ports.replicas.guard(guest, acquire));
+    const { formerFirmware } = this.#ports;
+    if (formerFirmware !== undefined) yield* formerFirmware.beforeStart(guest);
     yield* start();
   }
 

@@ -4,13 +4,13 @@ import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
-import { findKeptDisks, guestHosts, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";
+import { guestHosts, RemoteGuest, refuseKeptDisks, refuseKeptRecord } from "./remote-guest.ts";
 
 export async function planNew(
   { definition: guest }: CommandOf<"new">,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
-  await refuseKeptDisks(guest, fleet);
+  const warnings = await refuseKeptDisks(guest, fleet);
   const { self, jobs } = await fleet.snapshot();
   // Otherwise the first start creates the disk, as it also does in a local `volume_dir`.
   const canCreate = jobs !== undefined && (await guestHosts(fleet)).up.includes(self);
@@ -25,7 +25,7 @@ export async function planNew(
   const disk = canCreate ? await planTask(new RemoteGuest(guest.name, self, fleet), task) : undefined;
   return {
     host: self,
-    sentences: [],
+    sentences: warnings,
     steps: [...(disk?.plan.paths?.length ? [disk.step] : []), { kind: "policy", edit: { kind: "new", guest } }],
   };
 }
@@ -34,15 +34,12 @@ export async function planClone(command: CommandOf<"clone">, { fleet, id }: Plan
   const { name, down: isDown = false, host_class: hostClass, pool } = command;
   const guest = await RemoteGuest.find(command.guest, fleet);
   await refuseExisting(name, fleet);
+  await refuseKeptRecord(name, fleet);
   if (pool !== undefined) await poolHost(pool, fleet, guest.host);
   const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
-  // A clone has its own UUID and disks, but its record replaces that of an earlier guest.
-  const kept = new Set((await findKeptDisks(name, fleet)).flatMap(({ recorded }) => recorded));
-  const warning = `warning: an earlier guest named ${name} has left ${[...kept].join(", ")}. Its disks stay, but no rollback brings it back once the clone has run.`;
   return {
     host: guest.host,
     sentences: [
-      ...(kept.size > 0 ? [warning] : []),
       ...plan.sentences,
       isDown ? `${name} stays off until its environment_state is "create".` : `${name} starts once it is copied.`,
     ],

@@ -93,34 +93,52 @@ export async function requireOnHosts(
  * Asks each reachable host what an earlier guest of this name has left.
  * @param builtOn the class of the hosts that would build a disk for the name
  */
-export async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string) {
-  const { up } = await guestHosts(fleet);
+async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string) {
+  const { up, away } = await guestHosts(fleet);
   const builds = (host: string) => builtOn !== undefined && (host === builtOn || !up.includes(builtOn));
   const ask = (host: string) =>
     fleet.guestCall(host, "keptDisks", { guest, isBuilt: builds(host) }).then(
-      (kept) => ({ host, ...kept }),
+      (kept) => [{ host, ...kept }],
       // An older or stalled host must not keep the fleet from creating guests. The others answer for its records.
-      () => ({ host, recorded: [], files: [] }),
+      () => [],
     );
-  return Promise.all(up.map(ask));
+  const answers = (await Promise.all(up.map(ask))).flat();
+  const unchecked = [...up, ...away].filter((host) => builds(host) && !answers.some((each) => each.host === host));
+  return { answers, unchecked, disk: answers.flatMap(({ recorded }) => recorded)[0] };
 }
 
-/** Refuses a new guest that would start on a disk which an earlier guest of its name has left. */
-export async function refuseKeptDisks({ name, pool, image, hostClass }: NewGuest, fleet: FleetAccess): Promise<void> {
-  const answers = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
+function keptDiskRefusal(name: string, disk: string, result: string): AgentError {
+  return new AgentError(
+    "REFUSED",
+    `${disk} already exists as the disk of an earlier guest named ${name}, and ${result}`,
+    {
+      remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
+    },
+  );
+}
+
+/** Refuses a guest with disks of its own, if its record would replace the one that belongs to kept disks. */
+export async function refuseKeptRecord(name: string, fleet: FleetAccess): Promise<void> {
+  const { disk } = await findKeptDisks(name, fleet);
+  if (disk !== undefined) throw keptDiskRefusal(name, disk, "that guest's definition and firmware state would be lost");
+}
+
+/**
+ * Refuses a new guest that would start on a disk which an earlier guest of its name has left.
+ * Returns a warning of the hosts that may have such a disk and have not answered.
+ */
+export async function refuseKeptDisks(
+  { name, pool, image, hostClass }: NewGuest,
+  fleet: FleetAccess,
+): Promise<string[]> {
+  const { answers, unchecked, disk } = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
   const result = `${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`;
-  const [disk] = answers.flatMap(({ recorded }) => recorded);
-  if (disk !== undefined)
-    throw new AgentError(
-      "REFUSED",
-      `${disk} already exists as the disk of an earlier guest named ${name}, and ${result}`,
-      {
-        remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
-      },
-    );
+  if (disk !== undefined) throw keptDiskRefusal(name, disk, result);
   const taken = answers.find(({ files }) => files.length > 0);
   if (taken !== undefined)
     throw new AgentError("REFUSED", `${taken.files[0]} already exists on ${taken.host}, and ${result}`, {
       remedy: "Choose another name, or move that file away.",
     });
+  const warning = `warning: ${unchecked.join(", ")} could not be checked for an earlier disk named ${name}.qcow2. If the first start finds one there, ${result}.`;
+  return unchecked.length === 0 ? [] : [warning];
 }

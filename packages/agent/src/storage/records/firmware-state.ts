@@ -93,6 +93,14 @@ export async function installFirmware({ path, isDirectory, files = {} }: Recorde
   await sync(parent);
 }
 
+/** Returns the new path. Its time stamp keeps it from replacing the state of a yet earlier guest. */
+export async function setFirmwareAside(path: string): Promise<string> {
+  const kept = `${path}.former-${new Date().toISOString().replaceAll(":", "")}`;
+  await rename(path, kept);
+  await sync(dirname(path));
+  return kept;
+}
+
 /** Creates directories with mode 0711. QEMU and swtpm run as other users, whom the agent's umask would shut out. */
 async function makeSearchableDirectory(directory: string): Promise<void> {
   const outermost = await mkdir(directory, { recursive: true });

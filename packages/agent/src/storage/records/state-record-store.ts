@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
 import type { GuestId } from "@berth/claims";
@@ -10,6 +10,7 @@ import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/check
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { definitionsPath } from "../../store/definitions-path.ts";
+import { saveCopies } from "./guest-metadata.ts";
 import { decodeRecord, encodeRecord } from "./record-encoding.ts";
 import { RecordFiles } from "./record-files.ts";
 
@@ -39,6 +40,9 @@ export class StateRecordStore {
   readonly machine: RecordStore;
   readonly #directory: string;
   readonly #files: RecordFiles;
+  readonly #stateDir: string;
+  /** The written records of guests that are off and have disks. Another guest of that name must not just overwrite one. */
+  readonly #withKeptDisks = new Map<GuestId, StoredRecord>();
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
   constructor(options: { readonly stateDir: string }) {
@@ -46,6 +50,8 @@ export class StateRecordStore {
     this.#files = new RecordFiles(this.#directory);
     const { stored, damaged } = this.#load();
     this.damaged = damaged;
+    this.#stateDir = options.stateDir;
+    for (const record of stored) this.#noteWritten(record);
     this.machine = new RecordStore(
       {
         write: (record) => taskOf(() => this.#write(record)),
@@ -91,16 +97,38 @@ export class StateRecordStore {
 
   async #remove(guests: readonly GuestId[]): Promise<void> {
     await this.#files.remove(guests.flatMap((guest) => [this.#fileOf(guest) + firmwareSuffix, this.#fileOf(guest)]));
+    for (const guest of guests) this.#withKeptDisks.delete(guest);
   }
 
   async #write({ earlierFirmware, ...record }: StoreEntry): Promise<void> {
     const file = this.#fileOf(record.guest);
+    const former = this.#withKeptDisks.get(record.guest);
+    if (former !== undefined && former.uuid !== record.uuid) await this.#saveCopy(former);
     if (earlierFirmware !== undefined) {
       const kept: KeptFirmware = { version: 1, uuid: record.uuid, firmware: earlierFirmware };
       await this.#replace(file + firmwareSuffix, kept);
     }
     await this.#replace(file, encodeRecord(record));
+    this.#noteWritten(record);
     if (earlierFirmware === undefined && record.firmware.length > 0) await rm(file + firmwareSuffix, { force: true });
+  }
+
+  #noteWritten(record: StoredRecord): void {
+    if (record.extension?.off !== undefined && record.disks.length > 0) this.#withKeptDisks.set(record.guest, record);
+    else this.#withKeptDisks.delete(record.guest);
+  }
+
+  async #saveCopy(record: StoredRecord): Promise<void> {
+    try {
+      const directory = await saveCopies(this.#stateDir, record.uuid, [["recorded domain", record.xml]]);
+      await writeFile(join(directory, "record.json"), JSON.stringify({ version: 1, record }), {
+        mode: 0o600,
+        flush: true,
+      });
+    } catch (cause) {
+      const message = `the record of an earlier guest named ${record.guest} cannot be saved: ${reasonOf(cause)}`;
+      throw new AgentError("STATE_FILE_UNAVAILABLE", message, { cause });
+    }
   }
 
   #replace(file: string, content: StoredRecord | KeptFirmware): Promise<void> {

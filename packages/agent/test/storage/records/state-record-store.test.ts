@@ -82,3 +82,20 @@ describe("a state record", () => {
     expect(open().get("db1")).toEqual({ ...stored, serial: 0, host: "", disks: [], firmware: [] });
   });
 });
+
+test("the record of kept disks is saved before another guest's record replaces it, even after a restart", async () => {
+  const found = { shared: false, ids: [] };
+  const disks = [{ ...found, target: "vda", source: { type: "file", place: "/db.raw", servers: [] }, backing: [] }];
+  const firmware = [{ ...found, kind: "tpm", path: "/tpm", isDirectory: true, files: { state: "a2V5" } } as const];
+  const base = { guest: "db", xml: "<domain/>", serial: 1, host: "h1", applied: true, disks };
+  await new StateRecordStore({ stateDir }).offer({
+    ...base,
+    uuid: "old",
+    epoch: 1,
+    firmware,
+    extension: { off: "removed" },
+  });
+  await new StateRecordStore({ stateDir }).offer({ ...base, uuid: "new", epoch: 3, firmware: [] });
+  const saved = JSON.parse(readFileSync(`${stateDir}/replaced/old/record.json`, "utf8"));
+  expect(saved.record).toMatchObject({ disks, firmware });
+});

@@ -1,0 +1,61 @@
+/**
+ * Keeps a new guest from using an earlier one's UEFI variables and TPM. libvirt finds both by the guest's name or by its
+ * UUID, which Berth derives from the name, and they remain on every host that the earlier guest has run on.
+ */
+import { endsWith, type GuestId, isRecordCurrent, type PromisedGuest } from "@berth/claims";
+import { firmwareLocations, parseXml } from "@berth/domain-xml";
+import type { FoundFirmware } from "../disks.ts";
+import type { BasePorts, DiskPorts } from "../ports.ts";
+import type { RecordStore } from "../record-store.ts";
+import type { Task } from "../task.ts";
+import { firmwareNames } from "./firmware.ts";
+import { hasNeverRun } from "./first-start.ts";
+
+export interface FormerFirmwarePorts extends Pick<BasePorts, "guest" | "log">, Pick<DiskPorts, "inspectFirmware"> {
+  readonly records: Pick<RecordStore, "get">;
+  /** The guest's promise, if Berth builds its definition. The files that an operator's definition names are its own. */
+  builtPromise(guest: GuestId): Pick<PromisedGuest, "mode" | "hasNoEarlierCopy"> | undefined;
+  definitionOf(guest: GuestId): Task<string | undefined>;
+  /** Renames a file or directory durably, and returns its new path. */
+  setAside(path: string): Task<string>;
+}
+
+export class FormerFirmware {
+  readonly #ports: FormerFirmwarePorts;
+  /** The earlier guest's last epoch, for each guest whose first start has begun. A retry finds only its own files. */
+  readonly #cleared = new Map<GuestId, number>();
+
+  constructor(ports: FormerFirmwarePorts) {
+    this.#ports = ports;
+  }
+
+  /** Runs on the owner, once the guest is defined and before its process is created. */
+  *beforeStart(guest: GuestId): Task {
+    const ports = this.#ports;
+    const epoch = ports.records.get(guest)?.epoch ?? 0;
+    if (!this.#isNew(guest) || !endsWith("firmware files", "succession") || this.#cleared.get(guest) === epoch) return;
+    const parse = parseXml((yield* ports.definitionOf(guest)) ?? "");
+    const locations = parse.ok ? firmwareLocations(parse.root) : [];
+    if (locations.length === 0) return;
+    const found = yield* ports.inspectFirmware(locations);
+    for (const [index, { kind, path }] of locations.entries()) {
+      const { shared, status } = found[index] as FoundFirmware;
+      if (shared || status.is === "missing") continue;
+      const kept = yield* ports.setAside(path);
+      const text = `${guest} is new, so it starts without the ${firmwareNames[kind]} of an earlier guest: ${path} was moved to ${kept}`;
+      ports.log({ level: "info", code: "DEFINITION", guest, text });
+    }
+    this.#cleared.set(guest, epoch);
+  }
+
+  onStarted(guest: GuestId): void {
+    this.#cleared.delete(guest);
+  }
+
+  #isNew(guest: GuestId): boolean {
+    const ports = this.#ports;
+    const [promise, view, held] = [ports.builtPromise(guest), ports.guest(guest), ports.records.get(guest)];
+    const followsDeleted = held?.extension?.off === "deleted" && isRecordCurrent(held, view?.record?.version);
+    return promise !== undefined && (followsDeleted || hasNeverRun(promise, view, held));
+  }
+}

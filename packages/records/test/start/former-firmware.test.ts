@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { FormerFirmware } from "../../src/start/former-firmware.ts";
+import { immediately, run } from "../../src/task.ts";
+
+const xml = `<domain><name>db1</name><uuid>u</uuid><os firmware='efi'/>
+  <devices><tpm><backend type='emulator'/></tpm></devices></domain>`;
+const both = ["/var/lib/libvirt/qemu/nvram/db1_VARS.fd", "/var/lib/libvirt/swtpm/u/tpm2"];
+const record = (off: string) => ({ epoch: 3, serial: 1, host: "h1", extension: { off } });
+const created = { mode: "quorum", hasNoEarlierCopy: true };
+const laterRun = { record: { version: { epoch: 5, serial: 1, host: "h2" } } };
+
+test.each<[string, { promise?: object; held?: object; view?: object; shared?: true }, string[]]>([
+  ["a guest that follows a deleted one", { promise: {}, held: record("deleted") }, both],
+  ["a created guest, after the earlier record has expired", { promise: created }, both],
+  ["a rollback to kept disks", { promise: created, held: record("removed") }, []],
+  ["a guest whose newer record is missing", { promise: created, held: record("deleted"), view: laterRun }, []],
+  ["a guest that may have run before the fleet", { promise: {} }, []],
+  ["a restored guest with its own definition", { held: record("deleted") }, []],
+  ["a guest with its firmware on shared storage", { promise: created, shared: true }, []],
+])("two attempts to start %s set aside only an earlier guest's firmware, once", (_, facts, expected) => {
+  const moved: string[] = [];
+  const firmware = new FormerFirmware({
+    records: { get: () => facts.held },
+    guest: () => facts.view,
+    builtPromise: () => facts.promise,
+    definitionOf: () => immediately(() => xml),
+    inspectFirmware: () => immediately(() => both.map(() => ({ shared: facts.shared, status: { is: "present" } }))),
+    setAside: (path: string) => immediately(() => moved.push(path)),
+    log() {},
+  } as never);
+  run(firmware.beforeStart("db1"));
+  run(firmware.beforeStart("db1"));
+  expect(moved).toEqual(expected);
+});
