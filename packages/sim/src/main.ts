@@ -20,6 +20,7 @@ const usage = `usage: npm run sim -- [options]
   --seed random                  draw the seed, or the first seed, at random and print it
   --profile P --timing T         fix the profile (fast lan lan-watchdog standard wan) or timing (ordinary adversarial)
 ${switches.map(({ flag, adds }) => `  --${flag.padEnd(29)}add ${adds}`).join("\n")}
+  --no-OPTION                    with --mixed: never choose that option
   --keep-going                   with --seeds: print each failing seed at once, continue, and list them all at the end
   --shorten                      with --seed: print the shortest trace of the violation instead of the log
   --jobs J                       number of threads; default: all cores when there are many seeds
@@ -54,6 +55,7 @@ function readArguments() {
   try {
     return parseArgs({
       allowPositionals: true,
+      allowNegative: true,
       options: {
         seed: { type: "string" },
         seeds: { type: "string" },
@@ -82,7 +84,9 @@ function generatorOptions(): GeneratorOptions {
     ...(values.hosts === undefined ? {} : { hosts: toNumber("hosts", values.hosts) }),
     ...(values.profile === undefined ? {} : { profile: values.profile as ProfileName }),
     ...(values.timing === undefined ? {} : { timing: values.timing as Timing }),
-    ...Object.fromEntries(switches.filter(({ flag }) => flag in values).map(({ name }) => [name, true])),
+    ...Object.fromEntries(
+      switches.filter(({ flag }) => flag in values).map(({ name, flag }) => [name, Reflect.get(values, flag)]),
+    ),
   };
 }
 

@@ -61,8 +61,8 @@ export interface FaultShapes {
   readonly "deadman-stop": OnHostLasting;
   /** The agent restarts immediately. If it is a voter, it responds again after its quarantine. */
   readonly "agent-restart": OnHost;
-  /** The host's disk is replaced by an empty one while the agent is down. */
-  readonly "wipe-disk": OnHostLasting;
+  /** The host's disk is replaced by an empty one while the agent is down. A reinstalled host is off, and gets a new key. */
+  readonly "wipe-disk": OnHostLasting & { readonly isReinstalled?: true };
   readonly "slow-disk": OnHostLasting & { readonly slowMs: number };
   /** The host loses power and has booted again after `forMs`. */
   readonly "power-loss": OnHostLasting;
@@ -85,6 +85,8 @@ export interface FaultShapes {
   readonly "broken-policy": OnHostLasting;
   /** The guest is removed from policy, or added again. */
   readonly promise: { readonly guest: number; readonly promised: boolean };
+  /** The guest is deleted. Its name goes to a new guest, or to a copy that an operator starts on `restoredOn`. */
+  readonly "reuse-name": Lasting & { readonly guest: number; readonly restoredOn?: number };
   /** The guest is renamed in policy: the guest `to` has the same UUID and disk. */
   readonly rename: { readonly guest: number; readonly to: number };
   /** Policy changes the guest's protection mode. */

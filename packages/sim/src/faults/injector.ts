@@ -8,6 +8,7 @@ import { areClonesHeard, canDisproveDeath } from "./blocked-protocols.ts";
 import { dataFaults, replicaFaults } from "./data-injectors.ts";
 import { bulk, type Fault, stopWaitMs } from "./faults.ts";
 import { during, guestName, type InjectorContext, type Injectors } from "./injection.ts";
+import { reuseName } from "./reused-names.ts";
 import { siteFaults } from "./site-injectors.ts";
 import { faultText } from "./text.ts";
 
@@ -117,7 +118,16 @@ const processFaults = {
 } satisfies Partial<Injectors>;
 
 const machineFaults = {
-  "wipe-disk": ({ host, forMs }, { fleet, operator }) => wipe(fleet, operator, fleet.machineAt(host), forMs),
+  "wipe-disk": ({ host, forMs, isReinstalled }, { fleet, operator }) => {
+    const machine = fleet.machineAt(host);
+    if (isReinstalled) {
+      during(fleet, forMs, "", (by) => machine.addOffReason(by));
+      machine.autostart.clear();
+      machine.installation += 1;
+      fleet.spreadMembers();
+    }
+    wipe(fleet, operator, machine, forMs);
+  },
   "slow-disk": ({ host, slowMs, forMs }, { fleet }) =>
     during(fleet, forMs, "", (by) => {
       fleet.machineAt(host).disk.slowMs = by > 0 ? slowMs : 0;
@@ -161,6 +171,7 @@ const changes = {
     change(fleet, guest, { promised });
     fleet.spreadPolicy();
   },
+  "reuse-name": (fault, { fleet }) => reuseName(fault, fleet),
   rename: ({ guest, to }, { fleet }) => {
     change(fleet, guest, { promised: false });
     change(fleet, to, { promised: true });

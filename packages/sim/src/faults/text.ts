@@ -32,7 +32,9 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "deadman-stop": (f, n) => `the dead-man of ${n.host(f.host)} is stopped for ${seconds(f.forMs)}`,
   "agent-restart": (f, n) => `the agent of ${n.host(f.host)}, and with it its voter, restarts`,
   "wipe-disk": (f, n) =>
-    `the disk of ${n.host(f.host)} is replaced by an empty one; the agent is down for ${seconds(f.forMs)}`,
+    f.isReinstalled
+      ? `${n.host(f.host)} is reinstalled with a new key, which takes ${seconds(f.forMs)}`
+      : `the disk of ${n.host(f.host)} is replaced by an empty one; the agent is down for ${seconds(f.forMs)}`,
   "slow-disk": (f, n) => `each sync on ${n.host(f.host)} takes ${seconds(f.slowMs)} longer, for ${seconds(f.forMs)}`,
   "power-loss": (f, n) =>
     f.forMs < forEverMs
@@ -51,6 +53,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "hand-suspend": (f, n) => `an operator suspends ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "hand-save": (f, n) => `an operator saves the memory of ${n.guest(f.guest)} on ${n.host(f.host)} with virsh`,
   "broken-policy": (f, n) => `the policy on ${n.host(f.host)} cannot be read, for ${seconds(f.forMs)}`,
+  "reuse-name": (f, n) =>
+    `${n.guest(f.guest)} is deleted, and then ${f.restoredOn === undefined ? "created again" : `restored on ${n.host(f.restoredOn)}`}`,
   promise: (f, n) => `policy ${f.promised ? "promises" : "no longer promises"} ${n.guest(f.guest)}`,
   rename: (f, n) => `policy renames ${n.guest(f.guest)} to ${n.guest(f.to)}`,
   mode: (f, n) => `policy now wants ${n.guest(f.guest)} in ${f.mode} mode`,

@@ -1,5 +1,7 @@
 /** A guest's hypervisor process. It executes while it is not paused and its host is running. */
 export interface GuestProcess {
+  /** An operator has started it while no policy promised its name. */
+  isRestored?: true;
   readonly guest: string;
   /** Pids restart at every boot and are reused, so only the pid together with `startTicks` identifies a process. */
   readonly pid: number;

@@ -218,6 +218,15 @@ export class Hypervisor {
     return process;
   }
 
+  /** Starts a domain that no policy promises. Returns false if its disk cannot be opened. */
+  restore(guest: string): boolean {
+    const process = this.#create(guest, this.#queue.nowMs, false);
+    if (process === undefined) return false;
+    process.isRestored = true;
+    this.setPaused(process, false);
+    return true;
+  }
+
   /** Creates the destination process of a migration. It locks the disk only when it is resumed. */
   receive(source: GuestProcess): GuestProcess | undefined {
     return this.processes.has(source.guest) ? undefined : this.#create(source.guest, source.startedAtMs, false, source);

@@ -74,6 +74,8 @@ export class Machine implements ProcessHost {
   agent: AgentProcess | undefined;
   deadMan: DeadManProcess | undefined;
   identity: string;
+  /** Each installation has its own key and store. */
+  installation = 1;
   /** True time of the last {@link wipeDisk}, or minus infinity if there was none. */
   wipedAtMs = Number.NEGATIVE_INFINITY;
   /** True while guests resume executing because the host is being thawed. */

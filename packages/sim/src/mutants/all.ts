@@ -10,6 +10,7 @@ import { dataMutants } from "./data.ts";
 import { directedMutants } from "./directed.ts";
 import { guestMutants } from "./guest.ts";
 import { leaseExtenderMutants } from "./lease-extender.ts";
+import { lifetimeMutants } from "./lifetimes.ts";
 import { lostStoreMutants } from "./lost-store.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import { manualActionMutants } from "./manual-actions.ts";
@@ -51,6 +52,7 @@ export const mutants: readonly Mutant[] = [
   ...commandMutants,
   ...siteMutants,
   ...pinMutants,
+  ...lifetimeMutants,
   ...collectionMutants,
   ...outageMutants,
 ];

@@ -20,7 +20,7 @@ const voterChangeRequestsMax = 4;
 export function livenessViolation(fleet: Fleet): string[] {
   if (resetIsMissing(fleet)) return ["the quorum reset that the operator requested has not happened"];
   if (!hasQuorum(fleet)) return [];
-  const missing: string[] = [];
+  const missing = formerAdverts(fleet);
   if (fleet.operator.unheard >= voterChangeRequestsMax)
     missing.push("the change of voters that the operator requested has not happened");
   for (const [index, guest] of fleet.spec.guests.entries()) {
@@ -28,6 +28,14 @@ export function livenessViolation(fleet: Fleet): string[] {
     if (problem !== undefined) missing.push(problem);
   }
   return missing;
+}
+
+function formerAdverts({ machines, keys }: Fleet): string[] {
+  return machines.flatMap((machine) => {
+    const entries = machine.isResponsive ? machine.agent?.core.gossipEntries(machine.now()) : [];
+    const former = entries?.find(({ entry }) => keys.hasFormerKey(entry));
+    return former === undefined ? [] : `${machine.name} keeps the adverts of the replaced ${former.entry.origin}`;
+  });
 }
 
 function resetIsMissing(fleet: Fleet): boolean {
@@ -86,7 +94,10 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
 /** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */
 export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
   if (isPinnedToLostMachine(fleet, guest)) return true;
-  if ((fleet.oracle.claims.owner(guest)?.value.epoch ?? 0) > 0) return false;
+  const { owner = null, epoch = 0 } = fleet.oracle.claims.owner(guest)?.value ?? {};
+  const { faults, guests } = fleet.spec;
+  const isRestored = faults.some((fault) => "restoredOn" in fault && guests[fault.guest]?.name === guest);
+  if (epoch > 0 && !(isRestored && owner === null)) return false;
   return fleet.members().some(({ agent }) => {
     const awaited = fleet.machineNamed(agent?.core.guest(guest)?.awaitedHost ?? "");
     return awaited !== undefined && !awaited.isResponsive;

@@ -83,11 +83,13 @@ const exceptions: Causes = {
   // The copy was started or resumed with virsh, or left paused by gossip mode or during its adoption, and has not been
   // resumed under a claim since.
   "unclaimed copy": ({ machine, process, copy, oracle }) => {
-    const isAdopted = oracle.fleet.spec.guests.some(
-      ({ name, mode, changesMode, runsAlreadyOn }) =>
-        name === process.guest &&
-        (changesMode === true || mode === "gossip" || (copy.seenMs === 0 && runsAlreadyOn.includes(machine.node))),
-    );
+    const isAdopted =
+      process.isRestored === true ||
+      oracle.fleet.spec.guests.some(
+        ({ name, mode, changesMode, runsAlreadyOn }) =>
+          name === process.guest &&
+          (changesMode === true || mode === "gossip" || (copy.seenMs === 0 && runsAlreadyOn.includes(machine.node))),
+      );
     const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
     if (isAdopted && owned?.kind === "owned" && owned.value?.staleCopy === true) return true;
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;

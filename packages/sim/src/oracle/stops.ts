@@ -63,6 +63,11 @@ export class StopOracle {
     );
   }
 
+  /** No stop applies to the next guest of the name. */
+  deleted(guest: string): void {
+    this.#requests.delete(guest);
+  }
+
   answered(request: StopRequest, isConfirmed: boolean): void {
     request.answeredMs = this.#fleet.queue.nowMs;
     request.isConfirmed = isConfirmed;

@@ -192,6 +192,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "deadman-stop": (w) => ({ kind: "deadman-stop", host: w.node(), forMs: w.forMs() }),
   "both-stopped": (w) => ({ kind: "both-stopped", host: w.node(), forMs: w.forMs() }),
   "agent-restart": (w) => ({ kind: "agent-restart", host: w.node() }),
+  "reuse-name": (w) => ({ kind: "reuse-name", guest: w.guest(), forMs: w.forMs() }),
   "wipe-disk": (w) => ({ kind: "wipe-disk", host: w.node(), forMs: w.forMs() }),
   "slow-disk": (w) => {
     const host = w.node();

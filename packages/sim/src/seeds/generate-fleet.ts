@@ -15,6 +15,7 @@ import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
+import { withReusedNames } from "../faults/reused-names.ts";
 import { withSiteShutdown } from "../faults/site.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
@@ -94,7 +95,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const crashing = options.crashes === true ? withAgentCrashes(blocked, window) : blocked;
   const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
-  const fleet = { ...adopting, faults: withoutCollisions(adopting.faults) };
+  const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
+  const fleet = { ...reusing, faults: withoutCollisions(reusing.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   return options.site === true ? withSiteShutdown(whole, window) : whole;
 }

@@ -19,6 +19,7 @@ const additions = {
   stores: "hosts that lose only their storage",
   replicas: "replicated disks, whose links and disks fail",
   mixed: "each seed's own choice of the options above",
+  names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",
 };
 
@@ -51,6 +52,6 @@ export function replayCommand(seed: number | "SEED", options: CommandLineOptions
   return [
     `npm run sim -- --seed ${seed}`,
     ...valued.map((name) => `--${name} ${options[name]}`),
-    ...switches.filter(({ name }) => options[name] === true).map(({ flag }) => `--${flag}`),
+    ...switches.filter(({ name }) => name in options).map(({ name, flag }) => `--${options[name] ? "" : "no-"}${flag}`),
   ].join(" ");
 }

@@ -4,11 +4,13 @@ import type { Machine } from "../host/machine.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { FleetSpec } from "./fleet-spec.ts";
+import type { HostKeys } from "./host-keys.ts";
 import type { Network } from "./network.ts";
 
 export interface DesiredGuest {
   wanted: "running" | "down";
   promised: boolean;
+  isDeleted?: boolean;
   mode: "quorum" | "gossip";
   /** True time of the last change of the mode. */
   modeChangedAtMs: number;
@@ -22,6 +24,7 @@ export interface Fleet {
   readonly network: Network<Message | StoresNotice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
+  readonly keys: HostKeys;
   readonly desiredGuests: readonly DesiredGuest[];
   readonly operator: { readonly unheard: number };
   /** Node numbers of the machines that are being drained. */
@@ -41,5 +44,8 @@ export interface Fleet {
   policyFor(machine: Machine): PromisedGuest[];
   /** Delivers the current policy to every machine, each after its own delay. */
   spreadPolicy(): void;
+  spreadMembers(): void;
+  /** Starts a domain that no policy promises, and returns whether it runs. */
+  restore(machine: Machine, guest: string): boolean;
   connectAll(): void;
 }

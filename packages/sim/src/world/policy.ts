@@ -33,6 +33,7 @@ export function promisedGuests(
       // A guest in quorum mode never runs without a quorum, whatever its promise specifies.
       onIsolated: mode === "quorum" && guest.onIsolated.kind === "run" ? { kind: "pause" } : guest.onIsolated,
       wanted: desired?.wanted ?? "running",
+      ...(desired?.isDeleted === true && { isDeleted: true }),
       keep: guest.keep,
       placementKey:
         "runsIfPinned" in guest.onIsolated && only !== undefined && others.length === 0
@@ -59,8 +60,9 @@ export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetH
   const initialMembers = spec.hosts + spec.witnesses;
   return machines
     .filter(({ node, name, identity, member }) => node < initialMembers || (member && identity === name))
-    .map(({ name, isHypervisor }) => ({
+    .map(({ name, isHypervisor, installation }) => ({
       host: name,
+      identity: { key: `key ${installation}`, store: `store ${installation}` },
       hypervisor: isHypervisor,
       classes: pinnable.map((guest) => classOf(guest.name, name)),
     }));
@@ -70,5 +72,6 @@ export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetH
 interface Listed extends PolicyReader {
   readonly name: string;
   readonly identity: string;
+  readonly installation: number;
   readonly member: boolean;
 }

@@ -32,6 +32,7 @@ import type { SimulationLog } from "../time/simulation-log.ts";
 import { TraceHash } from "../time/trace-hash.ts";
 import type { DesiredGuest, Fleet } from "./fleet.ts";
 import { type FleetSpec, nodeCount, nodeName } from "./fleet-spec.ts";
+import { HostKeys } from "./host-keys.ts";
 import { machineDependencies } from "./machine-dependencies.ts";
 import { Migration } from "./migration.ts";
 import { type Envelope, healthyLink, Network } from "./network.ts";
@@ -53,6 +54,7 @@ const memberSpreadMs = 300;
 export class World implements Fleet {
   readonly spec: FleetSpec;
   readonly queue = new EventQueue();
+  readonly keys = new HostKeys();
   readonly hash = new TraceHash();
   readonly network: Network<Message | StoresNotice | Extension>;
   readonly machines: readonly Machine[];
@@ -221,7 +223,14 @@ export class World implements Fleet {
     );
   }
 
-  #spreadMembers(): void {
+  restore(machine: Machine, guest: string): boolean {
+    this.#isBootstrapping = true;
+    const hasStarted = machine.hypervisor.restore(guest);
+    this.#isBootstrapping = false;
+    return hasStarted;
+  }
+
+  spreadMembers(): void {
     const hosts = memberList(this.spec, this.machines);
     for (const { agent } of this.machines) agent?.handle({ kind: "members", hosts });
   }
@@ -252,7 +261,7 @@ export class World implements Fleet {
       return;
     }
     this.oracle.arrived(to, envelope.message);
-    to.agent.handle({ kind: "message", from: from.identity, message: envelope.message });
+    to.agent.handle({ kind: "message", from: from.identity, message: this.keys.checked(envelope.message) });
   }
 
   #hashArrival(from: Machine, to: Machine, kind: string): void {
@@ -262,7 +271,10 @@ export class World implements Fleet {
   }
 
   #send(from: Machine, to: string, message: Message | StoresNotice): void {
-    if (message.kind !== "stores") this.oracle.sent(from, to, message);
+    if (message.kind !== "stores") {
+      this.keys.sign(from, message);
+      this.oracle.sent(from, to, message);
+    }
     if (to !== "*") {
       const target = this.#byName.get(to);
       if (target !== undefined) this.#sendOne(from, target, message);
@@ -327,7 +339,7 @@ export class World implements Fleet {
         this.reachedBy(this.machineAt(node)).map(({ identity }) => ({ host: identity, ageMs: 0 })),
       joined: (node) => {
         if (node >= spec.hosts + spec.witnesses)
-          this.queue.after(memberSpreadMs, () => this.#spreadMembers(), undefined);
+          this.queue.after(memberSpreadMs, () => this.spreadMembers(), undefined);
       },
       delivered: (node, event) => this.oracle.outages.delivered(this.machineAt(node), event),
       agentStarted: (node) => {

@@ -8,7 +8,7 @@ test("the printed replay command runs the same trace, with every option", { time
   const options = {
     hosts: 3,
     profile: "lan" as const,
-    ...Object.fromEntries(switches.map(({ name }) => [name, true])),
+    ...Object.fromEntries(switches.map(({ name }) => [name, name !== "people"])),
   };
   const { stdout } = spawnSync(replayCommand(1, options), { shell: true, encoding: "utf8", maxBuffer: 2 ** 26 });
   expect(/^trace (\w+)/m.exec(stdout)?.[1]).toBe(runFleet(generateFleet(1, options)).traceHash);

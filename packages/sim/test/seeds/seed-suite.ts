@@ -5,6 +5,11 @@ import { describeFailure, runSeed, shorten } from "../../src/seeds/seed-run.ts";
 const blockSize = 100;
 
 /** A failure prints the seed, the shortest trace and the command that replays it. */
+export function expectNoViolation(seed: number, options: CommandLineOptions = {}): void {
+  const failure = runSeed(seed, options);
+  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), replayCommand(seed, options)));
+}
+
 export function testSeeds(first: number, count: number, options: CommandLineOptions = {}): void {
   const suffix = switches.map(({ name, adds }) => (options[name] === true ? `, with ${adds}` : "")).join("");
   for (let block = first; block < first + count; block += blockSize) {
@@ -12,11 +17,7 @@ export function testSeeds(first: number, count: number, options: CommandLineOpti
     test(`the guarantees hold in the fleets of seeds ${block} to ${end - 1}${suffix}`, {
       timeout: 240_000,
     }, () => {
-      for (let seed = block; seed < end; seed++) {
-        const failure = runSeed(seed, options);
-        if (failure === undefined) continue;
-        expect.fail(describeFailure(shorten(failure), replayCommand(seed, options)));
-      }
+      for (let seed = block; seed < end; seed++) expectNoViolation(seed, options);
     });
   }
 }

@@ -14,3 +14,5 @@ test("most fleets with former guests delete registers", { timeout: 120_000 }, ()
   });
   expect(collecting.length).toBeGreaterThan(seeds.length / 2);
 });
+
+testSeeds(1, 30, { names: true });

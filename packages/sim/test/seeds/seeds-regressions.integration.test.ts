@@ -1,5 +1,5 @@
-import { expect, test } from "vitest";
-import { describeFailure, runSeed, shorten } from "../../src/seeds/seed-run.ts";
+import { test } from "vitest";
+import { expectNoViolation } from "./seed-suite.ts";
 
 test.each([
   [
@@ -40,21 +40,18 @@ test.each([
   [59823, "the oracle attributed a guest to the clone after the original had lost its disk"],
   [39233, "suspends that hung during an agent restart were attributed to an operator, and the guests stayed paused"],
 ])("the guarantees hold for seed %i (regression: %s)", (seed) => {
-  const failure = runSeed(seed);
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}`));
+  expectNoViolation(seed);
 });
 
 test.each([
   [561, "the oracle did not know that an incarnation older than the known one is fenced"],
   [697, "a host could not take over from its clone, because its own lagging voter replied first"],
 ])("the guarantees hold for seed %i with a cloned host (regression: %s)", (seed) => {
-  const failure = runSeed(seed, { rare: true });
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --rare`));
+  expectNoViolation(seed, { rare: true });
 });
 
 test("the guests of a permanently lost host fail over although one of two voters missed its restart (seed 2085)", () => {
-  const failure = runSeed(2085, { lasting: true });
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), "npm run sim -- --seed 2085 --lasting"));
+  expectNoViolation(2085, { lasting: true });
 });
 
 test.each([
@@ -68,8 +65,7 @@ test.each([
   [74451, "a renamed guest started before its owner under the old name was fenced from its disk"],
   [63640, "a guest that stopped in gossip mode never released the claim on its UUID"],
 ])("the guarantees hold for seed %i with manual actions (regression: %s)", (seed) => {
-  const failure = runSeed(seed, { people: true });
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --people`));
+  expectNoViolation(seed, { people: true });
 });
 
 test.each([
@@ -94,12 +90,11 @@ test.each([
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold for mixed seed %i (regression: %s)", (seed) => {
   // These seeds were found before commands were drawn, which would change their course.
-  const failure = runSeed(seed, { mixed: true, commands: false });
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
+  expectNoViolation(seed, { mixed: true, commands: false });
 });
 
 test("a claim made in gossip mode is not mistaken for the voters' claim, which would cause a livelock", () => {
-  expect(runSeed(5081, { people: true, maintenance: true })).toBeUndefined();
+  expectNoViolation(5081, { people: true, maintenance: true });
 });
 
 /** The options that were forced when a seed was found. */
@@ -152,6 +147,5 @@ test.each([
   [474503172, "after a partition, a host destroyed a guest for a host whose outdated advert still matched its class"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
-  const failure = runSeed(seed, { mixed: true, ...forced[seed] });
-  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
+  expectNoViolation(seed, { mixed: true, ...forced[seed] });
 });
