@@ -10,7 +10,8 @@ const read = (path: string) => readFileSync(`${root}/${path}`, "utf8");
 /** A store is `MODULE#FIELD` in memory, `record:KIND` in the protocol's store, or a file of the agent. */
 const stores: Partial<Record<NamedState | "under no name", string>> = {
   adverts: `
-    advertiser#policies advertiser#runNumbers gossip#advertisedDirectly gossip#lastSeenMs gossip#linked
+    advertiser#policies advertiser#runNumbers former-hosts#withAdverts
+    gossip#advertisedDirectly gossip#lastSeenMs gossip#linked
     gossip#overfull gossip#peers store#byGuest store#hosts store#origins unclaimed-domains#names`,
   reports: `
     clock-skew#samples context#drawbacks context#obstacles context#readinessFrom event-feed#received
@@ -33,7 +34,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     extended-leases#disputed fences#fenced former-incarnation.json lease-extender#granted lease-extender#grants
     long-grants#grants membership#sealedBy record:returned-lease record:voter-holds record:voter-host
     standby#answered standby#answers standby#downSinceMs state#awaited state#contested state#extensions
-    state#hosts state#lastRenewalAt state#leases state#syncedOrders state#waiting`,
+    state#hosts state#lastRenewalAt state#leases state#replaced state#syncedOrders state#waiting`,
   revocations: `
     farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json tokens.json`,
   "promised name": `

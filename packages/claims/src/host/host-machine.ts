@@ -184,7 +184,7 @@ export class HostMachine implements Host {
         return;
       case "members":
         startupBarrier.onMembers(event.hosts);
-        agentRun.formerHosts.onMembers(event.hosts);
+        agentRun.formerHosts.onMembers(event.hosts, now);
         here.claimPace.onFleetSize(event.hosts.length);
         agentRun.collection.onMembers(event.hosts);
         guests.touchAll();

@@ -136,7 +136,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     extendedLeases,
     holds,
     stopCommands,
-    formerHosts: new FormerHosts(guests.context),
+    formerHosts: new FormerHosts(guests.context, voter),
     slotRequests: new SlotRequests(guests, stopCommands),
     shutdown: new HostShutdown(guests, hasBooted, now),
     leaseReturn,

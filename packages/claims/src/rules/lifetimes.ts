@@ -21,6 +21,7 @@ export const hostLifetimes = {
   adverts: ["removal", "replacement"],
   reports: ["removal", "replacement"],
   "stored orders": ["removal", "replacement"],
+  "restart announcement": ["replacement"],
   // The replaced machine may still run these domains, and no lease stops them.
   "unclaimed domains": ["removal"],
   connections: [],

@@ -26,7 +26,8 @@ export function onRenew(
     return { kind: "fenced", fenced: Math.max(known.fenced, known.inc) };
   if (known !== undefined && rules.isClone(known, renew.inc, renew.nonce)) {
     // Without a lease there is no sign of a second machine: the host may have been reinstalled.
-    if (rules.mayAdvance(leaseView(state, rules, from, now))) return { kind: "fenced", fenced: known.inc };
+    if (state.replaced.has(from) || rules.mayAdvance(leaseView(state, rules, from, now)))
+      return { kind: "fenced", fenced: known.inc };
     outbox.log({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
     return { kind: "clone" };
   }
@@ -34,6 +35,7 @@ export function onRenew(
     const advanced = advance(deps, from, known, renew, now);
     if (advanced !== undefined) return advanced;
   }
+  state.replaced.delete(from);
   const { inc, nonce } = renew;
   if ((state.waiting.get(from) ?? 0) > inc)
     state.contested.set(from, { inc, untilMs: now.bootMs + extensionRecentMs(config.profile) });

@@ -39,6 +39,8 @@ export interface VoterState {
   readonly extensions: Map<HostId, RecentExtension>;
   /** The newer incarnation that waits for each host's lease to expire. */
   readonly waiting: Map<HostId, number>;
+  /** The hosts that another installation has replaced since their last lease. */
+  readonly replaced: Set<HostId>;
   /** Renewals that arrived although a newer incarnation was waiting. That one is a clone, not the host's next boot. */
   readonly contested: Map<HostId, RecentExtension>;
   readonly lastRenewalAt: Map<HostId, Now>;
@@ -83,6 +85,7 @@ export function loadVoter(
     leases: new Map(),
     extensions: new Map(),
     waiting: new Map(),
+    replaced: new Set(),
     contested: new Map(),
     lastRenewalAt: new Map(),
     awaited: new Map(),

@@ -128,11 +128,43 @@ test("a copy that was started while the promise was only dropped is not adopted"
   expect(actionsOnImport(fleet)).toContain("suspend g");
 });
 
+const list = (key?: string, store = key): FleetHost[] => [
+  ...hosts.map((host) => ({ host, hypervisor: true, classes: [] })),
+  ...(key && store ? [{ host: "h4", hypervisor: true, classes: [], identity: { key, store } }] : []),
+];
+
+function withReinstalledHost(): SmallFleet {
+  const fleet = new SmallFleet({ hosts: [...hosts, "h4"], members: list("old") });
+  fleet.advance(15_000);
+  fleet.deliver("h4", { kind: "operator", command: { kind: "restarting", forMs: 60_000, stamp: 1 } });
+  fleet.advance(500);
+  fleet.powerOff("h4");
+  fleet.advance(100);
+  for (const members of [list(), list("new")])
+    for (const host of hosts) fleet.deliver(host, { kind: "members", hosts: members });
+  fleet.machine("h4").store.clear();
+  fleet.powerOn("h4");
+  return fleet;
+}
+
+test("a reinstalled host waits for its predecessor's lease, and is not taken for a clone", () => {
+  const fleet = withReinstalledHost();
+  expect(fleet.advanceUntil(() => (fleet.view("h4")?.leaseRemainingMs ?? 0) > 0, 15_000)).toBeGreaterThan(3_000);
+  const codes = [...fleet.machines.values()].flatMap(({ notes }) => notes.map(({ code }) => code));
+  expect(codes.filter((code) => code.endsWith("_CLONED"))).toEqual([]);
+});
+
+test("a change of voters does not wait for the restart that a replaced host has announced", () => {
+  const fleet = withReinstalledHost();
+  fleet.deliver("h1", {
+    kind: "operator",
+    command: { kind: "change-voters", voters: fleet.config.voters.slice(0, 1) },
+  });
+  fleet.advance(10_000);
+  expect(fleet.view("h1")?.config.number).toBe(2);
+});
+
 describe("a former host's adverts", () => {
-  const list = (key?: string, store = key): FleetHost[] => [
-    ...hosts.map((host) => ({ host, hypervisor: true, classes: [] })),
-    ...(key && store ? [{ host: "h4", hypervisor: true, classes: [], identity: { key, store } }] : []),
-  ];
   const advertAtH1 = (fleet: SmallFleet) =>
     fleet
       .machine("h1")
