@@ -33,8 +33,6 @@ beforeAll(async () => {
     rm -f /run/nologin; systemctl start cockpit.socket`);
   await succeeds("berth policy push /root/site.cf --wait");
   await succeeds("berth events | grep 'CLAIMED.*web1'");
-  await logIn(machines.host("h1"), "root1");
-  await gainAdministrativeAccess();
 });
 
 afterAll(async () => {
@@ -44,6 +42,8 @@ afterAll(async () => {
 });
 
 it("stops a guest after a dry run, in the name of the user", async () => {
+  await logIn(machines.host("h1"), "root1");
+  await gainAdministrativeAccess();
   await click("#guests tbody a", "web1");
   await click("#guest [name=Stop]");
   await proceed(/will be shut down/);
@@ -53,14 +53,14 @@ it("stops a guest after a dry run, in the name of the user", async () => {
 
 it("a job outlasts a reload", async () => {
   const job = gate.trace("web1", { index: 0, step: "clone", moment: "before", count: 1 });
-  const client = "pgrep -f '[b]erth.* clone '";
   await fill("Clone", { clone: "web2" });
   await click(":modal [name=proceed]:enabled");
   await expect.poll(() => job.isHeld, waitOptions).toBe(true);
-  run(client);
+  const childOfCockpit = run("pgrep --oldest -f '[b]erth.* clone '").trim();
 
   await browser.go(address);
-  await succeeds(`! ${client}`);
+  // Cockpit terminates its child, which must not cancel the job.
+  await succeeds(`! grep -q clone /proc/${childOfCockpit}/cmdline`);
   await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2.*running/);
   job.runTo(undefined);
   await textOf("#jobs tbody tr").toMatch(/berth clone web1 web2done/);

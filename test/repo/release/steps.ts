@@ -39,7 +39,7 @@ export function releaseSteps(directory: string): readonly Step[] {
     ...parts(10).map((part) => ({
       name: `simulator-${part + 1}`,
       seed: seed + 1_000 * part,
-      script: `npm run -s sim -- --seed ${seed + 1_000 * part} --seeds 1000 --mixed --offline-changes --site --keep-going`,
+      script: `npm run -s sim -- --seed ${seed + 1_000 * part} --seeds 1000 --mixed --offline-changes --site --names --keep-going`,
       digest: digests.ofProduct(),
       isAlone: true,
     })),

@@ -167,6 +167,7 @@ const table = {
       procps: "/usr/bin/ps",
       attr: "/usr/bin/setfattr",
       ovmf: "/usr/share/OVMF",
+      xorriso: "/usr/bin/xorriso",
       "swtpm-tools": "/usr/bin/swtpm_setup",
     },
   },
