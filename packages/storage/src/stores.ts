@@ -1,7 +1,8 @@
 import { connect, isIP } from "node:net";
+import { join, relative } from "node:path";
 import type { DiskLocation, StorageBackend, StoreState } from "./backend.ts";
 import { attempt } from "./kernel-files.ts";
-import { readMounts } from "./mounts.ts";
+import { type Mount, mountOf, readMounts } from "./mounts.ts";
 import { probeDeadlineMs } from "./probe-process.ts";
 import { probeByCommand } from "./store-command.ts";
 
@@ -24,10 +25,22 @@ function mountName({ file }: DiskLocation): string | undefined {
 async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs?: number): Promise<StoreState> {
   const mounts = attempt(readMounts);
   if (file === undefined || mounts === undefined) return { is: "unknown", why: "the mount table cannot be read" };
-  const { id, point, source } = file.mount;
-  if (!mounts.some((mount) => mount.point === point && mount.source === source))
-    return { is: "lacks", why: `${point} is not mounted` };
+  const mount = currentMount(file.mount, mounts);
+  if (mount === undefined) return { is: "lacks", why: `${file.mount.point} is not mounted` };
+  const { id, point } = mount;
   return probeByCommand({ key: `${id} ${point}`, path: point, command: ["stat", "-f", "--", point] }, deadlineMs);
+}
+
+/** The hook briefly mounts a stopped guest's image over itself. After that, the enclosing mount provides the same file. */
+function currentMount(seen: Mount, mounts: readonly Mount[]): Mount | undefined {
+  const { point, source, root } = seen;
+  if (mounts.some((mount) => mount.point === point && mount.source === source)) return seen;
+  const outer = mountOf(point, mounts);
+  if (outer === undefined) return undefined;
+  // NFS shows the path of a bind mount in its source, and other file systems show it as the root.
+  return join(outer.source, outer.root, relative(outer.point, point)) === join(source, root).replace(/\/$/, "")
+    ? outer
+    : undefined;
 }
 
 export const serverStore: StoreMembers & Pick<StorageBackend, "isDataPort"> = {

@@ -35,6 +35,16 @@ it("a mount responds while it is in the mount table, and is reported as missing 
   expect(await probe("nas:/vms")).toEqual({ is: "lacks", why: "/proc is not mounted" });
 });
 
+it("a file that was mounted over itself still responds afterwards, unlike one that came from elsewhere", async () => {
+  const outer = readMounts().find(({ point }) => point === "/proc") ?? expect.fail();
+  const probe = (change: object) =>
+    mountStore.probe({ file: { mount: { ...outer, point: "/proc/db.img", ...change }, path: "", local: "" } }, host);
+  expect(await probe({ root: "/db.img" })).toEqual({ is: "responds" });
+  expect(await probe({ source: `${outer.source}/db.img` })).toEqual({ is: "responds" });
+  expect(await probe({ root: "/other.img" })).toMatchObject({ is: "lacks" });
+  expect(await probe({ root: "/db.img", source: "nas:/vms" })).toMatchObject({ is: "lacks" });
+});
+
 it.each([
   [["b", "a:24008"], "gluster server a:24008,b:24007"],
   [["fd00::1:24008"], "gluster server fd00::1:24008"],
