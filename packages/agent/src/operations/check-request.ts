@@ -68,9 +68,23 @@ export function checkJob(
   snapshot: AgentSnapshot,
   changesRunningGuest = false,
 ): void {
-  if (changesRunningGuest || job.steps.some(({ kind }) => stepTraits[kind].changesPower))
+  const changesPower = job.steps.some(({ kind }) => stepTraits[kind].changesPower);
+  if (changesRunningGuest || changesPower)
     for (const guest of job.guests) refuseHeld(guestHold(snapshot.claims, guest));
   if (needsQuorum(job)) requireJobQuorum(snapshot);
+  if (changesPower && !hasQuorum(snapshot)) for (const guest of job.guests) refuseOwned(guest, snapshot);
+}
+
+/** An owner without a lease leaves its guest as it is, so the command would time out and take effect much later. */
+function refuseOwned(guest: string, snapshot: AgentSnapshot): void {
+  const view = snapshot.claims.guests.find((each) => each.guest === guest);
+  const owner = view?.claim?.owner;
+  const needsLease = view?.isInGossipMode !== true || view.phase === "isolated";
+  if (owner && needsLease && reachabilityByHost(snapshot).get(owner)?.isReachable)
+    throw refusal(
+      `${snapshot.self} has no quorum, without which ${owner} cannot shut ${guest} down`,
+      "see `berth status`, and repeat the command when the quorum is back",
+    );
 }
 
 export function requireJobQuorum(snapshot: AgentSnapshot): void {

@@ -128,7 +128,7 @@ export class JobRequests implements JobApi {
       const id = this.#sameDeletion(request)?.id ?? request.id;
       if (!isDryRun || !waitsForOtherJobs(command)) await this.#refuseDuringOthers(guestsOf(command), id);
       const snapshot = await fleet.snapshot();
-      // Without a quorum, a job is accepted only where `berth policy push` would succeed now.
+      // Without a quorum, a job is accepted only where `berth policy edit` would succeed now.
       const mayOnlyPush = waitsForOtherJobs(command) || command.kind === "new";
       if (!mayOnlyPush || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
       const { plan, job } = await planJob({ ...request, id, operator }, fleet, async () => config);
