@@ -137,6 +137,11 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["integration", "package", "ansible", "firewall"],
     gate: ["test/platform/deploy/{package-lifecycle,shutdown-order}.system.test.ts"],
   },
+  compatibility: {
+    sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "status")],
+    suites: ["compatibility"],
+    gate: ["test/fleet/compatibility/stopped.system.test.ts"],
+  },
   upgrade: {
     sources: ["deploy/", ...inPackages("claims", "p2p", "records"), ...inAgent("api", "operations", "store")],
     suites: ["upgrade", "releases"],

@@ -38,6 +38,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/cockpit/*.test.ts"],
     needs: ["libvirt", "systemd-host", "chromium", "life-packages"],
   },
+  compatibility: {
+    description: "the same commands on the latest release and on this code, compared by exit code, JSON and files",
+    files: ["test/fleet/compatibility/*.system.test.ts"],
+    needs: ["libvirt", "fuse", "latest-release"],
+  },
   compose: {
     description: "the fleet of docker-compose.yml, in a private Docker engine",
     files: ["test/platform/compose/*.system.test.ts"],
