@@ -81,7 +81,7 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
 test("the name is free once the kept disks are deleted", async () => {
   await run("clone shop template --down");
   await run("delete shop --yes");
-  expect(await run("clone template shop", 6)).toContain("berth delete shop --disks");
+  expect(await run("clone template shop --dry-run")).toContain("warning: an earlier guest named shop has left");
   await run("delete shop --disks --yes");
   await run(create("shop", "--host h2 --pool slow --push"));
   await on("h2").runs("shop");

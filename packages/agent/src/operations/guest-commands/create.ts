@@ -4,7 +4,7 @@ import type { FleetAccess } from "../fleet-access.ts";
 import { refusal } from "../host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
-import { guestHosts, RemoteGuest, refuseKeptDisks, refuseKeptRecord } from "./remote-guest.ts";
+import { guestHosts, keptRecordWarnings, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";
 
 export async function planNew(
   { definition: guest }: CommandOf<"new">,
@@ -34,12 +34,12 @@ export async function planClone(command: CommandOf<"clone">, { fleet, id }: Plan
   const { name, down: isDown = false, host_class: hostClass, pool } = command;
   const guest = await RemoteGuest.find(command.guest, fleet);
   await refuseExisting(name, fleet);
-  await refuseKeptRecord(name, fleet);
   if (pool !== undefined) await poolHost(pool, fleet, guest.host);
   const { plan, step } = await planTask(guest, { kind: "clone", name, uuid: id, pool });
   return {
     host: guest.host,
     sentences: [
+      ...(await keptRecordWarnings(name, fleet)),
       ...plan.sentences,
       isDown ? `${name} stays off until its environment_state is "create".` : `${name} starts once it is copied.`,
     ],

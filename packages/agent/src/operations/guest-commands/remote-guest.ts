@@ -104,23 +104,14 @@ async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string
     );
   const answers = (await Promise.all(up.map(ask))).flat();
   const unchecked = [...up, ...away].filter((host) => builds(host) && !answers.some((each) => each.host === host));
-  return { answers, unchecked, disk: answers.flatMap(({ recorded }) => recorded)[0] };
+  return { answers, unchecked, disks: [...new Set(answers.flatMap(({ recorded }) => recorded))] };
 }
 
-function keptDiskRefusal(name: string, disk: string, result: string): AgentError {
-  return new AgentError(
-    "REFUSED",
-    `${disk} already exists as the disk of an earlier guest named ${name}, and ${result}`,
-    {
-      remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
-    },
-  );
-}
-
-/** Refuses a guest with disks of its own, if its record would replace the one that belongs to kept disks. */
-export async function refuseKeptRecord(name: string, fleet: FleetAccess): Promise<void> {
-  const { disk } = await findKeptDisks(name, fleet);
-  if (disk !== undefined) throw keptDiskRefusal(name, disk, "that guest's definition and firmware state would be lost");
+/** Warns of a guest with disks of its own, whose record will replace the one that belongs to kept disks. */
+export async function keptRecordWarnings(name: string, fleet: FleetAccess): Promise<string[]> {
+  const { disks } = await findKeptDisks(name, fleet);
+  const warning = `warning: an earlier guest named ${name} has left ${disks.join(", ")}. Its disks stay, but once another guest has run under that name, a rollback does not start it and \`berth delete --disks\` does not find them.`;
+  return disks.length === 0 ? [] : [warning];
 }
 
 /**
@@ -131,9 +122,16 @@ export async function refuseKeptDisks(
   { name, pool, image, hostClass }: NewGuest,
   fleet: FleetAccess,
 ): Promise<string[]> {
-  const { answers, unchecked, disk } = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
+  const { answers, unchecked, disks } = await findKeptDisks(name, fleet, pool === undefined ? hostClass : undefined);
   const result = `${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`;
-  if (disk !== undefined) throw keptDiskRefusal(name, disk, result);
+  if (disks.length > 0)
+    throw new AgentError(
+      "REFUSED",
+      `${disks[0]} already exists as the disk of an earlier guest named ${name}, and ${result}`,
+      {
+        remedy: `Choose another name, move that disk away, or delete it with \`berth delete ${guestWord(name)} --disks\`.`,
+      },
+    );
   const taken = answers.find(({ files }) => files.length > 0);
   if (taken !== undefined)
     throw new AgentError("REFUSED", `${taken.files[0]} already exists on ${taken.host}, and ${result}`, {
