@@ -56,11 +56,6 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     commands: { "new $g $small --pool tank --push --dry-run": ["exit: 0 -> 6"] },
   },
   {
-    wasWrong: "A clone could take the name of a deleted guest, and overwrote the record of its kept disks.",
-    conditions: ["running"],
-    commands: { "clone db $g --down --dry-run": ["exit: 0 -> 6"] },
-  },
-  {
     wasWrong: "A guest was not built if a site had its own use for the tag `libvirt_firmware`.",
     conditions: ["running"],
     commands: { "converge /run/tag1.cf --embedded --state-dir /run/tag1": ["exit: 1 -> 0"] },
