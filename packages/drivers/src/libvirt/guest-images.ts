@@ -34,6 +34,8 @@ export interface GuestSnapshot {
   readonly hasAddedCpus: boolean;
   /** The disks and media that the guest had then. */
   readonly disks: readonly GuestDisk[];
+  /** The targets of those disks, and of its empty drives. */
+  readonly targets: readonly string[];
   /** The disks whose images contain the snapshot itself. */
   readonly internalDisks: readonly GuestDisk[];
   readonly notes: SnapshotNotes | undefined;
@@ -314,6 +316,7 @@ export function snapshotIn(xml: string): Omit<GuestSnapshot, "name" | "isCurrent
       ({ attributes }) => attributes.get("enabled") === "yes" && attributes.get("hotpluggable") === "yes",
     ),
     disks: guestDisks(descend(root, "domain") ?? root),
+    targets: [...before.keys()],
     internalDisks: guestDisks(newElement("domain", {}, [newElement("devices", {}, internal)])),
     notes: notesIn(text("description")),
     overlays: disksOfKind("external").map((disk) => {

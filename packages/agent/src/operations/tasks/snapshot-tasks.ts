@@ -13,7 +13,7 @@ import {
 import type { GuestSnapshot } from "@berth/drivers/libvirt/guest-images";
 import { guestWord } from "@berth/model";
 import { createExternal } from "@berth/records/jobs/storage/external-snapshot";
-import { settleInternal } from "@berth/records/jobs/storage/internal-snapshot";
+import { eraseInternal, settleInternal } from "@berth/records/jobs/storage/internal-snapshot";
 import type { JobFile } from "@berth/records/jobs/storage/job-files";
 import { mergeSnapshot } from "@berth/records/jobs/storage/snapshot-merge";
 import type { JobOverlay } from "@berth/records/jobs/storage/snapshot-ports";
@@ -242,16 +242,24 @@ export async function deleteSnapshot(subject: TaskGuest, { name }: TaskOf<"delet
   };
 }
 
-async function planErasure(subject: TaskGuest, { name, internalDisks }: GuestSnapshot) {
-  const { deps, disks } = subject;
+async function planErasure(subject: TaskGuest, { name, internalDisks, targets }: GuestSnapshot) {
+  const { deps, disks, definition } = subject;
   const paths = internalDisks.map(({ place }) => pathOf(deps, place));
   const files = await describeFiles(
     deps,
     paths.filter((path) => disks.some(({ file }) => file === path)),
   );
+  const used = [...(await chainsOf(subject)).values()].flat();
+  const detached = paths.filter((path) => !used.includes(path));
+  // libvirt 9.0 crashes if one of the snapshot's drives is gone. It would also delete another snapshot of this name
+  // from an image that was attached later.
+  const hasOtherDrives = [...disksByTarget(definition).keys()].sort().join() !== targets.toSorted().join();
   return asJob(subject, { version: 1, files }, files, function* (running) {
-    yield* running.withImages((images) => images.deleteSnapshot(name));
-    yield* settleInternal(internalPorts(running, name), files, "deletion");
+    const ports = internalPorts(running, name);
+    if (hasOtherDrives || detached.length > 0) yield* eraseInternal(ports, files);
+    else yield* running.withImages((images) => images.deleteSnapshot(name));
+    for (const path of detached) ports.warn(`${path} is detached, so its part of the snapshot stays in it`);
+    yield* settleInternal(ports, files, "deletion");
   });
 }
 

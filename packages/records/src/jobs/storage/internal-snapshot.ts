@@ -27,10 +27,14 @@ export function* settleInternal(
   if (after === "creation") yield* ports.resume();
   yield* requireStorage(ports, images);
   const isComplete = yield* ports.isComplete();
-  if (!isComplete) {
-    for (const { path } of images) yield* ports.erase(path);
-    yield* ports.forget();
-  } else if (after === "creation") yield* ports.markCurrent();
+  if (!isComplete) yield* eraseInternal(ports, images);
+  else if (after === "creation") yield* ports.markCurrent();
   yield* ports.record();
   return isComplete === (after === "creation") ? "done" : "undone";
+}
+
+/** Deletes an internal snapshot from these images only, and then its metadata. */
+export function* eraseInternal(ports: InternalPorts, images: readonly JobFile[]): Task {
+  for (const { path } of images) yield* ports.erase(path);
+  yield* ports.forget();
 }
