@@ -40,6 +40,8 @@ export interface RecordExtension {
   readonly shares?: readonly RecordedShare[];
   /** The images that the guest was given since its last run. Releases up to 0.4.0 only keep an earlier list. */
   readonly unopened?: readonly string[];
+  /** The disks that policy has taken from the guest since its last run. The same holds for older releases. */
+  readonly detached?: readonly string[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
   /** Overlays that the guest has left by a commit or a revert, and when each was last written. */

@@ -126,7 +126,13 @@ export function* describe(
   return {
     content: extended(
       { ...base, disks, firmware, ...addresses },
-      { ...images?.change, shares, unopened, unchecked: uncheckedElements(defined) },
+      {
+        ...images?.change,
+        shares,
+        unopened,
+        ...(isRunning && { detached: undefined }),
+        unchecked: uncheckedElements(defined),
+      },
     ),
     changing: live === undefined ? [] : read,
     isIncomplete: inspection?.isIncomplete === true || images?.isIncomplete === true || lacksShare,

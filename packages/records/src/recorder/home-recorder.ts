@@ -6,6 +6,7 @@
 
 import { endsWith, type GuestId, isRecordCurrent, versionHost } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
+import { detachedDisks } from "../detached-disks.ts";
 import { type FoundDisk, isSameDisk } from "../disks.ts";
 import { inheritedDisk } from "../former-disks.ts";
 import type { PolicyPorts } from "../ports.ts";
@@ -102,7 +103,8 @@ export class HomeRecorder {
     const held = this.#ports.records.get(guest);
     if (held === undefined || held.disks.length === 0 || !this.#removed.has(guest)) return;
     if (this.#ports.guest(guest)?.owned === true || this.#offState(guest) === undefined) return;
-    yield* this.#deps.writer.commitAtHome(held, extended(held, { off: "removed" }));
+    const detached = detachedDisks(this.#ports, held);
+    yield* this.#deps.writer.commitAtHome(held, extended(held, { off: "removed", detached }));
   }
 
   isKeptOff(guest: GuestId): boolean {
@@ -185,14 +187,15 @@ export class HomeRecorder {
   *#describe(held: StoredRecord, off: OffState, deletedVolumes: readonly string[]): Task<Content> {
     const ports = this.#ports;
     const { guest } = held;
+    const detached = detachedDisks(ports, held);
     const { name, inactive } = yield* this.#definitionOf(held);
-    if (inactive === undefined) return yield* this.#withoutDefinition(held, off, deletedVolumes);
+    if (inactive === undefined) return yield* this.#withoutDefinition(held, { off, detached }, deletedVolumes);
     const uuid = uuidIn(inactive);
     if (uuid !== held.uuid && uuid !== (ports.promisedUuid(guest) ?? uuid)) return extended(held, { off });
     const history = yield* this.#deps.history.read(name);
     const jobs = yield* ports.runningJobs(guest);
     const { content } = yield* describe(ports, guest, { inactive, active: inactive, jobs }, { images: "at home" });
-    return extended(content, { ...history, off });
+    return extended(content, { ...history, off, detached });
   }
 
   /** Reads the inactive definition. A renamed guest is defined under its former name until its next start. */
@@ -207,11 +210,15 @@ export class HomeRecorder {
   }
 
   /** Describes an undefined guest. It keeps its state while its disks exist, because policy may promise it again. */
-  *#withoutDefinition(held: StoredRecord, off: OffState, deletedVolumes: readonly string[]): Task<Content> {
+  *#withoutDefinition(
+    held: StoredRecord,
+    change: { readonly off: OffState; readonly detached: readonly string[] },
+    deletedVolumes: readonly string[],
+  ): Task<Content> {
     const { guest, uuid, xml, disks, extension } = held;
     if (extension?.off === "deleted") return held;
-    const isRemoved = this.#removed.has(guest) || [off, extension?.off].includes("removed");
-    if (!isRemoved || disks.length === 0) return extended(held, { off });
+    const isRemoved = this.#removed.has(guest) || [change.off, extension?.off].includes("removed");
+    if (!isRemoved || disks.length === 0) return extended(held, change);
     const found = yield* this.#ports.inspectDisks(disks.map(({ source }) => source));
     // Replaced disks count as gone, as they may be a new guest's, unless a restore of them would need firmware state.
     const gone = disks.filter((disk, index) => {
@@ -223,10 +230,10 @@ export class HomeRecorder {
         isOnSameMount(held, disk.source.place, here)
       );
     });
-    // A deletion keeps the images that the guest never ran with, and they hold none of its state.
-    const isGone =
-      gone.length > 0 && disks.every((disk) => gone.includes(disk) || extension?.unopened?.includes(disk.source.place));
-    if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, { off });
+    // A deletion keeps detached images and those that the guest never ran with. They hold none of its state.
+    const kept = [...change.detached, ...(extension?.unopened ?? [])];
+    const isGone = gone.length > 0 && disks.every((disk) => gone.includes(disk) || kept.includes(disk.source.place));
+    if (!endsWith("state record", isGone ? "disk deletion" : "deletion")) return extended(held, change);
     return extended<Content>(
       { guest, uuid, xml, disks: [], firmware: [] },
       { off: "deleted", formerUuids: extension?.formerUuids },

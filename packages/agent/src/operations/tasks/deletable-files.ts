@@ -3,11 +3,13 @@ import { type GuestId, versionHost } from "@berth/claims";
 import { firmwareLocations, isVolumeFor, parseXml, volumeNameIn, writtenDisks } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
+import { detachedDisks } from "@berth/records/detached-disks";
 import { type DiskFingerprint, isSameDisk, sourceAt } from "@berth/records/disks";
 import type { StateRecord } from "@berth/records/state-record";
 import { disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
+import { promisedDisks } from "../../storage/records/promised-disks.ts";
 import { givenFiles } from "../jobs/created-files.ts";
 import { readJobs } from "../jobs/job-files.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
@@ -40,6 +42,7 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     own.map(({ source }) => source),
   );
   const paths = new Set<string>();
+  const detached = detachedImages(deps, guest);
   const isCreated = creationCheck(deps, guest);
   const proven = new Set<string | undefined>();
   for (const [index, here] of found.entries())
@@ -48,13 +51,25 @@ export async function deletableFiles(deps: TaskDependencies, guest: GuestId, con
     const here = found[index] as InspectedDisk;
     // The step `delete-volumes` decides on these.
     if (deps.pools.volumeAt(file.source) !== undefined) continue;
-    const why = await reasonToKeep(deps, guest, file, here);
+    const why = detached.includes(file.source.place) ? wasDetached : await reasonToKeep(deps, guest, file, here);
     if (why !== undefined) kept.set(here.path ?? file.source.place, why);
     else if (here.status.is !== "present" || here.path === undefined) continue;
     else if (proven.has(file.base ?? here.path)) paths.add(here.path);
     else kept.set(here.path, `${guest} has not run with it in this fleet, and nothing shows that Berth has created it`);
   }
   return { paths: [...paths].filter((path) => !kept.has(path)), kept };
+}
+
+export const wasDetached = "it was detached";
+
+/** Returns the images of the guest's record that it would no longer have at its next start. */
+export function detachedImages({ startCheck, policy }: TaskDependencies, guest: GuestId): readonly string[] {
+  const [record, promise] = [startCheck.recordOf(guest), policy.promises.get(guest)];
+  if (record === undefined) return [];
+  const detached = detachedDisks({ promisedDisks: () => promise && promisedDisks(promise, record) }, record);
+  return record.disks.flatMap(({ source, backing }) =>
+    detached.includes(source.place) ? [source.place, ...backing] : [],
+  );
 }
 
 /** Returns a function that says whether Berth has created a file for the guest. */

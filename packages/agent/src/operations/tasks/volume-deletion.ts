@@ -6,6 +6,7 @@ import type { DiskSource } from "@berth/storage";
 import * as z from "zod";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { statedDevices } from "../policy-edits/hardware-edits.ts";
+import { detachedImages, wasDetached } from "./deletable-files.ts";
 import { lastEpoch, presenceOf } from "./delete-disks.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { readIntent } from "./job-files.ts";
@@ -82,6 +83,7 @@ async function whyNotOwn(
 ): Promise<string | undefined> {
   const ownerOf = deps.pools.ownerReader(deps.pools.volumes(pool));
   if (named !== undefined) return ownerObstacle(await ownerOf(name), foreign);
+  if (detachedImages(deps, guest).includes(placeOf(deps, { pool, name }))) return wasDetached;
   if (foreign) return undefined;
   if (volumeNameIn(name) === undefined) return "Berth has not created it; --foreign-volumes deletes it too";
   if (!isVolumeFor(guest, name) && !hasRunWith(deps, guest, placeOf(deps, { pool, name })))

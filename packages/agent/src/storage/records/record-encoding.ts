@@ -23,6 +23,7 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   bases: z.array(base).exactOptional(),
   shares: z.array(identified.extend({ mount: text.exactOptional() })).exactOptional(),
   unopened: texts.exactOptional(),
+  detached: texts.exactOptional(),
   isCommitting: flag,
   retired: z.array(z.object({ path: text, modifiedMs: z.number() })).exactOptional(),
   backupFiles: texts.exactOptional(),
