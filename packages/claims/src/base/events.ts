@@ -58,6 +58,8 @@ export type OperatorCommand =
       readonly deadHosts: readonly HostId[];
       readonly operator: string;
       readonly reason: string;
+      /** What a host without a vote knows of its fleet's age. @default its configuration is the newest */
+      readonly age?: { readonly memberList: number; readonly wallClockMs: number };
     }
   /** Changes the voter set: seal, copy, activate. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }

@@ -21,6 +21,9 @@ import { type Change, newChange } from "./phases.ts";
 
 /** Upper bound on how many incarnations the lost majority may have granted without this voter's knowledge. */
 const unseenIncarnations = 1_000_000;
+const startOf2025Ms = 1_735_689_600_000;
+/** Keeps ballots and fences, which grow with the configuration's number, exact whatever the clock says. */
+const lostConfigurationsMax = 1_000_000;
 
 export type AmendRegisters = (stored: ReadonlyMap<GuestId, Register>) => Map<GuestId, Register>;
 
@@ -38,9 +41,10 @@ export function changeFromReset(
     outbox.log({ level: "warning", code: "RESET_REFUSED", text: refusal });
     return undefined;
   }
-  const { deadHosts, operator, reason } = command;
+  const { deadHosts, operator, reason, age } = command;
+  const source = activatedVoterState(deps);
   const next: Configuration = {
-    number: config.number + 1,
+    number: Math.max(config.number, source === undefined && age !== undefined ? lostConfigurations(age) : 0) + 1,
     voters: command.voters,
     profile: config.profile,
     quarantineMs: deps.rules.quarantineMs(config),
@@ -54,7 +58,6 @@ export function changeFromReset(
     ballotAbove(0, self, life),
     `${self}/${life}/reset/${next.number}`,
   );
-  const source = activatedVoterState(deps);
   change.pages = allPages({
     hosts:
       source === undefined
@@ -64,6 +67,16 @@ export function changeFromReset(
   });
   outbox.log({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
   return change;
+}
+
+/**
+ * Returns an upper bound on the configuration numbers of a lost fleet. A restored host knows only the configuration at
+ * which it joined, and that of a later member would otherwise replace the new one. The bound allows a hundred changes
+ * for each member list, and one for each hour, which orders two rebuilds from the same backup.
+ */
+function lostConfigurations(age: { readonly memberList: number; readonly wallClockMs: number }): number {
+  const hours = Math.max(0, Math.floor((age.wallClockMs - startOf2025Ms) / 3_600_000));
+  return Math.min(100 * age.memberList + hours, lostConfigurationsMax);
 }
 
 /** Returns the state of this host's voter, if it was ever active. */

@@ -332,6 +332,32 @@ test("reset-quorum creates a new set on any host when all voter disks are lost, 
   expect(fleet.running("g")).toEqual(["h5"]);
 });
 
+test.each([
+  ["is not set", 0],
+  ["is far ahead", 1e15],
+])("a reset without registers outranks configurations that its host has missed, if its clock %s", (_, wallClockMs) => {
+  const { fleet } = settled({ voters: ["h1", "h2", "h3"] });
+  fleet.stopAgent("h5");
+  for (const set of [["h1"], ["h1", "h2", "h3"]]) {
+    fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(set) } });
+    fleet.advance(20_000);
+  }
+  expect(numberAt(fleet, "h4")).toBe(3);
+  const deadHosts = ["h1", "h2", "h3", "h4"];
+  for (const host of deadHosts.slice(0, 3)) fleet.powerOff(host);
+  fleet.machine("h4").isPartitioned = true;
+  applyRecord(fleet.machine("h5").store, { kind: "voter-disk", value: { voter: "disk-h5" } });
+  fleet.startAgent("h5");
+  fleet.advance(20_000);
+  const command = { kind: "reset-quorum", voters: voters(["h5"]), deadHosts, operator: "ada", reason: "fire" } as const;
+  fleet.deliver("h5", { kind: "operator", command: { ...command, age: { memberList: 1, wallClockMs } } });
+  fleet.advance(20_000);
+  fleet.machine("h4").isPartitioned = false;
+  fleet.advance(20_000);
+  expect(fleet.view("h4")?.config.voters).toEqual(voters(["h5"]));
+  expect(fleet.running("g")).toHaveLength(1);
+});
+
 test("a change to a voter whose host is off completes when that host returns, even if it was requested again meanwhile", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g")] });
   fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
