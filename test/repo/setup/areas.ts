@@ -96,6 +96,11 @@ export const areas: Readonly<Record<string, Area>> = {
     suites: ["disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: ["test/fleet/disks/{backup,commands,dissolve,failover,interruptions,reused-names,volumes}.system.test.ts"],
   },
+  lifetime: {
+    sources: inPackages("agent", "claims", "cli", "planner", "records", "storage"),
+    suites: ["lifetime"],
+    gate: ["test/lifetime/fixed-sequence.system.test.ts"],
+  },
   site: {
     sources: [...inAgent("notify"), "packages/cli/src/maintenance/", "packages/cli/src/shutdown/", "deploy/examples/"],
     suites: ["site"],

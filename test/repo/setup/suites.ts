@@ -119,6 +119,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/fleet/life/*.test.ts"],
     needs: ["libvirt", "systemd-host", "cloud-image", "chromium", "life-packages", "fuse", "virtnbdbackup"],
   },
+  lifetime: {
+    description: "long sequences of all commands, with reused names and degraded hosts, against a model",
+    files: ["test/lifetime/*.system.test.ts"],
+    needs: ["libvirt", "fuse"],
+  },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{guests,maintenance,operations}.system.test.ts"],

@@ -1,8 +1,9 @@
 /** Runs many `berth` commands in one process, which saves their start-up and lets one real signal reach them all. */
 import { createInterface } from "node:readline";
-import { processTerminal } from "../../../packages/cli/src/core/terminal.ts";
-import { main } from "../../../packages/cli/src/index.ts";
 
+const sources = `${process.argv[2]}/packages/cli/src`;
+const { processTerminal } = await import(`${sources}/core/terminal.ts`);
+const { main } = await import(`${sources}/index.ts`);
 const terminal = processTerminal();
 process.setMaxListeners(0);
 

@@ -15,9 +15,14 @@ export class Client {
   readonly #pending: ((exit: Exit) => void)[] = [];
   isUsable = true;
 
-  constructor(host: FleetHost) {
-    const [file, ...args] = host.libvirtd.inside(process.execPath, `${import.meta.dirname}/client-process.ts`);
-    const env = { ...process.env, NODE_COMPILE_CACHE: `${tmpdir()}/berth-compile-cache` };
+  /** @param checkout provides the commands. The default is this checkout. */
+  constructor(host: FleetHost, checkout = `${import.meta.dirname}/../../..`, variables: NodeJS.ProcessEnv = {}) {
+    const [file, ...args] = host.libvirtd.inside(
+      process.execPath,
+      `${import.meta.dirname}/client-process.ts`,
+      checkout,
+    );
+    const env = { ...process.env, ...variables, NODE_COMPILE_CACHE: `${tmpdir()}/berth-compile-cache` };
     this.#entry = spawn(file, args, { stdio: ["pipe", "pipe", "inherit"], env });
     this.#entry.stdin.on("error", () => {});
     createInterface(this.#entry.stdout).on("line", (line) => {

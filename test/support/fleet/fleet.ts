@@ -29,6 +29,8 @@ export type ProfileName = keyof typeof profiles;
 export interface FleetInit {
   /** @default 3 */
   readonly hosts?: number;
+  /** The host that only votes. @default none */
+  readonly witness?: string | undefined;
   /** If the profile allows time for a watchdog device, each host gets a simulated one. @default "fast" */
   readonly profile?: ProfileName;
   readonly guests: readonly GuestPromise[];
@@ -114,7 +116,12 @@ export class Fleet {
 
   async #bootstrap(init: FleetInit): Promise<void> {
     const plans = this.hosts.map(({ name, stateDir }, index) => {
-      return { stateDir, host: name, listen: [`/ip4/${addressOf(index + 1)}/tcp/7946`] };
+      return {
+        stateDir,
+        host: name,
+        hypervisor: name !== init.witness,
+        listen: [`/ip4/${addressOf(index + 1)}/tcp/7946`],
+      };
     });
     await makeFleet(plans, { fleet: "e2e", profile: this.profile });
     mkdirSync(this.storage);

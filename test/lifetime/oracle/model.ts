@@ -1,0 +1,206 @@
+/** What an operator may expect of a fleet after its commands and failures so far. */
+
+export const guestNames = ["ant", "bee", "cow"];
+export const hostNames = ["h1", "h2", "h3"];
+export const poolNames = ["fast", "slow"];
+
+export interface Layout {
+  /** `production` follows the checklist, with watchdog devices and pins. */
+  readonly settings: "defaults" | "production";
+  readonly third: "hypervisor" | "witness";
+}
+
+export interface Disk {
+  /** The numbers of its acknowledged writes. No number is used twice, so they also identify the disk. */
+  writes: ReadonlySet<number>;
+  /** Its images, with the top one first and without the template. */
+  files: readonly string[];
+  /** The guest was given an existing image, and has not run with it yet. */
+  isBorrowed?: boolean;
+}
+
+/** What policy states of a guest, and so what a rollback restores. */
+export interface Terms {
+  readonly hostClass: string;
+  readonly isDown: boolean;
+  readonly cpus: number;
+  readonly disks: ReadonlyMap<string, Disk>;
+  readonly devices: readonly ("cdrom" | "bridge")[];
+}
+
+/** The object is the guest's identity. A later guest of the same name is another object. */
+export interface Guest {
+  readonly name: string;
+  terms: Terms;
+  readonly snapshots: Map<string, ReadonlyMap<Disk, ReadonlySet<number>>>;
+  /** The host on which it last ran. */
+  host?: string;
+  isRunning: boolean;
+  isUnpromised?: boolean;
+  isStopped?: boolean;
+  isPinned?: boolean;
+  /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
+  isUnproven?: boolean;
+  /** A command or a documented rule allows its present run to end, or to migrate. */
+  mayRestart?: boolean;
+  mayMove?: boolean;
+}
+
+export interface HostFault {
+  readonly host: string;
+  readonly kind: "dead" | "cut off" | "without agent" | "removed";
+  /** The host may have a long lease, which only `confirm-dead` ends. */
+  readonly wasHeld?: boolean;
+}
+
+export class Model {
+  readonly layout: Layout;
+  readonly guests = new Map<string, Guest>();
+  /** The deleted guests whose disks were kept. */
+  readonly deleted = new Map<string, Guest>();
+  /** The names that were deleted while a host was away, so that the command must be repeated. */
+  readonly halfDeleted = new Set<string>();
+  /** The names that an open job uses. Their state is unknown until it ends. */
+  readonly busy = new Set<string>();
+  /** The disks that no guest has, with the newest last. */
+  readonly spareDisks: Disk[] = [];
+  /** The files that the commands in progress may delete. */
+  readonly deletable = new Set<string>();
+  readonly pools = new Set(poolNames);
+  readonly drained = new Set<string>();
+  readonly cordoned = new Set<string>();
+  /** Guests, hosts and `fleet`. */
+  readonly held = new Set<string>();
+  /** The file with each host's newest valid backup. */
+  readonly backups = new Map<string, string>();
+  readonly policies: { readonly number: number; readonly promises: ReadonlyMap<Guest, Terms> }[] = [];
+  fault: HostFault | undefined;
+  share: "slow" | "full" | undefined;
+  isShutDown = false;
+  hasOneVoter = false;
+  growths = 0;
+
+  constructor(layout: Layout) {
+    this.layout = layout;
+  }
+
+  get hypervisors(): string[] {
+    return hostNames.slice(0, this.layout.third === "witness" ? 2 : 3);
+  }
+
+  get availableHypervisors(): string[] {
+    return this.hypervisors.filter((host) => host !== this.fault?.host);
+  }
+
+  get isHostHeld(): boolean {
+    return [...this.held].some((subject) => !guestNames.includes(subject));
+  }
+
+  get isCalm(): boolean {
+    return !this.fault && this.share !== "full" && !this.isShutDown && !this.isHostHeld && this.busy.size === 0;
+  }
+
+  guest(name: string): Guest {
+    const guest = this.guests.get(name);
+    if (guest === undefined) throw new Error(`the command has succeeded, but there is no guest ${name}`);
+    return guest;
+  }
+
+  guestsOn(host: string): Guest[] {
+    return [...this.guests.values()].filter((guest) => guest.isRunning && guest.host === host);
+  }
+
+  add(name: string, terms: Pick<Terms, "disks"> & Partial<Terms>): Guest {
+    if (this.guests.has(name)) throw new Error(`the command has succeeded, but the name ${name} is in use`);
+    const defaults = { hostClass: "any", isDown: false, cpus: 1, devices: [] };
+    this.guests.set(name, { name, terms: { ...defaults, ...terms }, snapshots: new Map(), isRunning: false });
+    this.deleted.delete(name);
+    this.halfDeleted.delete(name);
+    return this.guest(name);
+  }
+
+  change(name: string, terms: Partial<Terms>): void {
+    const guest = this.guest(name);
+    guest.terms = { ...guest.terms, ...terms };
+  }
+
+  /** Remembers a policy for a later rollback, unless a command has been applied to it only in part. */
+  recordPolicy(number: number): void {
+    const promised = [...this.guests.values()].filter(({ isUnpromised }) => !isUnpromised);
+    this.policies.push({ number, promises: new Map(promised.map((guest) => [guest, guest.terms])) });
+    if (this.busy.size + this.halfDeleted.size > 0) this.policies.length = 0;
+  }
+
+  shouldRun({ terms, isStopped }: Guest): boolean {
+    return !terms.isDown && !isStopped && !this.isShutDown;
+  }
+
+  /** Returns the hosts that have no reason to refuse the guest. */
+  candidates({ terms }: Guest): string[] {
+    return this.availableHypervisors.filter(
+      (host) => ["any", host].includes(terms.hostClass) && !this.drained.has(host) && !this.cordoned.has(host),
+    );
+  }
+
+  isOutOfReach({ host }: Guest): boolean {
+    return host !== undefined && host === this.fault?.host;
+  }
+
+  /** Whether a documented rule allows the guest's run to end now. */
+  mayEnd(guest: Guest): boolean {
+    const survives = this.fault?.kind === "without agent" || (this.fault?.kind === "cut off" && guest.isPinned);
+    const isMisplaced = !["any", guest.host].includes(guest.terms.hostClass);
+    return !this.shouldRun(guest) || isMisplaced || (this.isOutOfReach(guest) && !survives);
+  }
+
+  /** Returns the hosts on one of which the guest must come to run. */
+  expectedPlace(guest: Guest): readonly string[] | "off" | "either" {
+    if (this.busy.has(guest.name)) return "either";
+    if (guest.isRunning && !guest.mayRestart) return this.hypervisors;
+    if (this.held.has(guest.name) || guest.isUnpromised) return "either";
+    const isLost = this.isOutOfReach(guest);
+    if (!this.shouldRun(guest)) return isLost && guest.isRunning ? "either" : "off";
+    const waitsForHost = isLost && (guest.isPinned || this.fault?.kind === "without agent");
+    const isBlocked = this.isHostHeld || this.fault?.wasHeld || this.share === "full";
+    // A silent host may have a domain with the name of a guest that has never run.
+    const mayBeUnseen = this.fault !== undefined && guest.host === undefined;
+    const hosts = this.candidates(guest);
+    return waitsForHost || isBlocked || mayBeUnseen || hosts.length === 0 ? "either" : hosts;
+  }
+
+  /** Returns the conditions that are in force for a step about one guest, or about all. */
+  conditions(name?: string): Condition[] {
+    const guests = [...this.guests.values()].filter((guest) => guest.name === (name ?? guest.name));
+    const inForce: Record<Condition, boolean> = {
+      dead: this.fault?.kind === "dead",
+      "cut off": this.fault?.kind === "cut off",
+      drained: this.drained.size > 0,
+      "without agent": this.fault?.kind === "without agent",
+      stopped: guests.some(({ isStopped }) => isStopped),
+      held: guests.some((guest) => this.held.has(guest.name)),
+      pinned: guests.some(({ isPinned }) => isPinned),
+      "never run": guests.some(({ host }) => host === undefined),
+      slow: this.share === "slow",
+      full: this.share === "full",
+    };
+    return conditions.filter((condition) => inForce[condition]);
+  }
+}
+
+export const conditions = [
+  "dead",
+  "cut off",
+  "drained",
+  "without agent",
+  "stopped",
+  "held",
+  "pinned",
+  "never run",
+  "slow",
+  "full",
+] as const;
+export type Condition = (typeof conditions)[number];
+
+export function filesOf(guest: Guest | undefined): string[] {
+  return [...(guest?.terms.disks.values() ?? [])].flatMap(({ files }) => files);
+}

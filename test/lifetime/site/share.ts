@@ -1,0 +1,73 @@
+/** The shared storage. The test process has its own mounts, and sees the files at the same paths as the hosts. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, statfsSync, writeFileSync } from "node:fs";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { templateWrite } from "../oracle/disks.ts";
+import { type Disk, guestNames, type Model, poolNames } from "../oracle/model.ts";
+import { guestImage } from "./guest-image.ts";
+
+/** The volumes of other fleets have the names of this fleet's guests. Only that in `fast` has a mark. */
+export const foreignVolume = "berth-ant-vda-0f0f0f0f";
+const capacity = "4G";
+
+export class Share {
+  readonly #directory: string;
+  #throttle: NodeJS.Timeout | undefined;
+  #servers: readonly number[] = [];
+  /** Images that an operator may lend to a guest. */
+  readonly lent: Disk[];
+
+  constructor(directory: string) {
+    this.#directory = directory;
+    execFileSync("mount", ["-t", "tmpfs", "-o", `size=${capacity},mode=755`, "share", directory]);
+    execFileSync("mount", ["--bind", "--mkdir", directory, nasPath]);
+    createImage("template.qcow2", templateWrite);
+    writeFileSync(`${nasPath}/key.pub`, `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"B".repeat(43)}`);
+    writeFileSync(`${nasPath}/tools.iso`, Buffer.alloc(65_536));
+    for (const [index, pool] of poolNames.entries()) {
+      mkdirSync(`${nasPath}/${pool}`);
+      createImage(`${pool}/${foreignVolume}.qcow2`, 1 + index);
+    }
+    writeFileSync(`${nasPath}/fast/.${foreignVolume}.owner`, JSON.stringify({ version: 1, fleet: "another" }));
+    // Berth would choose these names for the guests' second disks.
+    this.lent = guestNames.map((name, index) => createImage(`${name}-vdb.qcow2`, 4 + index));
+  }
+
+  set(state: Model["share"]): void {
+    const { blocks, bfree, bsize } = statfsSync(this.#directory);
+    const size = state === "full" ? (blocks - bfree) * bsize : capacity;
+    execFileSync("mount", ["-o", `remount,size=${size}`, this.#directory]);
+    clearInterval(this.#throttle);
+    this.#signal("SIGCONT");
+    this.#servers = [];
+    if (state !== "slow") return;
+    const { stdout } = spawnSync("pgrep", ["-f", `^bindfs .* ${this.#directory} `], { encoding: "utf8" });
+    this.#servers = (stdout.match(/\d+/g) ?? []).map(Number);
+    // The hosts' FUSE servers answer for 100 ms in every 400 ms.
+    let tick = 0;
+    this.#throttle = setInterval(() => this.#signal(++tick % 4 === 0 ? "SIGCONT" : "SIGSTOP"), 100);
+  }
+
+  #signal(name: NodeJS.Signals): void {
+    this.#servers = this.#servers.filter((pid) => {
+      try {
+        return process.kill(pid, name);
+      } catch {
+        return false;
+      }
+    });
+  }
+
+  close(): void {
+    this.set(undefined);
+    execFileSync("umount", ["--lazy", nasPath, this.#directory]);
+  }
+}
+
+/** The extension of the name is the format. */
+export function createImage(name: string, write: number): Disk {
+  const [draft, path] = ["/run/image-draft", `${nasPath}/${name}`];
+  writeFileSync(draft, guestImage(write));
+  execFileSync("qemu-img", ["convert", "-f", "raw", "-O", name.replace(/.*\./, ""), draft, path]);
+  return { writes: new Set([write]), files: [path] };
+}

@@ -1,0 +1,171 @@
+/** The commands that create, delete, stop and start guests. */
+import { existsSync, readFileSync } from "node:fs";
+import { nasPath } from "../../support/fleet/fleet-host.ts";
+import { templateWrite } from "../oracle/disks.ts";
+import type { Model } from "../oracle/model.ts";
+import { runOf } from "../oracle/processes.ts";
+import { createImage } from "../site/share.ts";
+import { type Context, isHeld, isPromised, runs, type Situation, type StepKind } from "./step.ts";
+
+const [image, keyFile] = [`${nasPath}/template.qcow2`, `${nasPath}/key.pub`];
+const isFree = (model: Model, name: string) =>
+  ![model.guests, model.halfDeleted, model.held].some((set) => set.has(name));
+const isUnmanaged = (model: Model, name: string) => model.guests.get(name)?.isUnpromised === true;
+const keptDisks = /already exists|earlier guest/;
+
+function newGuest(options: string, weight: number, diskMib = 4): StepKind {
+  return {
+    line: `new {guest} --host {hostClass} --disk ${diskMib}M${options}`,
+    weight,
+    hasDryRun: true,
+    isSensible: ({ model, guest, pool }) => isFree(model, guest) && (!pool || model.pools.has(pool)),
+    mayRefuse: diskMib < 4 ? /./ : keptDisks,
+    more: () => `--image ${image} --ssh-key ${keyFile} --memory 64M --cpus 1 --bridge br0 --push`,
+    job({ guest: name, hostClass, pool }) {
+      const login = { user: "berth", keys: existsSync(keyFile) ? [readFileSync(keyFile, "utf8")] : [] };
+      return { kind: "new", definition: { name, hostClass, pool, image, cpus: 1, memoryMib: 64, diskMib, ...login } };
+    },
+    effect: ({ model, guest, hostClass }) =>
+      model.add(guest, { hostClass, disks: new Map([["vda", { writes: new Set([templateWrite]), files: [] }]]) }),
+  };
+}
+
+function cloneGuest(options: string, weight: number): StepKind {
+  const isDown = options.includes("--down");
+  return {
+    line: `clone {guest} {clone} --host any${options}`,
+    weight,
+    hasDryRun: true,
+    applies: isPromised,
+    isSensible: ({ model, clone, pool }) => isFree(model, clone) && (!pool || model.pools.has(pool)),
+    mayRefuse: keptDisks,
+    job: ({ guest, clone, pool }) => ({ kind: "clone", guest, name: clone, host_class: "any", down: isDown, pool }),
+    effect({ model, guest, clone }) {
+      const { terms } = model.guest(guest);
+      const disks = new Map([...terms.disks].map(([target, { writes }]) => [target, { writes, files: [] }]));
+      model.add(clone, { ...terms, hostClass: "any", isDown, disks });
+    },
+  };
+}
+
+function deleteGuest(disks: boolean, weight: number): StepKind {
+  return {
+    line: `delete {guest}${disks ? " --disks" : ""} --yes`,
+    weight,
+    hasDryRun: true,
+    isSensible(at) {
+      const hasKeptDisks = at.model.deleted.get(at.guest)?.host !== undefined;
+      return !isHeld(at) && (isPromised(at) || at.model.halfDeleted.has(at.guest) || (disks && hasKeptDisks));
+    },
+    job: ({ guest }) => ({ kind: "delete", guest, disks }),
+    effect({ model, guest: name }) {
+      const guest = model.guests.get(name) ?? model.deleted.get(name);
+      model.guests.delete(name);
+      model.deleted.delete(name);
+      model.halfDeleted.delete(name);
+      if (model.fault && model.fault.kind !== "removed" && model.hypervisors.includes(model.fault.host))
+        model.halfDeleted.add(name);
+      if (guest === undefined) return;
+      Object.assign(guest, { isRunning: false, isStopped: false });
+      if (!disks) return void model.deleted.set(name, guest);
+      for (const disk of guest.terms.disks.values()) {
+        // The overlays on a borrowed image are Berth's.
+        for (const file of disk.isBorrowed ? disk.files.slice(0, -1) : disk.files) model.deletable.add(file);
+        if (disk.isBorrowed && disk.files.length === 1) model.spareDisks.push(disk);
+      }
+    },
+  };
+}
+
+/** Creates and starts a guest with virsh, as an installer or a restore from a backup would. */
+async function install({ site, model, guest, terminal, format }: Context) {
+  const disk = createImage(`${site.newPath("installed").replace(/.*\//, "")}.${format}`, templateWrite);
+  const xml = `<domain type='qemu'><name>${guest}</name><memory unit='MiB'>64</memory>
+    <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/></features>
+    <devices><disk type='file'><driver type='${format}'/><source file='${disk.files[0]}'/><target dev='vda'/></disk></devices>
+    </domain>`;
+  await site.fleet
+    .host(terminal)
+    .libvirtd.run("sh", "-ec", `echo "${xml}" | virsh define /dev/stdin; virsh start ${guest}`);
+  model.add(guest, { disks: new Map([["vda", disk]]) }).isUnpromised = true;
+  return undefined;
+}
+
+function reboot(force: boolean): StepKind {
+  return {
+    line: `reboot {guest}${force ? " --force" : ""} --no-wait`,
+    weight: 0.5,
+    hasDryRun: true,
+    applies: isPromised,
+    isSensible: (at) => runs(at) && !isHeld(at),
+    operation: ({ guest }) => ({ kind: "reboot", guest, force }),
+    effect({ model, guest, site, expect }) {
+      model.guest(guest).mayRestart = true;
+      expect(`${guest} boots`, async () => {
+        const copy = site.runningCopy(guest);
+        return copy !== undefined && (await runOf(copy)) === "new";
+      });
+    },
+  };
+}
+
+const isStopped = (at: Situation) => isPromised(at) && at.model.guest(at.guest).isStopped === true;
+
+export const guestSteps: readonly StepKind[] = [
+  newGuest("", 5),
+  newGuest(" --pool {pool}", 7),
+  newGuest("", 0.7, 2),
+  cloneGuest("", 2),
+  cloneGuest(" --down", 4),
+  cloneGuest(" --pool {pool}", 2),
+  deleteGuest(false, 3),
+  deleteGuest(true, 6),
+  {
+    line: "install {guest} {format}",
+    weight: 5,
+    applies: ({ model, guest }) =>
+      isFree(model, guest) && model.isCalm && model.drained.size + model.cordoned.size === 0,
+    procedure: install,
+  },
+  {
+    line: "import {guest} --host any --push",
+    weight: 50,
+    hasDryRun: true,
+    isRecovery: true,
+    applies: ({ model, guest }) => isUnmanaged(model, guest),
+    effect({ model, guest }) {
+      model.guest(guest).isUnpromised = false;
+      model.change(guest, { hostClass: "any" });
+    },
+  },
+  {
+    line: "stop {guest} --no-wait",
+    weight: 5,
+    hasDryRun: true,
+    applies: isPromised,
+    isSensible: (at) => runs(at) && !isHeld(at),
+    operation: ({ guest }) => ({ kind: "stop", guest }),
+    effect: ({ model, guest }) => Object.assign(model.guest(guest), { isStopped: true }),
+  },
+  {
+    line: "start {guest} --no-wait",
+    weight: 6,
+    hasDryRun: true,
+    isRecovery: true,
+    applies: isPromised,
+    isSensible: (at) => isStopped(at) && !isHeld(at),
+    operation: ({ guest }) => ({ kind: "start", guest }),
+    effect: ({ model, guest }) => Object.assign(model.guest(guest), { isStopped: false }),
+  },
+  reboot(false),
+  reboot(true),
+  {
+    line: "retry {guest}",
+    weight: 0.5,
+    applies: isPromised,
+    isSensible: (at) => runs(at) && !isHeld(at),
+    operation: ({ guest }) => ({ kind: "retry", guest }),
+  },
+  // Every disk is on the share, so the guest must still get its own data.
+  { line: "accept-data {guest} --yes", weight: 0.5, applies: isPromised, mayRefuse: /./ },
+];
