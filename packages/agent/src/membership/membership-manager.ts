@@ -56,7 +56,7 @@ export class MembershipManager implements Service {
   readonly tickMs = 500;
   readonly handlers: NoticeHandlers = {
     members: (from, { document }) => this.#onDocument(from, document),
-    "members-number": (from, { number }) => this.#numbers.receive(from, number),
+    "members-number": (from, { number }) => this.#onNumber(from, number),
     self: (from, report) => this.#onSelfReport(from, report),
   };
   readonly #deps: MembershipManagerDependencies;
@@ -212,6 +212,20 @@ export class MembershipManager implements Service {
     return selfReport(this.#members, key.peerId, { disk, addresses: home.advertise });
   }
 
+  /**
+   * Two signers that were restored or readdressed apart have each signed a list of the same number with only their own
+   * new entry. A signer therefore reports its entry even if its own list has it, and the lists become equal.
+   */
+  #onNumber(from: HostId, number: number): void {
+    const { network, home, key } = this.#deps;
+    this.#numbers.receive(from, number);
+    if (number !== this.#members.number) return;
+    const isSigner = existsSync(join(home.stateDir, fleetKeyFile));
+    const listed = isSigner ? this.#members.members.find(({ peerId }) => peerId === key.peerId) : undefined;
+    const entry = this.#selfReport() ?? listed;
+    if (entry !== undefined) network.sendNotice(from, { kind: "self", disk: entry.disk, addresses: entry.addresses });
+  }
+
   #onDocument(from: HostId, document: MemberDocument): void {
     const { network, home } = this.#deps;
     if (document.number <= this.#members.number) {
@@ -237,12 +251,13 @@ export class MembershipManager implements Service {
   #onSelfReport(from: HostId, report: SelfReport): void {
     const { home, log } = this.#deps;
     if (!existsSync(join(home.stateDir, fleetKeyFile))) return;
+    const { disk, addresses } = report;
+    if (withSelfReport(this.#members, from, { disk, addresses }).kind === "same") return;
     const now = performance.now();
     if (now - (this.#reportedMs.get(from) ?? Number.NEGATIVE_INFINITY) < selfReportMs) return;
     this.#reportedMs.set(from, now);
     this.#saving = this.#saving
       .then(async () => {
-        const { disk, addresses } = report;
         const outcome = await changeMembers(home.stateDir, Date.now(), (body) =>
           withSelfReport(body, from, { disk, addresses }),
         );

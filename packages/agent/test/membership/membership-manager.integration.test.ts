@@ -1,10 +1,10 @@
-import { existsSync, readFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { openFleetHome, setHostAddresses } from "../../src/membership/fleet-home.ts";
-import { fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
+import { fleetKeyFile, fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
 import { changeMembers, rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
 import { withoutMember, withRole, withSelfReport } from "../../src/membership/member-changes.ts";
 import { signMembers } from "../../src/membership/member-signing.ts";
@@ -36,6 +36,18 @@ describe("a newer member list", () => {
     await h1.stop();
     const again = await fixture.start(h3.stateDir);
     await expect.poll(() => again.manager.members.number, soon).toBe(4);
+  });
+
+  it("gets the new entries of two signers that have each signed only their own", async () => {
+    await using fixture = new MembershipFixture();
+    const [h1, h2] = (await fixture.startFleet(2)) as [RunningHost, RunningHost];
+    await Promise.all([h1.stop(), h2.stop()]);
+    copyFileSync(join(h1.stateDir, fleetKeyFile), join(h2.stateDir, fleetKeyFile));
+    const { members } = h1.manager.members;
+    for (const [index, { hostId, addresses }] of members.entries())
+      await change(index === 0 ? h2 : h1, (body) => withSelfReport(body, hostId, { disk: "lost", addresses }));
+    const hosts = await Promise.all([h1, h2].map(({ stateDir }) => fixture.start(stateDir)));
+    await expect.poll(() => hosts.map(({ manager }) => manager.members.members), soon).toEqual([members, members]);
   });
 
   it("still arrives if its broadcast is lost", async () => {
