@@ -46,7 +46,11 @@ async function remainingDisks(deps: TaskDependencies, record: StateRecord): Prom
   const deleted = await deletedVolumes(deps, record);
   const disks = record.disks.filter(({ source }) => !deleted.includes(source.place));
   const verdicts = await Promise.all(disks.map((disk) => remains(disk).catch(() => true)));
-  return disks.flatMap(({ source }, index) => (verdicts[index] ? source.place : []));
+  const remaining = disks.flatMap(({ source }, index) => (verdicts[index] ? source.place : []));
+  // The home's record of the deletion may not have arrived yet.
+  const { detached = [], unopened = [] } = record.extension ?? {};
+  const isKeptByDeletion = (place: string) => detached.includes(place) || unopened.includes(place);
+  return !isHome && remaining.length < record.disks.length && remaining.every(isKeptByDeletion) ? [] : remaining;
 }
 
 async function deletedVolumes(deps: TaskDependencies, { xml, host, disks }: StateRecord): Promise<readonly string[]> {
