@@ -20,7 +20,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     rollback-detector#peers rollout-controller#forAllSentMs rollout-controller#peers settings-service#reported
     store-loss#byHost store-prober#lostBy store-stamps#losses`,
   "stored orders": `stored-orders.json`,
-  "unclaimed domains": `domain-reports#reports record:domain-reports`,
+  "unclaimed domains": `
+    domain-reports#reports record:domain-reports unclaimed-domains#unmanaged unmanaged-copies#epochs`,
   connections: `
     clone-detector#known dialer#attempts fleet-links#directTrials fleet-links#trials gap-pulls#pulling
     health-monitor#cloned membership-manager#reportedMs name-lookup#unreachable port-monitor#running

@@ -69,6 +69,8 @@ export interface ReturnedLease extends Pick<Identity, "inc" | "nonce" | "life"> 
   readonly attempt: number;
 }
 
+export type StoredUnmanagedCopy = readonly [host: HostId, guest: GuestId, epoch: number];
+
 export interface StoredDeletion {
   readonly guest: GuestId;
   /** `begun`: policy deletes the guest. `done`: it is off. `reused`: policy promises the name again. */
@@ -121,6 +123,8 @@ export type DurableRecord =
       readonly value: {
         readonly version: 1;
         readonly hosts: readonly (readonly [host: HostId, names: readonly GuestId[], machine?: string])[];
+        /** Releases up to 0.4.0 drop it. */
+        readonly unmanaged?: readonly StoredUnmanagedCopy[];
       };
     }
   /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */

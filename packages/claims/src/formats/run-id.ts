@@ -41,6 +41,8 @@ export interface RunId {
   readonly unreadableStop?: string | undefined;
   /** In an advert: how far the guest is from being up for its dependents. */
   readonly stage?: BootStage | undefined;
+  /** In an advert: the owner is about to leave the guest running without a claim. */
+  readonly isLeaving?: true | undefined;
   /** The parts that this release does not know. */
   readonly unknown?: readonly string[] | undefined;
 }
@@ -81,6 +83,11 @@ const parts: readonly Part[] = [
     pattern: /^=(.*?)(@0)?$/s,
     decode: ([, pin], { run }) => ({ run: { ...run, pin } }),
     encode: ({ run: { pin } }) => (pin === undefined ? [] : [`=${pin}@0`]),
+  },
+  {
+    pattern: /^~leaving-1@0$/,
+    decode: () => ({ isLeaving: true }),
+    encode: ({ isLeaving }) => (isLeaving ? ["~leaving-1@0"] : []),
   },
   {
     pattern: /^(?!!|waits$|booting$).*$/s,

@@ -144,7 +144,7 @@ export class GossipStore {
     return this.#byGuest.get(guest) ?? emptyAdverts;
   }
 
-  unclaimedOn(host: HostId): Pick<UnclaimedDomains, "names" | "digest"> {
+  unclaimedOn(host: HostId): Pick<UnclaimedDomains, "unmanaged" | "names" | "digest"> {
     return this.#origins.get(host)?.unclaimed ?? noDomains;
   }
 

@@ -32,6 +32,7 @@ export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdv
     ...(claim ?? emptyRegister),
     stop,
     stage: g.claim.is === "owned" ? g.stage : undefined,
+    isLeaving: (g.claim.is === "owned" && g.leavingSinceMs !== undefined) || undefined,
     startedAtMs: g.observed?.startedAtMs ?? 0,
     state: advertisedState(g),
     classMatch: promise?.classMatch ?? false,

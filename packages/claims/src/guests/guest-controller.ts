@@ -12,6 +12,7 @@ import { type ResourceId, resourcesOf } from "../claimant/resource-claims.ts";
 import type { GossipEntry } from "../formats/messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import { Advertiser } from "./advertiser.ts";
+import { noteOwner } from "./claiming/first-claim.ts";
 import { onOutcome } from "./claiming/outcomes.ts";
 import { makePlan } from "./claiming/planning.ts";
 import { type ControllerContext, deadManAlive, stateOf } from "./context.ts";
@@ -244,6 +245,7 @@ export class GuestController {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;
       if (!deadManAlive(here, now)) this.#awaitingDeadMan.add(name);
+      noteOwner(this.context, g, now);
       if (this.#deletions.advance(g, now)) this.applyStops();
       this.#queue.evaluate(name, () => evaluate(this.context, g, now));
       this.#load.count(g);

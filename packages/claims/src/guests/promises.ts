@@ -9,6 +9,7 @@ import type { Deletions } from "./deletions.ts";
 import { rememberNames } from "./forgetting.ts";
 import { runsIfPinned } from "./running/pinning.ts";
 import { forgetFailures, retry } from "./running/runs.ts";
+import { endCondition } from "./state/conditions.ts";
 import { acceptPromise, dropPromise } from "./state/policy.ts";
 import { forgetStartFailures } from "./state/start.ts";
 import { isActive } from "./state.ts";
@@ -96,6 +97,7 @@ export class Promises {
     if (g.lastPromise?.eligible !== promise.eligible) forgetStartFailures(g);
     if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
     acceptPromise(g, promise, !this.has(promise.guest) && !this.#isDeleted(promise.guest));
+    endCondition(g, "leavingSinceMs");
     if (isActive(g) || holds.stops.overflow(g.guest) !== undefined) advertChanged(g);
     // Hosts that received this policy earlier may already have claimed the guest.
     if (isUnknown)

@@ -228,6 +228,8 @@ export const productionRules = Object.freeze({
   awaitsReport: (isMissing: boolean): boolean => isMissing,
   /** A guest that was never claimed waits for a host that last reported a copy of it, however long ago. */
   awaitsReportedCopy: (mayRun: boolean): boolean => mayRun,
+  /** So does a guest that a host has left to libvirt, whatever its register says. */
+  awaitsUnmanagedCopy: (mayRun: boolean): boolean => mayRun,
   /** A report from another machine with the same host name says nothing about the domains of the first. */
   keepsReport: (isOtherMachine: boolean): boolean => isOtherMachine,
   /** A voter denies a clone the first claim of a guest that its original has reported. */

@@ -110,6 +110,7 @@ test.each([
     "h1/7/1\t!1.1800000000000.0.ann.b@example@0\tbooting",
     { run: named, stop: { ...order, remainingMs: 0 }, stage: "booting" },
   ],
+  ["0.5.0", "h1/7/1\t~leaving-1@0", { run: named, isLeaving: true }],
 ])("reads what %s wrote as %j, and writes the same text", (_release, text, value) => {
   expect(decodeRunId("g", text)).toEqual(value);
   expect(encodeRunId(decodeRunId("g", text))).toBe(text);

@@ -103,6 +103,52 @@ test("a running guest becomes unmanaged ten minutes after its removal from polic
   expect(fleet.machine(owner).actions.filter((action) => /suspend|destroy|shutdown/.test(action))).toEqual([]);
 });
 
+/** Drops the promise, and cuts off the guest's host that much later. */
+function cutOffAfter(droppedMs: number) {
+  const { fleet, owner } = running();
+  fleet.setPolicy([]);
+  agree(fleet, droppedMs - (droppedMs % 10_000));
+  fleet.advance(droppedMs % 10_000);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advance(30_000);
+  return { fleet, owner, others: hosts.filter((host) => host !== owner) };
+}
+
+test.each([
+  ["after it has left the guest", 620_000, false],
+  ["after it has left the guest, and the others restart", 620_000, true],
+  ["just as it leaves the guest", 599_900, false],
+  ["just as it leaves the guest, and the others restart", 599_900, true],
+])("a guest that is promised again waits for a host that is cut off %s", (_, droppedMs, restarts) => {
+  const { fleet, owner, others } = cutOffAfter(droppedMs);
+  if (restarts) for (const host of others) fleet.startAgent(host);
+  for (const host of others) fleet.setPolicy([promised("g")], host);
+  fleet.advance(120_000);
+  expect(others.map((host) => fleet.state(host, "g"))).toEqual(["off", "off"]);
+  expect(JSON.stringify(fleet.view(others[0] ?? "")?.guests)).toContain(`berth confirm-dead ${owner}`);
+  fleet.powerOff(owner);
+  for (const host of others)
+    fleet.deliver(host, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ops" } });
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 60_000);
+});
+
+test("a guest that is promised again fails over if its silent host was not yet leaving it", () => {
+  const { fleet, others } = cutOffAfter(300_000);
+  for (const host of others) fleet.setPolicy([promised("g")], host);
+  fleet.advance(60_000);
+  expect(fleet.running("g")).toEqual([expect.toBeOneOf(others)]);
+});
+
+test.each([590_000, 620_000])("a guest fails over as usual once its host has the promise again after %i ms", (ms) => {
+  const { fleet, owner } = running();
+  fleet.setPolicy([]);
+  agree(fleet, ms);
+  fleet.setPolicy([promised("g")]);
+  fleet.advance(10_000);
+  fleet.powerOff(owner);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
+});
+
 test("the owner keeps a running guest that another host's policy still promises", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([], owner);

@@ -42,7 +42,7 @@ export const guestMutants: readonly Mutant[] = [
       seeds: 100,
       generatorOptions: { adoption: true },
     },
-    { awaitsReportedCopy: () => false },
+    { awaitsReportedCopy: () => false, awaitsUnmanagedCopy: () => false },
   ),
   withRules(
     {

@@ -31,7 +31,7 @@ export const lifetimeMutants: readonly Mutant[] = [
   lifetimeMutant(
     "reused-name-awaits-no-host",
     "a restored guest is started again while its host is silent",
-    { isFirstClaim: (epoch) => epoch === 0 },
+    { isFirstClaim: (epoch) => epoch === 0, awaitsUnmanagedCopy: () => false },
     stop,
     restore,
     { atMs: 45_500, kind: "agent-stop", host: 0, forMs: 60_000 },

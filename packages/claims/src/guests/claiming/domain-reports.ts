@@ -10,6 +10,7 @@ import type { GuestId, HostId } from "../../base/types.ts";
 import type { DurableRecord } from "../../formats/records.ts";
 import type { Gossip } from "../../gossip/gossip.ts";
 import type { Rules } from "../../rules/rules.ts";
+import { UnmanagedCopies } from "./unmanaged-copies.ts";
 
 /**
  * A new name in a report is persisted at once. Other changes are collected for this long, because losing one only
@@ -36,12 +37,14 @@ export class DomainReports {
   readonly #deps: Dependencies;
   /** Each host has one report for each machine, the latest last. */
   readonly #reports = new Map<HostId, readonly Report[]>();
+  readonly #unmanaged: UnmanagedCopies;
   #persistAtMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: Dependencies, durable: readonly DurableRecord[]) {
     const stored = durable.find((record) => record.kind === "domain-reports")?.value;
     const hosts = stored?.version === 1 ? stored.hosts : [];
     this.#deps = deps;
+    this.#unmanaged = new UnmanagedCopies((stored?.version === 1 && stored.unmanaged) || []);
     for (const [host, names, machine] of hosts)
       this.#reports.set(host, [...this.#of(host), { names: new Set(names), machine }]);
   }
@@ -78,12 +81,35 @@ export class DomainReports {
     return announced !== undefined && announced !== store.unclaimedOn(host).digest;
   }
 
+  /** The epoch with which the host has reported an unmanaged copy that it has neither claimed nor ended since. */
+  unmanagedEpoch(host: HostId, guest: GuestId): number | undefined {
+    return this.#unmanaged.epochOf(host, guest);
+  }
+
+  /** Once a live host has a later claim, the guest is handed over and fails over as usual. */
+  onOwned(guest: GuestId, epoch: number, now: Now): void {
+    if (this.#unmanaged.dropBefore(guest, epoch)) this.#persistSoon(now);
+  }
+
   /** A host sends its first advert only after it has listed its domains. Returns true for a host's first report. */
   onAdverts(host: HostId, now: Now): boolean {
-    const { self, gossip, rules } = this.#deps;
+    const { self, gossip } = this.#deps;
+    if (host === self) return false;
+    const isFirst = this.#update(host, now);
+    const { unmanaged } = gossip.store.unclaimedOn(host);
+    if (this.#unmanaged.add(host, unmanaged)) this.#persistAtMs = 0;
+    // A copy that is promised again has no protection until its host has claimed it.
+    const remains = (guest: GuestId) => unmanaged.has(guest) || this.lists(host, guest);
+    const isComplete = gossip.store.reportOf(host) !== undefined && !this.isArriving(host);
+    if (isComplete && this.#unmanaged.retain(host, remains)) this.#persistSoon(now);
+    return isFirst;
+  }
+
+  #update(host: HostId, now: Now): boolean {
+    const { gossip, rules } = this.#deps;
     const [before, { names, digest }] = [this.#of(host).at(-1), gossip.store.unclaimedOn(host)];
     const advert = gossip.store.reportOf(host);
-    if (host === self || advert === undefined || this.isArriving(host)) return false;
+    if (advert === undefined || this.isArriving(host)) return false;
     const { machine } = advert;
     if (before?.digest === digest && before.machine === machine) return false;
     const others = this.#of(host).filter(
@@ -98,12 +124,17 @@ export class DomainReports {
   /** An operator has confirmed that the host is off, so it runs nothing. Gossip would not repeat that after a crash. */
   onConfirmedOff(host: HostId, now: Now): void {
     if (!this.hasReported(host) || this.#of(host).some(({ names }) => names.size > 0)) this.#persistAtMs = 0;
+    if (this.#unmanaged.retain(host, () => false)) this.#persistAtMs = 0;
     this.#set(host, [], { names: new Set(), machine: this.#of(host).at(-1)?.machine }, now);
   }
 
   /** Drops the reports of former hosts. One that joins again may have started guests meanwhile. */
   drop(hasEnded: (host: HostId) => boolean): void {
-    for (const host of this.#reports.keys()) if (hasEnded(host) && this.#reports.delete(host)) this.#persistAtMs = 0;
+    for (const host of [...this.#reports.keys()].filter(hasEnded)) {
+      this.#reports.delete(host);
+      this.#unmanaged.retain(host, () => false);
+      this.#persistAtMs = 0;
+    }
   }
 
   tick(now: Now): void {
@@ -114,7 +145,9 @@ export class DomainReports {
         machine === undefined ? ([host, [...names]] as const) : ([host, [...names], machine] as const),
       ),
     );
-    this.#deps.outbox.persist({ kind: "domain-reports", value: { version: 1, hosts } });
+    const unmanaged = this.#unmanaged.stored;
+    const value = { version: 1, hosts, ...(unmanaged.length > 0 && { unmanaged }) } as const;
+    this.#deps.outbox.persist({ kind: "domain-reports", value });
   }
 
   #of(host: HostId): readonly Report[] {
@@ -126,7 +159,10 @@ export class DomainReports {
     this.#reports.set(host, [...others, report]);
     if (before !== undefined && (machine !== report.machine || [...report.names].some((name) => !before.has(name))))
       this.#persistAtMs = 0;
-    else if (before?.size !== report.names.size)
-      this.#persistAtMs = Math.min(this.#persistAtMs, now.bootMs + persistDelayMs);
+    else if (before?.size !== report.names.size) this.#persistSoon(now);
+  }
+
+  #persistSoon(now: Now): void {
+    this.#persistAtMs = Math.min(this.#persistAtMs, now.bootMs + persistDelayMs);
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Withholds the first claim of a guest while another host may be running it. An empty register shows only that no lease
  * covers the guest. A copy that predates its promise keeps running however long its host is silent, so only that host's
- * report, its removal or an operator's `confirm-dead` shows that the guest is not there.
+ * report, its removal or an operator's `confirm-dead` shows that the guest is not there. The same holds for a guest that
+ * was claimed before and has run unmanaged since.
  */
 import type { Now } from "../../base/time.ts";
 import type { HostId, PromisedGuest } from "../../base/types.ts";
@@ -31,28 +32,49 @@ export function awaitsReport(context: ControllerContext, g: GuestState, promise:
   return true;
 }
 
-/** Returns another host that may be running a guest that was never claimed. */
+/** Returns another host that may be running the guest without a claim. */
 export function possibleHost(
   context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   now: Now,
 ): HostId | undefined {
-  if (!context.rules.isFirstClaim(g.known?.epoch ?? 0, context.isNameReused(g.guest))) return undefined;
-  return context.startupBarrier.others.find(({ host }) => mayRun(context, host, g, promise, now))?.host;
+  const { here, gossip, rules, startupBarrier } = context;
+  const isFirst = rules.isFirstClaim(g.known?.epoch ?? 0, context.isNameReused(g.guest));
+  return startupBarrier.others.find(
+    ({ host }) =>
+      (rules.awaitsUnmanagedCopy(mayRunUnmanaged(context, host, g, now)) ||
+        (isFirst && mayRun(context, host, g, promise, now))) &&
+      (here.confirmedOff.get(host) ?? 0) < (gossip.store.hosts.get(host)?.inc ?? 1),
+  )?.host;
+}
+
+/** Ends the wait for unmanaged copies once the guest has a live owner again. */
+export function noteOwner(context: ControllerContext, { guest, known }: GuestState, now: Now): void {
+  if (typeof known?.owner !== "string") return;
+  const { owner, epoch } = known;
+  const isAdvertised = context.gossip.store.guest(guest).get(owner)?.owner === owner;
+  if (isAdvertised && (owner === context.self || isFresh(context, owner, now)))
+    context.reports.onOwned(guest, epoch, now);
+}
+
+function mayRunUnmanaged(context: ControllerContext, host: HostId, { guest, known }: GuestState, now: Now): boolean {
+  const epoch = context.reports.unmanagedEpoch(host, guest);
+  if (epoch === undefined || (typeof known?.owner === "string" && known.epoch > epoch)) return false;
+  return context.gossip.store.guest(guest).get(host)?.state !== "paused" || !isFresh(context, host, now);
 }
 
 function waitText({ reports }: ControllerContext, host: HostId, { guest }: GuestState): string {
   const command = `\`berth confirm-dead ${host}\``;
   if (reports.listsOnFormerMachine(host, guest))
     return `it may be running on another machine that reported it as ${host}; if that machine is off, drain ${host}, stop its agent and run ${command}`;
-  const why = reports.lists(host, guest) ? "last reported a copy of it" : "has not reported its domains";
+  const hasCopy = reports.lists(host, guest) || reports.unmanagedEpoch(host, guest) !== undefined;
+  const why = hasCopy ? "last reported a copy of it" : "has not reported its domains";
   return `it may be running on ${host}, which ${why}; if ${host} is off, ${command} ends the wait`;
 }
 
 function mayRun(context: ControllerContext, host: HostId, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const { here, gossip, reports, rules } = context;
-  if ((here.confirmedOff.get(host) ?? 0) >= (gossip.store.hosts.get(host)?.inc ?? 1)) return false;
+  const { reports, rules } = context;
   if (reports.lists(host, g.guest)) return rules.awaitsReportedCopy(!isLeftPaused(context, host, g, now));
   if (promise.hasNoEarlierCopy === true || (g.known?.epoch ?? 0) > 0) return false;
   return rules.awaitsReport(!reports.hasReported(host) || (reports.isArriving(host) && isFresh(context, host, now)));

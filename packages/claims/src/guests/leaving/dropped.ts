@@ -9,21 +9,32 @@ import { decodeHostAdvert } from "../../formats/host-adverts.ts";
 import { setClaim } from "../claim-change.ts";
 import type { ControllerContext } from "../context.ts";
 import { free, ownedClaim } from "../state/claim.ts";
+import { endCondition, noteCondition } from "../state/conditions.ts";
 import { retainPromise } from "../state/policy.ts";
 import { forgetFeedEntry } from "../state/process.ts";
 import type { GuestState } from "../state.ts";
 import { proposeRelease } from "./stopping.ts";
 
+/** The owner announces its intent this long ahead, because it may be cut off just when it leaves the guest. */
+const noticeMs = 60_000;
+const pollMs = 5_000;
+
 /** Releases the claim and leaves the guest running, once that is due. Returns true if it did. */
 export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
-  const { samePolicySinceMs } = context.here;
-  if (claim === undefined || g.promise !== undefined || samePolicySinceMs === undefined) return false;
-  // A guest that Berth itself paused is resumed first.
-  if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
-  const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
-  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || isPolicyDifferentElsewhere(context))
+  if (claim === undefined || g.promise !== undefined) return false;
+  const isAnnounced = isDueBy(context, g, now.bootMs + noticeMs);
+  if (isAnnounced !== (g.leavingSinceMs !== undefined)) context.advertChanged(g);
+  if (!isAnnounced) {
+    endCondition(g, "leavingSinceMs");
     return false;
+  }
+  const spreadMs = noteCondition(g, "leavingSinceMs", now) + noticeMs / 2;
+  const isKnown = context.startupBarrier.others.every(({ host }) => (context.gossip.lastSeenMs(host) ?? 0) >= spreadMs);
+  if (!isKnown || !isDueBy(context, g, now.bootMs)) {
+    context.wakeGuest(g, now.bootMs + pollMs);
+    return false;
+  }
   const { inc, epoch } = claim;
   setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   retainPromise(g, undefined);
@@ -34,6 +45,15 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
   context.outbox.log({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
   proposeRelease(context, g, now);
   return true;
+}
+
+function isDueBy(context: ControllerContext, g: GuestState, atMs: number): boolean {
+  const { samePolicySinceMs } = context.here;
+  if (samePolicySinceMs === undefined) return false;
+  // A guest that Berth itself paused is resumed first.
+  if (g.observed?.state !== "running" && ownedClaim(g)?.pausedByHand !== true) return false;
+  const agreedMs = atMs - Math.max(samePolicySinceMs, g.droppedMs);
+  return context.rules.mayLeaveRunning(agreedMs) && !isRenamed(context, g) && !isPolicyDifferentElsewhere(context);
 }
 
 /**

@@ -10,6 +10,8 @@ interface Fields {
   quietSinceMs: number | undefined;
   /** Since when a domain has been active that started although policy promised its UUID under another name. */
   bypassedHookSinceMs: number | undefined;
+  /** Since when this host has announced that it will leave the guest to libvirt. */
+  leavingSinceMs: number | undefined;
 }
 
 export type ConditionsState = Readonly<Fields>;
@@ -19,6 +21,7 @@ export const initialConditions: ConditionsState = {
   outrankedSinceMs: undefined,
   quietSinceMs: undefined,
   bypassedHookSinceMs: undefined,
+  leavingSinceMs: undefined,
 };
 
 /** Records that the condition holds, and returns since when it has. */
