@@ -44,16 +44,20 @@ export function hasRecordedDisks(
   return record !== undefined && storageOf(record).length > 0 && record.uuid === (promisedUuid ?? record.uuid);
 }
 
-/** Whether the promise names a disk that the recorded guest has had, or leaves all disks to its definition. */
-function describesGuestOf({ guest, xml, disks }: StateRecord, { now, before }: PromisedDisks): boolean {
+/** Returns the recorded guest's disks, their backing images, and the disks that it has moved from. */
+export function knownPlaces({ xml, disks }: StateRecord): readonly string[] {
   const parse = parseXml(xml);
-  const known = [
+  return [
     ...disks.flatMap(({ source, backing }) => [source.place, ...backing]),
     ...(parse.ok ? leftDisks(parse.root) : []).map(({ source }) => source.replace(/^\w+:\/\/[^/]*\//, "")),
-    ...(before?.places ?? []),
   ];
+}
+
+/** Whether the promise names a disk that the recorded guest has had, or leaves all disks to its definition. */
+function describesGuestOf(record: StateRecord, { now, before }: PromisedDisks): boolean {
+  const known = [...knownPlaces(record), ...(before?.places ?? [])];
   if (now.places.some((place) => known.includes(place))) return true;
   if (!now.isBuilt) return now.places.length === 0;
   // The directory of a built disk is a setting of the host, and may have changed.
-  return before?.isBuilt === true || known.some((place) => place.endsWith(`/${guest}.qcow2`));
+  return before?.isBuilt === true || known.some((place) => place.endsWith(`/${record.guest}.qcow2`));
 }

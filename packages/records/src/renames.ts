@@ -1,6 +1,7 @@
 /** Records are stored by name, but a guest's state belongs to its UUID. A renamed guest gets a copy of its record. */
 import { compareStateVersions, type GuestId, isRecordCurrent, nextStateVersion, versionHost } from "@berth/claims";
 import { withDomainName } from "@berth/domain-xml";
+import { displacedBy } from "./displaced-guests.ts";
 import type { BasePorts, PolicyPorts } from "./ports.ts";
 import { extended, rememberedMax } from "./record-extension.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -64,7 +65,10 @@ export class Renames {
     const areOff =
       former.extension?.off !== undefined && (held.extension === undefined || held.extension.off !== undefined);
     if (!isOwn || !areOff || !this.#hasLeftName(former)) return undefined;
-    return extended({ ...copy(), ...nextStateVersion(ports.self, 0, held, former) }, { formerUuids: [held.uuid] });
+    return extended(
+      { ...copy(), ...nextStateVersion(ports.self, 0, held, former) },
+      { formerUuids: [held.uuid], displaced: displacedBy(former, held) },
+    );
   }
 
   #hasLeftName({ guest, uuid }: StateRecord): boolean {
@@ -93,6 +97,6 @@ function renamed(former: StoredRecord, guest: GuestId): StoredRecord {
   const formerNames = [...(extension?.formerNames ?? []), former.guest].filter((name) => name !== guest);
   return extended(
     { ...former, guest, xml: withDomainName(xml, guest), ...inForce },
-    { renamedFrom: former.guest, formerNames: formerNames.slice(-rememberedMax) },
+    { renamedFrom: former.guest, formerNames: formerNames.slice(-rememberedMax), displaced: undefined },
   );
 }

@@ -78,10 +78,28 @@ test("no new guest takes the moved disk of a deleted one, and a rollback brings 
   expect(await contents("shop")).toBe("05 00");
 });
 
-test("the name is free once the kept disks are deleted", async () => {
+test("a rollback after a clone has had the name leaves the guest off, and the printed remedy brings it back", async () => {
   await run("clone shop template --down");
+  await write("shop", 6);
+  const [beforeDeletion, uuid] = [await policyNumber(), await sh("virsh domuuid shop")];
   await run("delete shop --yes");
-  expect(await run("clone template shop --dry-run")).toContain("warning: an earlier guest named shop has left");
+  expect(await run("clone template shop")).toContain("warning: an earlier guest named shop has left");
+  await runs("shop");
+  await run(`policy rollback --to ${beforeDeletion} --yes`);
+  await sh("virsh destroy shop");
+  const saved = `replaced/${uuid}/recorded-domain.xml`;
+  await expect.poll(() => run("explain shop"), soon).toContain(saved);
+  expect(await sh("virsh list --name")).not.toContain("shop");
+
+  await run("delete shop --yes");
+  await sh(`virsh define ${fleet().host("h1").stateDir}/${saved}; virsh start shop`);
+  expect(await run("import shop --push")).toContain("warning: an earlier guest named shop has left");
+  await runs("shop");
+  expect(await contents("shop")).toBe("06 00");
+});
+
+test("the name is free once the kept disks are deleted", async () => {
+  await run("delete shop --yes");
   await run("delete shop --disks --yes");
   await run(create("shop", "--host h2 --pool slow --push"));
   await on("h2").runs("shop");

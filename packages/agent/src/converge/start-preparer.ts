@@ -6,6 +6,7 @@ import { promiseOf, taskOf } from "../core/tasks.ts";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 import { definitionIn } from "../guests/definitions/definition-in.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import { promisedDefinition } from "../policy/promised-definition.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import { type DiskDependencies, hostDiskPorts } from "../storage/records/disk-ports.ts";
 import { setFirmwareAside } from "../storage/records/firmware-state.ts";
@@ -51,6 +52,12 @@ export class StartPreparer {
       definitionOf,
       guest: (guest) => dependencies.ownership.guest(guest),
       log: (entry) => dependencies.eventLog.write(entry),
+      statedXml: (guest) =>
+        hypervisors.hasMemory(guest) ? policy.promises.get(guest)?.resources.spec?.xml : undefined,
+      promisedUuid(guest) {
+        const promise = policy.promises.get(guest);
+        return promise && promisedDefinition(promise).uuid;
+      },
       builtPromise: (guest) => (isBuilt(guest) ? policy.guests.get(guest) : undefined),
       setAside: (path) => taskOf(() => setFirmwareAside(path)),
     });

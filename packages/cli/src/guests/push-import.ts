@@ -2,7 +2,7 @@
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { canBePromised, type Existing, importedPolicy } from "@berth/agent/converge/imported-policy";
-import { asRefusal, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
 import { editNewest, type PolicyChange } from "@berth/agent/operations/policy-edits/edit-newest";
 import { refusePromised } from "@berth/agent/operations/policy-edits/guest-conflicts";
 import { connect } from "../core/agent-session.ts";
@@ -42,6 +42,8 @@ export async function pushImport(typed: readonly string[], options: Options, ses
       throw new CliError("REFUSED", `policy would take the name ${name} for a variable`, {
         remedy: "Rename the guest.",
       });
+    const xml = existing.find((each) => !isNetwork(each))?.xml;
+    for (const warning of await keptRecordWarnings(name, fleet, xml)) session.note(warning, "yellow");
     for (const each of existing) found.set(`${each.type} ${each.name}`, each);
     classes.add(options.host ?? hostClass);
   }

@@ -8,6 +8,7 @@ import {
   type RecordedReplicas,
   versionHost,
 } from "@berth/claims";
+import { displacedBy, remainingDisplaced } from "../displaced-guests.ts";
 import type { BasePorts } from "../ports.ts";
 import { extended } from "../record-extension.ts";
 import type { RecordStore } from "../record-store.ts";
@@ -62,8 +63,8 @@ export class RecordWriter {
         throw new Refusal("this host has no lease, and another host has recorded the guest under a later claim");
     }
     const held = ports.records.get(guest);
-    const content =
-      held?.replicas === undefined ? described : { ...described, replicas: replicasOf(ports, guest).recorded };
+    const replicas = held?.replicas && { replicas: replicasOf(ports, guest).recorded };
+    const content = extended({ ...described, ...replicas }, { displaced: displacedBy(described, held) });
     const next = nextStateVersion(ports.self, epoch, held, view.record?.version);
     const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
     const isSame = isOwn && isSameValue({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
@@ -81,8 +82,12 @@ export class RecordWriter {
   }
 
   /** Stores a stopped guest's record unannounced. No claim carries its version, so a start queries the home. */
-  *commitAtHome(held: StoredRecord, content: Content): Task {
-    const { epoch, serial, host, replicas } = held;
+  *commitAtHome(held: StoredRecord, described: Content): Task {
+    const { guest, epoch, serial, host, replicas } = held;
+    const isDeleted = described.extension?.off === "deleted";
+    const displaced = isDeleted ? yield* remainingDisplaced(this.#ports, held) : displacedBy(described, held);
+    if (isDeleted && this.#ports.records.get(guest) !== held) return;
+    const content = extended(described, { displaced });
     const record = { ...content, ...(replicas && { replicas }), epoch, serial, host, applied: true };
     if (!isSameValue(record, held)) yield* this.#store({ ...record, serial: serial + 1 });
   }

@@ -3,18 +3,23 @@
  * UUID, which Berth derives from the name, and they remain on every host that the earlier guest has run on.
  */
 import { endsWith, type GuestId, isRecordCurrent, type PromisedGuest } from "@berth/claims";
-import { firmwareLocations, parseXml } from "@berth/domain-xml";
+import { type FirmwareLocation, firmwareLocations, parseXml } from "@berth/domain-xml";
 import type { FoundFirmware } from "../disks.ts";
-import type { BasePorts, DiskPorts } from "../ports.ts";
+import { knownPlaces } from "../former-disks.ts";
+import type { BasePorts, DiskPorts, PolicyPorts } from "../ports.ts";
 import type { RecordStore } from "../record-store.ts";
 import type { Task } from "../task.ts";
 import { firmwareNames } from "./firmware.ts";
 import { hasNeverRun } from "./first-start.ts";
 
-export interface FormerFirmwarePorts extends Pick<BasePorts, "guest" | "log">, Pick<DiskPorts, "inspectFirmware"> {
+export interface FormerFirmwarePorts
+  extends Pick<BasePorts, "guest" | "log">,
+    Pick<DiskPorts, "inspectFirmware">,
+    Pick<PolicyPorts, "promisedUuid"> {
   readonly records: Pick<RecordStore, "get">;
-  /** The guest's promise, if Berth builds its definition. The files that an operator's definition names are its own. */
+  /** The guest's promise, if Berth builds its definition. */
   builtPromise(guest: GuestId): Pick<PromisedGuest, "mode" | "hasNoEarlierCopy"> | undefined;
+  statedXml(guest: GuestId): string | undefined;
   definitionOf(guest: GuestId): Task<string | undefined>;
   /** Renames a file or directory durably, and returns its new path. */
   setAside(path: string): Task<string>;
@@ -33,9 +38,11 @@ export class FormerFirmware {
   *beforeStart(guest: GuestId): Task {
     const ports = this.#ports;
     const epoch = ports.records.get(guest)?.epoch ?? 0;
-    if (!this.#isNew(guest) || !endsWith("firmware files", "succession") || this.#cleared.get(guest) === epoch) return;
-    const parse = parseXml((yield* ports.definitionOf(guest)) ?? "");
-    const locations = parse.ok ? firmwareLocations(parse.root) : [];
+    const [isNew, inherited] = [this.#isNew(guest), this.#inheritedPaths(guest)];
+    if (!isNew && inherited.length === 0) return;
+    if (!endsWith("firmware files", "succession") || this.#cleared.get(guest) === epoch) return;
+    const defined = locationsIn((yield* ports.definitionOf(guest)) ?? "");
+    const locations = defined.filter(({ path }) => isNew || inherited.includes(path));
     if (locations.length === 0) return;
     const found = yield* ports.inspectFirmware(locations);
     for (const [index, { kind, path }] of locations.entries()) {
@@ -52,10 +59,31 @@ export class FormerFirmware {
     this.#cleared.delete(guest);
   }
 
+  /**
+   * Returns the earlier guest's paths that a stated definition would get only by its name. A definition that states the
+   * path or an earlier UUID may be that of a restored guest, and the files are then its own.
+   */
+  #inheritedPaths(guest: GuestId): readonly string[] {
+    const ports = this.#ports;
+    const [stated, uuid, held] = [ports.statedXml(guest), ports.promisedUuid(guest), ports.records.get(guest)];
+    if (stated === undefined || held === undefined || !isRecordCurrent(held, ports.guest(guest)?.record?.version))
+      return [];
+    const { off, formerUuids = [] } = held.extension ?? {};
+    if (uuid !== undefined && [held.uuid, ...formerUuids].includes(uuid)) return [];
+    const hasOtherDisks = uuid !== undefined && !knownPlaces(held).some((place) => stated.includes(place));
+    if (off !== "deleted" && !(off !== undefined && hasOtherDisks)) return [];
+    return locationsIn(held.xml).flatMap(({ path }) => (stated.includes(path) ? [] : path));
+  }
+
   #isNew(guest: GuestId): boolean {
     const ports = this.#ports;
     const [promise, view, held] = [ports.builtPromise(guest), ports.guest(guest), ports.records.get(guest)];
     const followsDeleted = held?.extension?.off === "deleted" && isRecordCurrent(held, view?.record?.version);
     return promise !== undefined && (followsDeleted || hasNeverRun(promise, view, held));
   }
+}
+
+function locationsIn(xml: string): readonly FirmwareLocation[] {
+  const parse = parseXml(xml);
+  return parse.ok ? firmwareLocations(parse.root) : [];
 }

@@ -4,6 +4,7 @@ import { endsWith, type GuestId, type HostId, isRecordCurrent, type StateVersion
 import type { WrittenDisk } from "@berth/domain-xml";
 import { guestWord } from "@berth/model";
 import { sourceAt } from "../disks.ts";
+import { displacementObstacle } from "../displaced-guests.ts";
 import { inheritedDisk } from "../former-disks.ts";
 import type { BasePorts, DiskPorts } from "../ports.ts";
 import { Refusal } from "../refusal.ts";
@@ -240,10 +241,15 @@ export class StartCheck {
 
   /** Applies even if the guest's data is disposable, because the disk is another guest's. */
   #inheritanceObstacle(guest: GuestId): string | undefined {
-    const disk = this.acceptanceOf(guest) === undefined ? inheritedDisk(this.#ports, this.recordOf(guest)) : undefined;
+    if (this.acceptanceOf(guest) !== undefined) return undefined;
+    const [ports, record] = [this.#ports, this.recordOf(guest)];
+    // Without a record, only the guest's own data is at stake.
+    if (record === undefined && (ports.isDisposable(guest) || this.#awaitedRename(guest))) return undefined;
+    const disk = inheritedDisk(ports, record);
     return (
-      disk &&
-      `it would start on ${disk}, the disk of an earlier guest of this name; give it another name, or start it on that disk with \`berth accept-data ${guestWord(guest)}\``
+      displacementObstacle(ports, ports.records.get(guest)) ??
+      (disk &&
+        `it would start on ${disk}, the disk of an earlier guest of this name; give it another name, or start it on that disk with \`berth accept-data ${guestWord(guest)}\``)
     );
   }
 

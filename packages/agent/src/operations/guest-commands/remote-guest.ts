@@ -1,4 +1,5 @@
 import { guestWord } from "@berth/model";
+import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
@@ -107,10 +108,14 @@ async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string
   return { answers, unchecked, disks: [...new Set(answers.flatMap(({ recorded }) => recorded))] };
 }
 
-/** Warns of a guest with disks of its own, whose record will replace the one that belongs to kept disks. */
-export async function keptRecordWarnings(name: string, fleet: FleetAccess): Promise<string[]> {
-  const { disks } = await findKeptDisks(name, fleet);
-  const warning = `warning: an earlier guest named ${name} has left ${disks.join(", ")}. Its disks stay, but once another guest has run under that name, a rollback does not start it and \`berth delete --disks\` does not find them.`;
+/**
+ * Warns of a guest with disks of its own, whose record will replace the one that belongs to kept disks.
+ * @param xml the guest's definition, if it may continue on those disks
+ */
+export async function keptRecordWarnings(name: string, fleet: FleetAccess, xml = ""): Promise<string[]> {
+  const own = disksOf(xml).flatMap(({ source, backing }) => [source.place, ...backing]);
+  const disks = (await findKeptDisks(name, fleet)).disks.filter((disk) => !own.includes(disk));
+  const warning = `warning: an earlier guest named ${name} has left ${disks.join(", ")}. Its disks stay, but once another guest has run under that name, a rollback may leave it off and \`berth delete --disks\` does not find them.`;
   return disks.length === 0 ? [] : [warning];
 }
 

@@ -41,8 +41,8 @@ export class StateRecordStore {
   readonly #directory: string;
   readonly #files: RecordFiles;
   readonly #stateDir: string;
-  /** The written records of guests that are off and have disks. Another guest of that name must not just overwrite one. */
-  readonly #withKeptDisks = new Map<GuestId, StoredRecord>();
+  /** The written records of guests that have disks. Another guest of that name must not just overwrite one. */
+  readonly #withDisks = new Map<GuestId, StoredRecord>();
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
   constructor(options: { readonly stateDir: string }) {
@@ -97,12 +97,12 @@ export class StateRecordStore {
 
   async #remove(guests: readonly GuestId[]): Promise<void> {
     await this.#files.remove(guests.flatMap((guest) => [this.#fileOf(guest) + firmwareSuffix, this.#fileOf(guest)]));
-    for (const guest of guests) this.#withKeptDisks.delete(guest);
+    for (const guest of guests) this.#withDisks.delete(guest);
   }
 
   async #write({ earlierFirmware, ...record }: StoreEntry): Promise<void> {
     const file = this.#fileOf(record.guest);
-    const former = this.#withKeptDisks.get(record.guest);
+    const former = this.#withDisks.get(record.guest);
     if (former !== undefined && former.uuid !== record.uuid) await this.#saveCopy(former);
     if (earlierFirmware !== undefined) {
       const kept: KeptFirmware = { version: 1, uuid: record.uuid, firmware: earlierFirmware };
@@ -114,8 +114,8 @@ export class StateRecordStore {
   }
 
   #noteWritten(record: StoredRecord): void {
-    if (record.extension?.off !== undefined && record.disks.length > 0) this.#withKeptDisks.set(record.guest, record);
-    else this.#withKeptDisks.delete(record.guest);
+    if (record.disks.length > 0) this.#withDisks.set(record.guest, record);
+    else this.#withDisks.delete(record.guest);
   }
 
   async #saveCopy(record: StoredRecord): Promise<void> {

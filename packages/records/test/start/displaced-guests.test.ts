@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import { displacedBy, remainingDisplaced } from "../../src/displaced-guests.ts";
+import type { StoredRecord } from "../../src/state-record.ts";
+import { immediately } from "../../src/task.ts";
+import { disk, tpm, uuid } from "./fixtures.ts";
+import { definition, missing, onDisk, present, silent, startingHost } from "./starting-host.ts";
+import { virtualTime } from "./virtual-time.ts";
+
+type Change = Partial<StoredRecord>;
+
+function successorOf(last: StoredRecord, change: Change = {}): StoredRecord {
+  const next = onDisk({ uuid: "clone", xml: definition("/vm/clone"), disks: [disk("/vm/clone")], ...change });
+  return { ...next, extension: { displaced: displacedBy(next, last) } };
+}
+
+function rolledBack(earlier: Change, stated: string | undefined, successor?: Change, places = ["/vm/db"]) {
+  const host = startingHost(successorOf(onDisk({ host: "h2", ...earlier }), successor));
+  const { world } = host;
+  world.files.set("/vm/clone", present("a"));
+  world.uuid = stated;
+  const before = { places: ["/vm/clone"], isBuilt: false };
+  world.promisedDisks = { now: { places, isBuilt: false }, before, planned: places };
+  world.onConverge = () => {
+    world.defined ??= definition(...places);
+  };
+  return host;
+}
+
+test.each<[string, ...Parameters<typeof rolledBack>]>([
+  ["has moved onto an overlay", { disks: [disk("/vm/top", { backing: ["/vm/db"] })] }, uuid],
+  ["has its TPM on another host", { host: "h1", disks: [disk("/vm/db", { shared: true })], firmware: [tpm()] }, uuid],
+  ["has lost its firmware files to the successor", { firmware: [tpm()] }, uuid, { firmware: [tpm()] }],
+  ["states no UUID", {}, undefined],
+  ["states neither a UUID nor a disk", {}, undefined, {}, []],
+])("after a reuse of its name, a guest that %s stays off", (_, ...rollback) => {
+  const { start, seen, check, finish } = rolledBack(...rollback);
+  expect(start).toThrow("another guest has had its name");
+  expect(finish(check.dataObstacles(["db1"])).get("db1")?.why).toContain("another guest has had its name");
+  expect(seen.steps).toEqual([]);
+});
+
+test.each<[string, string, ...Parameters<typeof rolledBack>]>([
+  ["the earlier guest, at its home", "/vm/db", { firmware: [tpm()] }, uuid],
+  ["the earlier guest, on shared storage", "/vm/db", { host: "h1", disks: [disk("/vm/db", { shared: true })] }, uuid],
+  ["the successor", "/vm/clone", {}, "clone"],
+  ["a successor that is given the kept disk", "/vm/clone", {}, undefined, {}, ["/vm/clone", "/vm/db"]],
+])("a reuse of the name does not hold back %s", (_, place, ...rollback) => {
+  const { start, seen } = rolledBack(...rollback);
+  start();
+  expect(seen.steps).toContain(`start ${place}`);
+});
+
+test("the first guest of a name is remembered through many successors, until it runs again", () => {
+  let last = onDisk();
+  for (let n = 0; n < 40; n += 1) last = successorOf(last, { uuid: `${n}`, disks: [disk(`/vm/${n}`)] });
+  expect(last.extension?.displaced).toHaveLength(16);
+  expect(last.extension?.displaced?.[0]?.uuid).toBe(uuid);
+  expect(displacedBy(onDisk(), last).map((each) => each.uuid)).not.toContain(uuid);
+});
+
+test.each([
+  ["h1", missing, 0],
+  ["h2", missing, 1],
+  ["h1", silent, 1],
+])("a displaced guest is forgotten only where its disks are known to be gone (%#)", (self, found, count) => {
+  const ports = { self, inspectDisks: () => immediately(() => [found]) };
+  expect(virtualTime().finish(remainingDisplaced(ports, successorOf(onDisk())))).toHaveLength(count);
+});
