@@ -7,29 +7,9 @@ import { guestWord } from "@berth/model";
 import type { FoundDisk } from "./disks.ts";
 import { knownPlaces } from "./former-disks.ts";
 import type { DiskPorts, PolicyPorts, PromisedDisks } from "./ports.ts";
-import { rememberedMax } from "./record-extension.ts";
+import { type DisplacedGuest, rememberedMax } from "./record-extension.ts";
 import { type StateRecord, storageOf } from "./state-record.ts";
 import type { Task } from "./task.ts";
-
-/** Stored and sent, so its field names are fixed. */
-export interface DisplacedGuest {
-  readonly uuid: string;
-  readonly host: string;
-  readonly disks: readonly string[];
-  /** Its backing images and the disks that it has moved from, which its policy may still name. */
-  readonly earlierDisks: readonly string[];
-  readonly hasStatedDisks: boolean;
-  readonly firmware: readonly string[];
-  /** Where the paths of `disks` and `firmware` are known to have what it last wrote. */
-  readonly intactOn: "any host" | "its host" | "no host";
-}
-
-declare module "./record-extension.ts" {
-  interface RecordExtension {
-    /** The first and the most recent ones. Releases up to 0.4.0 add none, and keep the list only for the same guest. */
-    readonly displaced?: readonly DisplacedGuest[];
-  }
-}
 
 type Successor = Pick<StateRecord, "uuid" | "disks" | "firmware">;
 

@@ -31,6 +31,19 @@ export interface GuestHistory {
  */
 export type OffState = "stopped" | "removed" | "wanted" | "deleted";
 
+/** An earlier guest of the name, whose disks remained when another guest's record replaced its own. */
+export interface DisplacedGuest {
+  readonly uuid: string;
+  readonly host: string;
+  readonly disks: readonly string[];
+  /** Its backing images and the disks that it has moved from, which its policy may still name. */
+  readonly earlierDisks: readonly string[];
+  readonly hasStatedDisks: boolean;
+  readonly firmware: readonly string[];
+  /** Where the paths of `disks` and `firmware` are known to have what it last wrote. */
+  readonly intactOn: "any host" | "its host" | "no host";
+}
+
 export interface RecordExtension {
   /** The mount point of each image file, by the image's path or name. */
   readonly mounts?: Readonly<Record<string, string>>;
@@ -57,6 +70,8 @@ export interface RecordExtension {
   readonly unchecked?: readonly string[];
   /** Earlier guests of this name, whose definitions other hosts may still have. */
   readonly formerUuids?: readonly string[];
+  /** The first and the most recent ones. Releases up to 0.4.0 add none, and keep the list only for the same guest. */
+  readonly displaced?: readonly DisplacedGuest[];
   readonly formerNames?: readonly string[];
   /** The record is a copy of the one with this name, and the guest has not run under its new name yet. */
   readonly renamedFrom?: string;

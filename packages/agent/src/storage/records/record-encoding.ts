@@ -18,6 +18,15 @@ const base = identified.extend({
   isWritten: flag,
   digest: text.exactOptional(),
 });
+const displaced = z.object({
+  uuid: text,
+  host: text,
+  disks: texts,
+  earlierDisks: texts,
+  hasStatedDisks: z.boolean(),
+  firmware: texts,
+  intactOn: z.enum(["any host", "its host", "no host"]),
+});
 const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   mounts: z.record(text, text).exactOptional(),
   bases: z.array(base).exactOptional(),
@@ -32,6 +41,7 @@ const extensionSchema: z.ZodType<RecordExtension> = z.looseObject({
   off: z.enum(["stopped", "removed", "wanted", "deleted"]).exactOptional(),
   unchecked: texts.exactOptional(),
   formerUuids: texts.exactOptional(),
+  displaced: z.array(displaced).exactOptional(),
   formerNames: texts.exactOptional(),
   renamedFrom: text.exactOptional(),
 });
