@@ -92,7 +92,8 @@ export function displacementObstacle(
 function describes({ now, before }: PromisedDisks, earlier: DisplacedGuest, record: StateRecord): boolean {
   const ranOn = record.disks.slice(0, 1).filter(({ source }) => !record.extension?.unopened?.includes(source.place));
   const own = ranOn.flatMap(({ source, backing }) => [source.place, ...backing]);
-  const known = [...earlier.disks, ...earlier.earlierDisks].filter((place) => !own.includes(place));
+  // A clone's disk may have the very path that the earlier guest has moved from.
+  const known = [...earlier.disks.filter((place) => !own.includes(place)), ...earlier.earlierDisks];
   if (now.isBuilt) return known.some((place) => isBuiltDisk(place, record));
   const [first] = now.places;
   // A promise that names no disk is not the successor's if that one has named some.

@@ -86,9 +86,10 @@ test("a rollback after a clone has had the name leaves the guest off, and the pr
   expect(await run("clone template shop")).toContain("warning: an earlier guest named shop has left");
   await runs("shop");
   await run(`policy rollback --to ${beforeDeletion} --yes`);
+  await expect.poll(() => run("explain shop"), soon).toContain("is not the guest that policy describes");
   await sh("virsh destroy shop");
   const saved = `replaced/${uuid}/recorded-domain.xml`;
-  await expect.poll(() => run("explain shop"), soon).toContain(saved);
+  await expect.poll(async () => (await run("explain shop")).split("Recent events")[0], soon).toContain(saved);
   expect(await sh("virsh list --name")).not.toContain("shop");
 
   await run("delete shop --yes");

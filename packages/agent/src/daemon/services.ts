@@ -370,6 +370,10 @@ function subscribeEndings(services: ReturnType<typeof withStatus>): void {
     formerGuests.report();
     queueMicrotask(() => formerGuests.report());
   });
+  events.on("policy-changed", (changed) => {
+    for (const guest of changed ?? services.domains.byName.keys())
+      if (services.domains.byName.get(guest)?.state === "running") startCheck.checkRunning(guest);
+  });
   events.on("record-changed", (guest) => formerGuests.report([guest]));
   events.on("protocol-note", ({ code, guest }) => {
     if (code !== "GUEST_DELETED" || guest === undefined) return;

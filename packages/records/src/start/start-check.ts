@@ -149,6 +149,15 @@ export class StartCheck {
     this.#overlaidUntilMs.delete(guest);
   }
 
+  /** Warns if a new policy describes an earlier guest of a running one's name, since no start reveals that. */
+  checkRunning(guest: GuestId): void {
+    const ports = this.#ports;
+    const why = displacementObstacle(ports, ports.records.get(guest));
+    if (why === undefined || ports.wantedState(guest) !== "running") return;
+    const text = `the running ${guest} is not the guest that policy describes, which stays off: ${why}`;
+    ports.log({ level: "warning", code: "DEFINITION", guest, text });
+  }
+
   onDeleted(guest: GuestId): void {
     if (endsWith("accepted data", "deletion")) this.#accepted.delete(guest);
   }

@@ -30,6 +30,12 @@ test.each<[string, ...Parameters<typeof rolledBack>]>([
   ["has moved onto an overlay", { disks: [disk("/vm/top", { backing: ["/vm/db"] })] }, uuid],
   ["has its TPM on another host", { host: "h1", disks: [disk("/vm/db", { shared: true })], firmware: [tpm()] }, uuid],
   ["has lost its firmware files to the successor", { firmware: [tpm()] }, uuid, { firmware: [tpm()] }],
+  [
+    "has left the path that the successor's disk has",
+    { disks: [disk("/vm/top", { backing: ["/vm/db"] })] },
+    undefined,
+    { disks: [disk("/vm/db")] },
+  ],
   ["states no UUID", {}, undefined],
   ["states neither a UUID nor a disk", {}, undefined, {}, []],
 ])("after a reuse of its name, a guest that %s stays off", (_, ...rollback) => {
