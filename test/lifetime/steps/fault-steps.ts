@@ -17,6 +17,7 @@ function hostFault(name: string, kind: HostFault["kind"], strike: (at: Context) 
       const { fault, hasOneVoter, isShutDown, guests } = at.model;
       return !fault && !hasOneVoter && !isShutDown && guests.size > 0 && at.host !== at.terminal && allArePromised(at);
     },
+    isSensible: ({ model, host }) => [...model.guests.values()].some((guest) => (guest.host ?? host) === host),
     async procedure(at) {
       await strike(at);
       at.model.fault = { kind, host: at.host, wasHeld: at.model.isHostHeld };
@@ -54,6 +55,7 @@ function shareState(state: Model["share"]): StepKind {
     weight: state ? 1.2 : 12,
     ...(!state && { isRecovery: true }),
     applies: ({ model }) => !model.share !== !state,
+    isSensible: ({ model }) => !state || model.guests.size > 0,
     async procedure({ site, model }) {
       site.share.set(state);
       model.share = state;

@@ -38,6 +38,7 @@ function hold(subject: string, weight: number, nameOf: (at: Situation) => string
       line: `hold ${subject}--for 2h`,
       weight,
       applies: (at) => !at.model.held.has(nameOf(at)) && (!at.guest || isPromised(at)),
+      isSensible: ({ model, host }) => !host || model.hypervisors.includes(host),
       effect: (at) => at.model.held.add(nameOf(at)),
     },
     {

@@ -62,7 +62,7 @@ export const membershipSteps: readonly StepKind[] = [
   {
     line: "retire {host}",
     uses: ["drain", "fleet role", "fleet remove", "fleet leave"],
-    weight: 1.5,
+    weight: 0.8,
     applies: (at) => isQuiet(at) && at.host !== at.terminal && canEmpty(at, at.host),
     async procedure({ site, model, terminal, host }) {
       for (const guest of model.guestsOn(host)) guest.mayMove = true;

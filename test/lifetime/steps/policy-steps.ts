@@ -19,7 +19,7 @@ function editState(state: "down" | "create", weight: number): StepKind {
     applies: (at) => isPromised(at) && at.model.guest(at.guest).terms.isDown !== isDown,
     procedure(at) {
       prepareEditor(at, "environment_state", state);
-      return at.site.berth(at.terminal, "policy edit --yes");
+      return at.site.berth(at.terminal, "policy edit --yes --wait");
     },
     effect: ({ model, guest }) => model.change(guest, { isDown }),
   };
@@ -66,7 +66,7 @@ export const policySteps: readonly StepKind[] = [
       await at.site.must(at.terminal, `policy pull ${copy}`);
       prepareEditor(at, "environment_host", at.hostClass);
       execFileSync(at.site.editor, globSync(`${copy}/*.cf`));
-      return at.site.berth(at.terminal, `policy push ${copy} --yes`);
+      return at.site.berth(at.terminal, `policy push ${copy} --yes --wait`);
     },
     effect: ({ model, guest, hostClass }) => model.change(guest, { hostClass }),
   },
@@ -75,7 +75,7 @@ export const policySteps: readonly StepKind[] = [
     weight: 4,
     hasDryRun: true,
     applies: ({ model }) => canRollBack(model),
-    more: ({ model }) => String(model.policies.at(-2)?.number),
+    more: ({ model }) => `${model.policies.at(-2)?.number} --wait`,
     effect: rollBack,
   },
   { line: "reload", weight: 0.3, applies: ({ model }) => model.policies.length > 0 },
