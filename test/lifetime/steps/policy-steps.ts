@@ -75,6 +75,8 @@ export const policySteps: readonly StepKind[] = [
     weight: 4,
     hasDryRun: true,
     applies: ({ model }) => canRollBack(model),
+    // A host that was away or reinstalled fetches only the newest policy.
+    mayRefuse: /there is no policy \d+ to roll back to/,
     more: ({ model }) => `${model.policies.at(-2)?.number} --wait`,
     effect: rollBack,
   },
