@@ -162,8 +162,10 @@ export const diskSteps: readonly StepKind[] = [
     weight: 5,
     isSensible: (at) => !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
-    effect: (at) =>
-      snapshotsOf(at).set(at.snapshot, new Map([...termsOf(at).disks.values()].map((disk) => [disk, disk.writes]))),
+    effect(at) {
+      const included = [...termsOf(at).disks].filter(([target]) => !at.plan.includes(`does not include ${target}`));
+      snapshotsOf(at).set(at.snapshot, new Map(included.map(([, disk]) => [disk, disk.writes])));
+    },
   },
   {
     ...ofGuest,

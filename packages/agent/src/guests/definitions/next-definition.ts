@@ -1,6 +1,18 @@
 /** A guest that is off gets policy's changes only at its next start, and has no domain before its first. */
 import type { GuestId } from "@berth/claims";
-import { parseXml, withGuestIdentity, withStopOnError, writeXml, type XmlElement } from "@berth/domain-xml";
+import {
+  childNamed,
+  deviceKey,
+  elementsOf,
+  newElement,
+  parseXml,
+  withChild,
+  withGuestIdentity,
+  withStopOnError,
+  writeXml,
+  writtenDisks,
+  type XmlElement,
+} from "@berth/domain-xml";
 import { compareGuest, statedText } from "@berth/planner";
 import type { StartCheck } from "@berth/records/start/start-check";
 import { uuidIn } from "@berth/records/written-disks";
@@ -41,6 +53,30 @@ export async function defineFirst(deps: DefinitionDependencies, guest: GuestId, 
     new AppliedDefinitions(deps.config).put(uuidIn(applied), { stated: statedText(promise), applied });
 }
 
+/**
+ * Removes the disks that policy has taken from a guest that is off, because libvirt's snapshots would change them.
+ * @returns the targets of the disks that the guest gets only at its next start
+ */
+export async function dropDetachedDisks(deps: DefinitionDependencies, guest: GuestId): Promise<readonly string[]> {
+  const [defined, next] = [rootOf(await definedXml(deps, guest)), await nextDefinition(deps, guest)];
+  const devices = defined && childNamed(defined, "devices");
+  if (defined === undefined || devices === undefined || next === undefined) return [];
+  const [now, later] = [targetsIn(defined), targetsIn(next)];
+  const detached = now.filter((target) => !later.includes(target));
+  if (detached.length > 0) {
+    const kept = elementsOf(devices).filter(
+      (each) => each.name !== "disk" || !detached.includes(deviceKey(each) ?? ""),
+    );
+    const xml = writeXml(withChild(defined, newElement("devices", {}, kept)));
+    const reason = `policy has detached ${detached.join(", ")}`;
+    const hypervisor = await deps.hypervisors.of(guest);
+    await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason });
+  }
+  return later.filter((target) => !now.includes(target));
+}
+
+const targetsIn = (root: XmlElement | undefined) => (root ? writtenDisks(root).map(({ target }) => target) : []);
+
 /** Returns the definition with which the guest would start here. Undefined if this host knows none. */
 export async function nextDefinition(deps: DefinitionDependencies, guest: GuestId): Promise<XmlElement | undefined> {
   const { config, policy, hypervisors } = deps;
@@ -49,7 +85,10 @@ export async function nextDefinition(deps: DefinitionDependencies, guest: GuestI
   if (promise?.action.policy !== "fix") return rootOf(inactive);
   const uuid = uuidIn(inactive);
   const applied = new AppliedDefinitions(config).get(uuid);
-  if (applied?.stated === statedText(promise)) return rootOf(inactive);
+  const root = rootOf(inactive);
+  // A revert to a snapshot can remove a disk that the next start brings back.
+  const hasAllDisks = targetsIn(rootOf(applied?.applied)).every((target) => targetsIn(root).includes(target));
+  if (applied?.stated === statedText(promise) && hasAllDisks) return root;
   const reading = await readingOf({ ...config, hypervisor: await hypervisors.of(guest) }, promise, inactive, applied);
   const texts = { inactive, active: undefined, redacted: false, applied, reading };
   const compared = compareGuest(promise, { uuid }, texts, undefined);

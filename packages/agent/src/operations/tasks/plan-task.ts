@@ -1,7 +1,7 @@
 import type { GuestId } from "@berth/claims";
 import { guestWord } from "@berth/model";
 import { promiseOf } from "../../core/tasks.ts";
-import { defineFirst, nextDefinition } from "../../guests/definitions/next-definition.ts";
+import { defineFirst, dropDetachedDisks, nextDefinition } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { cephImagesOf, planCephSnapshot } from "./ceph-snapshots.ts";
 import { cloneGuest } from "./clone-task.ts";
@@ -58,11 +58,17 @@ export async function withPlannedTask<Result>(
   await requireSettled(deps, guest, running !== undefined);
   if (task.kind === "create-snapshot" || task.kind === "revert-snapshot" || task.kind === "delete-snapshot") {
     await defineFirst(deps, guest, "libvirt keeps snapshots only for a domain");
+    const later = running === undefined ? await dropDetachedDisks(deps, guest) : [];
     await using images = await openImages(deps, guest);
     const subject = await readTaskGuest(deps, guest, images, jobId);
     const onCeph = cephImagesOf(subject);
-    if (onCeph !== undefined) return await watched(await planCephSnapshot(subject, onCeph, task));
-    return await watched(await snapshotPlanners[task.kind](subject, task as never));
+    const planned = await (onCeph
+      ? planCephSnapshot(subject, onCeph, task)
+      : snapshotPlanners[task.kind](subject, task as never));
+    const warnings = (task.kind === "create-snapshot" ? later : []).map(
+      (target) => `warning: The snapshot does not include ${target}, which ${guest} gets at its next start.`,
+    );
+    return await watched({ ...planned, sentences: [...planned.sentences, ...warnings] });
   }
   const next = await nextDefinition(deps, guest);
   if (next === undefined) throw refusal(`it has no definition of ${guest}; see \`berth explain ${guestWord(guest)}\``);
@@ -77,6 +83,11 @@ async function requireSettled(deps: TaskDependencies, guest: GuestId, isActive: 
   const isSettled = isActive
     ? view?.owned === true && ["running", "suspended"].includes(view.phase)
     : isAtHome(deps, guest);
+  const isStopped = !isActive && deps.recorder.machine.home.isKeptOff(guest);
+  if (!isSettled && isStopped && deps.startCheck.recordOf(guest)?.applied === false)
+    throw refusal(
+      `this host has only the record of ${guest}, as after a reinstallation; start the guest once to define it again`,
+    );
   if (!isSettled)
     throw refusal(`${guest} is neither running nor stopped here; see \`berth explain ${guestWord(guest)}\``);
   if (isActive || deps.startCheck.recordOf(guest) !== undefined) return;
