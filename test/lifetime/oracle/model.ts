@@ -41,6 +41,8 @@ export interface Guest {
   isPinned?: boolean;
   /** It has not run since the fleet was rebuilt, so it may wait for `accept-data`. */
   isUnproven?: boolean;
+  /** Its last host has been wiped, so jobs are refused until it has run again. */
+  hasLostHome?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;

@@ -87,6 +87,7 @@ export class Oracle {
     if (!guest.isRunning && process.cpus !== guest.terms.cpus)
       this.#report("hardware", `${guest.name} has started with ${process.cpus} CPUs instead of ${guest.terms.cpus}`);
     guest.isUnproven = false;
+    guest.hasLostHome = false;
     guest.host = process.host;
     guest.isRunning = true;
     guest.mayMove = model.drained.has(process.host);

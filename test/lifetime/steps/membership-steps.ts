@@ -15,10 +15,11 @@ async function createToken({ site, terminal }: Context, options = ""): Promise<s
   return /"token": *"([^"]+)"/.exec(await site.must(terminal, `token create -o json${options}`))?.[1] ?? "none";
 }
 
-/** A drain and a cordon are stored on the host's own disk. */
+/** A drain is stored on the host's own disk. */
 function wipe({ site, model }: Context, host: string): void {
   site.wipe(host);
   model.drained.delete(host);
+  for (const guest of [...model.guests.values(), ...model.deleted.values()]) guest.hasLostHome ||= guest.host === host;
 }
 
 async function reinstall(at: Context, host: string, isMember: boolean): Promise<void> {

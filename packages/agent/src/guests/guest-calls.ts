@@ -133,7 +133,10 @@ export const guestCalls = {
   ],
   hostHas: [z.object({ kind: z.enum(["file", "bridge", "network"]), name: text }), z.object({ has: z.boolean() })],
   /** The remaining disks of an earlier guest of this name and, with `isBuilt`, the files that `env_disk` would take. */
-  keptDisks: [z.object({ guest, isBuilt: z.boolean() }), z.object({ recorded: z.array(text), files: z.array(path) })],
+  keptDisks: [
+    z.object({ guest, isBuilt: z.boolean() }),
+    z.object({ recorded: z.array(text), files: z.array(path), hasRecord: z.boolean().optional() }),
+  ],
   /** Which guests use these images, apart from `except`. */
   imageUsers: [
     z.object({ except: guest.optional(), images: z.array(image) }),

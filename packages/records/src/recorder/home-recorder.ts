@@ -121,6 +121,24 @@ export class HomeRecorder {
     return this.#deps.queues.inTurn(guest, this.#record(guest, deletedVolumes));
   }
 
+  /** Records on behalf of a lost home that the guest's disks are gone. Only shared storage can show that here. */
+  recordDeletion(guest: GuestId, deletedVolumes: readonly string[]): Task {
+    return this.#deps.queues.inTurn(guest, this.#recordDeletion(guest, deletedVolumes));
+  }
+
+  *#recordDeletion(guest: GuestId, deletedVolumes: readonly string[]): Task {
+    const ports = this.#ports;
+    const held = ports.records.get(guest);
+    if (held === undefined || !held.disks.every(({ shared }) => shared)) return;
+    const change = { off: "removed", detached: detachedDisks(ports, held) } as const;
+    const content = yield* this.#withoutDefinition(held, change, deletedVolumes);
+    const isCurrent = ports.records.get(guest) === held && isRecordCurrent(held, ports.guest(guest)?.requiredRecord);
+    if (!isCurrent || ports.wantedState(guest) !== "removed" || content === held) return;
+    if (content.extension?.off !== "deleted") return;
+    yield* this.#deps.writer.commitAtHome(held, content);
+    if (endsWith("stop", "disk deletion")) ports.endStop(guest);
+  }
+
   stop(): void {
     for (const guest of [...this.#watches.keys()]) this.#unwatch(guest);
   }

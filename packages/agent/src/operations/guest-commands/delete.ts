@@ -3,7 +3,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
 import { knowsPools } from "./pools.ts";
-import { asRefusal, definingHosts, guestHosts, RemoteGuest } from "./remote-guest.ts";
+import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 export async function planDelete(
   { guest: name, disks = false, foreign_volumes: foreign }: CommandOf<"delete">,
@@ -37,12 +37,21 @@ export async function planDelete(
   };
 }
 
-/** No host has a new guest that could never start, but its promise names its files. */
 async function hostOfDisks(name: string, defining: readonly string[], fleet: FleetAccess): Promise<RemoteGuest> {
+  const { answers } = await findKeptDisks(name, fleet);
+  const { up, away } = await guestHosts(fleet);
+  const keeper = answers.find(({ recorded }) => recorded.length > 0)?.host;
+  // A reinstalled host gets no record of a guest that is no longer promised.
+  const isLost = (host: string) =>
+    ![...up, ...away].includes(host) || answers.some((each) => each.host === host && each.hasRecord === false);
   try {
-    return await RemoteGuest.find(name, fleet);
+    const last = await RemoteGuest.find(name, fleet);
+    return keeper !== undefined && isLost(last.host) ? new RemoteGuest(name, keeper, fleet) : last;
   } catch (error) {
-    if (defining.length > 0 || !(error instanceof AgentError && error.code === "REFUSED")) throw error;
+    if (defining.length > 0 || !(error instanceof AgentError)) throw error;
+    if (keeper !== undefined) return new RemoteGuest(name, keeper, fleet);
+    if (error.code !== "REFUSED") throw error;
+    // No host has a new guest that could never start, but its promise names its files.
     return new RemoteGuest(name, (await fleet.snapshot()).self, fleet);
   }
 }

@@ -60,7 +60,7 @@ export class RemoteGuest {
       .catch(asRefusal);
     if (items[0] !== undefined) return items[0];
     throw new AgentError("REFUSED", `${this.host} has no definition of ${this.name}`, {
-      remedy: `See \`berth explain ${guestWord(this.name)}\`.`,
+      remedy: `If that host was reinstalled, start the guest once. Otherwise see \`berth explain ${guestWord(this.name)}\`.`,
     });
   }
 
@@ -94,7 +94,7 @@ export async function requireOnHosts(
  * Asks each reachable host what an earlier guest of this name has left.
  * @param builtOn the class of the hosts that would build a disk for the name
  */
-async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string) {
+export async function findKeptDisks(guest: string, fleet: FleetAccess, builtOn?: string) {
   const { up, away } = await guestHosts(fleet);
   const builds = (host: string) => builtOn !== undefined && (host === builtOn || !up.includes(builtOn));
   const ask = (host: string) =>

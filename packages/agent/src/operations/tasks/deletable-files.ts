@@ -111,7 +111,10 @@ async function reasonToKeep(
         return `${guest} has not run with it, and ${host} has its own file of that name`;
     return undefined;
   }
-  if (!isMissing) return isSameDisk(recorded, here) ? undefined : `it is not the file that ${guest} wrote`;
+  // Only the home would have recorded that another file has taken the path.
+  const isReplaced = !deps.records.get(guest)?.applied && (recorded.inode ?? here.inode) !== here.inode;
+  if (!isMissing)
+    return isSameDisk(recorded, here) && !isReplaced ? undefined : `it is not the file that ${guest} wrote`;
   const home = deps.records.get(guest)?.host;
   if (recorded.shared) return here.shared ? undefined : `its storage is not available on ${self}`;
   return home === versionHost(self) ? undefined : `it is on ${home}`;

@@ -6,7 +6,7 @@ import { promiseOf, taskOf } from "../../core/tasks.ts";
 import { deletableFiles } from "./deletable-files.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { describeFiles, filePorts, filesIntent, hasLocalFile, readIntent, requireWritable } from "./job-files.ts";
-import { recordRemoval } from "./kept-disks.ts";
+import { recordDeletion } from "./kept-disks.ts";
 import {
   guestHosts,
   type InterruptedTask,
@@ -46,7 +46,7 @@ export async function deleteDisks(
       const obstacle = presence ?? (await remove(deps, guest, { files, epoch }));
       if (obstacle !== undefined) throw refusal(obstacle);
       for (const path of confirmed ?? []) if (kept.has(path)) control.warn(keptText(path));
-      await recordRemoval(deps, guest);
+      await recordDeletion(deps, guest);
     },
   };
 }
@@ -60,7 +60,7 @@ export async function recoverDeletion(subject: InterruptedTask): Promise<"done" 
     return {
       kept: `disks of ${guest} are kept, because ${why}; \`berth delete ${guestWord(guest)} --disks\` deletes them`,
     };
-  await recordRemoval(deps, guest);
+  await recordDeletion(deps, guest);
   return "done";
 }
 

@@ -20,16 +20,25 @@ export async function keptDisks(
   const record = deps.records.get(guest);
   return {
     recorded: record === undefined ? [] : await remainingDisks(deps, record),
+    hasRecord: record !== undefined,
     files: isBuilt ? await builtFiles(deps, guest) : [],
   };
 }
 
 /** Records a removed guest at its home. The recorder cannot see that a pool's volume is gone, so this tells it. */
-export async function recordRemoval(deps: TaskDependencies, guest: GuestId): Promise<void> {
+async function recordRemoval(deps: TaskDependencies, guest: GuestId): Promise<void> {
   const record = deps.records.get(guest);
   if (record?.host !== versionHost(deps.home.self)) return;
   // The recorder reports its own failures.
   await promiseOf(deps.recorder.machine.home.record(guest, await deletedVolumes(deps, record))).catch(() => {});
+}
+
+/** Records that this host has deleted a guest's disks, even if the guest's home was wiped or has left the fleet. */
+export async function recordDeletion(deps: TaskDependencies, guest: GuestId): Promise<void> {
+  const record = deps.records.get(guest);
+  if (record === undefined || (record.applied && record.host === versionHost(deps.home.self)))
+    return recordRemoval(deps, guest);
+  await promiseOf(deps.recorder.machine.home.recordDeletion(guest, await deletedVolumes(deps, record)));
 }
 
 /** A disk counts as remaining if its storage does not respond or is not mounted, or if its host cannot be asked. */
@@ -47,7 +56,7 @@ async function remainingDisks(deps: TaskDependencies, record: StateRecord): Prom
   const disks = record.disks.filter(({ source }) => !deleted.includes(source.place));
   const verdicts = await Promise.all(disks.map((disk) => remains(disk).catch(() => true)));
   const remaining = disks.flatMap(({ source }, index) => (verdicts[index] ? source.place : []));
-  // The home's record of the deletion may not have arrived yet.
+  // Other hosts get the home's record of a deletion only while the name is promised.
   const { detached = [], unopened = [] } = record.extension ?? {};
   const isKeptByDeletion = (place: string) => detached.includes(place) || unopened.includes(place);
   return !isHome && remaining.length < record.disks.length && remaining.every(isKeptByDeletion) ? [] : remaining;
