@@ -67,8 +67,7 @@ export class Life {
     const attempt = async () => {
       const result = await this.#attempt(step);
       if (result.outcome !== "refused" || !mustSucceed || step.kind.mayRefuse?.test(result.output)) return result;
-      const { hasLostHome } = model.guests.get(step.values.guest ?? "") ?? {};
-      if (hasLostHome && result.output.includes("start the guest once")) return result;
+      if (model.explainsRefusal(step.values.guest ?? "", result.output)) return result;
       if (performance.now() < endMs) return undefined;
       this.#report("refusal", result.output);
       return result;

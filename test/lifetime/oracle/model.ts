@@ -43,6 +43,8 @@ export interface Guest {
   isUnproven?: boolean;
   /** Its last host has been wiped, so jobs are refused until it has run again. */
   hasLostHome?: boolean;
+  /** A snapshot was taken before its first run, with the warning that only one host knows it. */
+  hasUnrecordedSnapshot?: boolean;
   /** A command or a documented rule allows its present run to end, or to migrate. */
   mayRestart?: boolean;
   mayMove?: boolean;
@@ -168,6 +170,16 @@ export class Model {
     const mayBeUnseen = this.fault !== undefined && guest.host === undefined;
     const hosts = this.candidates(guest);
     return waitsForHost || isBlocked || mayBeUnseen || hosts.length === 0 ? "either" : hosts;
+  }
+
+  /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
+  explainsRefusal(name: string, text: string): boolean {
+    const { hasLostHome, isUnproven, hasUnrecordedSnapshot } = this.guests.get(name) ?? {};
+    return [
+      hasLostHome && /start the guest once/,
+      isUnproven && /berth accept-data/,
+      hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,
+    ].some((reason) => reason && reason.test(text));
   }
 
   /** Returns the conditions that are in force for a step about one guest, or about all. */

@@ -163,6 +163,7 @@ export const diskSteps: readonly StepKind[] = [
     isSensible: (at) => !snapshotsOf(at).has(at.snapshot),
     job: ({ guest, snapshot }) => ({ kind: "create-snapshot", guest, name: snapshot }),
     effect(at) {
+      at.model.guest(at.guest).hasUnrecordedSnapshot ||= at.plan.includes("knows the snapshot");
       const included = [...termsOf(at).disks].filter(([target]) => !at.plan.includes(`does not include ${target}`));
       snapshotsOf(at).set(at.snapshot, new Map(included.map(([, disk]) => [disk, disk.writes])));
     },

@@ -48,6 +48,10 @@ export async function createSnapshot(subject: TaskGuest, { name }: TaskOf<"creat
   );
   if (disks.some(({ shared }) => !shared))
     limits.push("While it has snapshots, a live migration does not copy its local disks.");
+  if (!isActive && deps.startCheck.recordOf(guest) === undefined)
+    limits.push(
+      `Until ${guest} has run, only ${deps.home.self} knows the snapshot. A rollback of the guest's deletion does not restore it.`,
+    );
   const isInternal =
     disks.every(({ format }) => format === "qcow2") &&
     !firmwareLocations(definition).some(({ kind }) => kind === "nvram") &&
