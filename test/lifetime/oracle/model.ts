@@ -179,7 +179,7 @@ export class Model {
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
       hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,
-    ].some((reason) => reason && reason.test(text));
+    ].some((reason) => reason instanceof RegExp && reason.test(text));
   }
 
   /** Returns the conditions that are in force for a step about one guest, or about all. */
