@@ -66,7 +66,8 @@ function deleteGuest(disks: boolean, weight: number): StepKind {
       if (model.fault && model.fault.kind !== "removed" && model.hypervisors.includes(model.fault.host))
         model.halfDeleted.add(name);
       if (guest === undefined) return;
-      Object.assign(guest, { isRunning: false, isStopped: false });
+      // A rollback brings a stopped guest back stopped, if it has ever run.
+      Object.assign(guest, { isRunning: false, isStopped: guest.isStopped && guest.host !== undefined });
       if (!disks) return void model.deleted.set(name, guest);
       for (const disk of guest.terms.disks.values()) {
         // The overlays on a borrowed image are Berth's.
