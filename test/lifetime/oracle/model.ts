@@ -174,8 +174,12 @@ export class Model {
 
   /** Whether a documented limit of the guest's situation is the reason that a refusal gives. */
   explainsRefusal(name: string, text: string): boolean {
-    const { hasLostHome, isUnproven, hasUnrecordedSnapshot } = this.guests.get(name) ?? {};
+    const guest = this.guests.get(name);
+    if (guest === undefined) return false;
+    const { isRunning, hasLostHome, isUnproven, hasUnrecordedSnapshot } = guest;
     return [
+      // A guest that waits for a host could start at any moment.
+      this.shouldRun(guest) && !isRunning && /berth explain/,
       hasLostHome && /start the guest once/,
       isUnproven && /berth accept-data/,
       hasUnrecordedSnapshot && /has no snapshot|libvirt does not list/,
