@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { expect, test } from "vitest";
 import { lifetime } from "./lifetime-process.ts";
 

@@ -1,3 +1,4 @@
+// @module-tag exclusive
 import { test } from "vitest";
 import { sitePair } from "./site-pair.ts";
 import { preparation, stepsFor } from "./steps.ts";

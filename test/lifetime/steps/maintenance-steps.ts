@@ -28,7 +28,9 @@ function destinations({ model }: Situation, name: string): string[] {
 
 export const allArePromised = ({ model }: Situation) =>
   ![...model.guests.values()].some(({ isUnpromised }) => isUnpromised);
+/** A host keeps the claim of a held guest, even if that is off. */
 export const canEmpty = (at: Situation, host: string) =>
+  [...at.model.held].every((name) => at.model.guests.get(name)?.host !== host) &&
   at.model.guestsOn(host).every(({ name }) => destinations(at, name).length > 0);
 const isHypervisor = (at: Situation) => at.model.hypervisors.includes(at.host) && allArePromised(at);
 
