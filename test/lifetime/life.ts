@@ -72,7 +72,10 @@ export class Life {
       this.#report("refusal", result.output);
       return result;
     };
-    const { outcome, plan } = await until("the step ends", attempt, Number.POSITIVE_INFINITY, 1_500);
+    const { outcome, plan, isSent } = await until("the step ends", attempt, Number.POSITIVE_INFINITY, 1_500);
+    // A script skips the dry run, so the command itself must refuse too.
+    if (isSent === false && (await send(site, step, model, false)).code === 0)
+      throw new Error(`the command was accepted, although its dry run was refused: ${plan}`);
     await this.#eventually("the fleet settles", () => this.#awaited());
     await this.#oracle.checkGuests(site.processes());
     const { created, deleted } = this.#oracle.checkFiles(site.processes());
@@ -86,11 +89,11 @@ export class Life {
     return outcome;
   }
 
-  async #attempt(step: Step): Promise<{ outcome: Outcome; output: string; plan: string }> {
+  async #attempt(step: Step): Promise<{ outcome: Outcome; output: string; plan: string; isSent?: false }> {
     const [site, model] = [this.#site, this.#model];
     const dryRun = step.kind.hasDryRun && (await this.#dryRun(step));
     const plan = dryRun?.output ?? "";
-    if (dryRun && dryRun.code !== 0) return { outcome: "refused", output: plan, plan };
+    if (dryRun && dryRun.code !== 0) return { outcome: "refused", output: plan, plan, isSent: false };
     const expect: Context["expect"] = (what, holds) => this.#goals.set(what, holds);
     const context: Context = { ...situationOf(step, model), site, plan, expect };
     const apply = () => step.kind.effect?.(context);
