@@ -53,7 +53,7 @@ export interface RecordExtension {
   readonly shares?: readonly RecordedShare[];
   /** The images that the guest was given since its last run. Releases up to 0.4.0 only keep an earlier list. */
   readonly unopened?: readonly string[];
-  /** The disks that policy has taken from the guest since its last run. The same holds for older releases. */
+  /** The disks that policy has taken from the guest since its last run. Releases up to 0.4.0 ignore this list. */
   readonly detached?: readonly string[];
   /** A block job is writing to one of the backing images. */
   readonly isCommitting?: true;
