@@ -50,6 +50,10 @@ export interface Host {
   /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
   summary(now: Now): HostSummary;
   guest(guest: GuestId): GuestView | undefined;
+  /** Returns the other machine that may still run the guest, whether or not it is reachable. */
+  mayRunOn(guest: GuestId, now: Now): RemoteProcess | undefined;
+  /** Returns why an incarnation of another host may still run the guests that need its lease. */
+  mayRunGuests(host: HostId, inc: number, now: Now): RunReason | undefined;
   /** Returns the current input of the placement plan. Has no side effects. */
   placementSnapshot(now: Now): PlacementSnapshot;
   /** Returns why this host would refuse a live migration from the guest's owner, or undefined if it would accept. */
@@ -85,6 +89,22 @@ export type GuestPhase =
   | "arriving"
   | "unknown";
 
+/**
+ * Why a process may still exist. The agent's snapshot includes these strings, so they are fixed.
+ *
+ * - `pin`, `unconfined`: it needs no lease. Only the host's return or an operator ends the uncertainty.
+ * - `hold`, `extension`: the host has a lease although it may be silent.
+ * - `grant`: the host's lease is valid, or is not yet known to have expired.
+ * - `unfenced`: the lease has expired, so the process is paused. It continues if the host renews before it is fenced.
+ */
+export type RunReason = "pin" | "unconfined" | "hold" | "extension" | "grant" | "unfenced";
+
+/** Another machine on which a guest's process may exist, as `mayStillRun` decides. */
+export interface RemoteProcess {
+  readonly host: HostId;
+  readonly reason: RunReason;
+}
+
 /** One guest in a {@link HostView}. The agent's snapshot includes it, so the field names are fixed. */
 export interface GuestView {
   readonly guest: GuestId;
@@ -114,6 +134,8 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps an owned guest from running as promised. Absent if nothing does, and in the result of `Host.guest`. */
   readonly trouble?: string;
+  /** Absent if no other machine can be running the guest, and in the result of `Host.guest`. */
+  readonly mayRunOn?: RemoteProcess;
   /** The disks whose registers have kept this host from claiming the guest. */
   readonly takenDisks?: readonly TakenDisk[];
   /** The latest response to a `disk-request` under the present claim. */

@@ -4,7 +4,16 @@
  */
 
 import type { HostEvent, OperatorCommand, StartEvent } from "../base/events.ts";
-import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "../base/host.ts";
+import type {
+  GuestView,
+  Host,
+  HostInit,
+  HostSummary,
+  HostView,
+  ReceivedEntry,
+  RemoteProcess,
+  RunReason,
+} from "../base/host.ts";
 import { Outbox } from "../base/outbox.ts";
 import { Random } from "../base/random.ts";
 import type { LogEvent, Ready } from "../base/ready.ts";
@@ -24,10 +33,12 @@ import { onGuestFault } from "../guests/running/faults.ts";
 import { buildFeed } from "../guests/running/feed.ts";
 import { refusesExecution } from "../guests/running/owned.ts";
 import { noteUndoneResumes } from "../guests/running/pauses.ts";
+import { hostEvidence, remoteProcess } from "../guests/running/remote-process.ts";
 import { onRecorded, onRecording, onWritingRecord } from "../guests/running/state-record.ts";
 import { fenceRefusal } from "../lease-extender/fence-refusal.ts";
 import { onArrival, refusesArrival } from "../move/arrival.ts";
 import type { PlacementSnapshot } from "../placement/snapshot.ts";
+import { mayStillRun } from "../rules/may-still-run.ts";
 import type { Rules } from "../rules/rules.ts";
 import type { AmendRegisters } from "../voter-set/reset-quorum.ts";
 import type { AgentRun } from "./agent-run.ts";
@@ -91,6 +102,15 @@ export class HostMachine implements Host {
   guest(guest: GuestId): GuestView | undefined {
     const found = this.#agentRun?.guests.context.all.get(guest);
     return found === undefined ? undefined : guestView(this.#started.guests.context, found);
+  }
+
+  mayRunOn(guest: GuestId, now: Now): RemoteProcess | undefined {
+    const found = this.#agentRun?.guests.context.all.get(guest);
+    return found && remoteProcess(this.#started.guests.context, found, now);
+  }
+
+  mayRunGuests(host: HostId, inc: number, now: Now): RunReason | undefined {
+    return mayStillRun(hostEvidence(this.#started.guests.context, host, inc, now), "lease");
   }
 
   gossipEntries(now: Now): readonly ReceivedEntry[] {

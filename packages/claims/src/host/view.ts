@@ -12,6 +12,7 @@ import { isSwitchedOff } from "../guests/orders/held-guests.ts";
 import { formerOwners } from "../guests/running/disk-fence.ts";
 import { needsNoLease, pinAwaits } from "../guests/running/pinning.ts";
 import { problemOf } from "../guests/running/problem.ts";
+import { remoteProcess } from "../guests/running/remote-process.ts";
 import { awaitsText } from "../guests/running/runs.ts";
 import { claimedVersion, needsRecord } from "../guests/running/state-record.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
@@ -79,7 +80,12 @@ export function hostView(agentRun: AgentRun, now: Now, scope?: "owned"): HostVie
   const all = [...agentRun.guests.context.all.values()];
   const guests = (scope === undefined ? all : all.filter(({ claim }) => claim.is === scope)).map((g) => {
     const problem = problemOf(g);
-    const view = { ...guestView(agentRun.guests.context, g), ...(problem !== undefined && { trouble: problem }) };
+    const mayRunOn = remoteProcess(agentRun.guests.context, g, now);
+    const view = {
+      ...guestView(agentRun.guests.context, g),
+      ...(problem !== undefined && { trouble: problem }),
+      ...(mayRunOn && { mayRunOn }),
+    };
     const left = secondsToDestroy(g, now);
     return left === undefined
       ? view

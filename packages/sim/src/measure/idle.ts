@@ -108,6 +108,8 @@ function counted(core: Host, count: IdleCount): Host {
     refusesExecution: (guest, now) => core.refusesExecution(guest, now),
     guest: (guest) => core.guest(guest),
     advertsOf: (guest) => core.advertsOf(guest),
+    mayRunGuests: (host, inc, now) => core.mayRunGuests(host, inc, now),
+    mayRunOn: (guest, now) => core.mayRunOn(guest, now),
     gossipEntries: (now) => core.gossipEntries(now),
   };
 }

@@ -8,7 +8,8 @@ import type { DiskOutcome } from "../../claimant/proposal.ts";
 import type { ControllerContext } from "../context.ts";
 import { noteDiskResponse, ownedClaim } from "../state/claim.ts";
 import type { GuestState } from "../state.ts";
-import { isCutOff, unfencedOwners } from "./disk-fence.ts";
+import { unfencedOwners } from "./disk-fence.ts";
+import { remoteProcess } from "./remote-process.ts";
 
 /** A request that cannot be handled now gets no response, and the agent repeats it. */
 export function onDiskRequest(context: ControllerContext, guest: GuestId, request: DiskRequest, now: Now): void {
@@ -17,7 +18,7 @@ export function onDiskRequest(context: ControllerContext, guest: GuestId, reques
   const claim = g && ownedClaim(g);
   if (g === undefined || claim === undefined) return;
   const respond = (obstacle: string | undefined) => noteDiskResponse(g, { id: request.id, obstacle });
-  if (claim.by === "gossip" || request.identity === undefined) respond(recordedUse(context, request));
+  if (claim.by === "gossip" || request.identity === undefined) respond(recordedUse(context, request, now));
   else if (!holder.isLeased(now) || here.clearing || claim.inc !== holder.identity.inc)
     respond("this host has no lease, so it cannot tell whether another guest uses the disk");
   else if (g.action?.kind === "move") respond("the guest is migrating");
@@ -29,7 +30,8 @@ export function onDiskRequest(context: ControllerContext, guest: GuestId, reques
 export function onDiskOutcome(context: ControllerContext, g: GuestState, outcome: DiskOutcome, now: Now): void {
   const { request, isChosen, holder } = outcome;
   const { id } = request;
-  if (isChosen) noteDiskResponse(g, { id, obstacle: recordedUse(context, request) ?? lateWrites(context, g, now) });
+  if (isChosen)
+    noteDiskResponse(g, { id, obstacle: recordedUse(context, request, now) ?? lateWrites(context, g, now) });
   else if (holder?.heldBy !== undefined && holder.owner !== null)
     noteDiskResponse(g, { id, obstacle: inUseText(holder.heldBy, holder.owner), heldBy: holder.heldBy });
 }
@@ -42,26 +44,23 @@ function inUseText(guest: GuestId, host: HostId): string {
  * Finds a user on another host that holds no register: it is in gossip mode, got the disk through virsh or an older
  * release, or has migrated since policy took the disk from it.
  */
-function recordedUse(context: ControllerContext, { users }: DiskRequest): string | undefined {
+function recordedUse(context: ControllerContext, { users }: DiskRequest, now: Now): string | undefined {
   for (const user of users) {
-    const host = possibleHost(context, user);
+    const host = possibleHost(context, user, now);
     if (host !== undefined) return inUseText(user, host);
   }
   return undefined;
 }
 
-/** Returns the other host on which the guest may execute, now or once that host has a lease again. */
-function possibleHost(context: ControllerContext, guest: GuestId): HostId | undefined {
-  const { all, self, pins, gossip, claimant } = context;
-  const known = all.get(guest)?.known;
-  if (known === undefined || known.owner === null || known.owner === self) return undefined;
-  const { owner: host, inc } = known;
-  const advert = gossip.store.guest(guest).get(host);
+/** Returns the other host on which the guest may write to the disks of its record. */
+function possibleHost(context: ControllerContext, guest: GuestId, now: Now): HostId | undefined {
+  const g = context.all.get(guest);
+  const host = g && remoteProcess(context, g, now)?.host;
+  if (host === undefined || g?.known?.owner !== host) return host;
+  const advert = context.gossip.store.guest(guest).get(host);
   // The record of a guest that waits to start describes its last run, and its claim has taken the disks of the next.
-  if (advert?.state === "off" && advert.epoch >= known.epoch && known.run.pin === undefined) return undefined;
-  if (pins.isElsewhere(known)) return host;
-  const isFenced = advert?.mode !== "gossip" && claimant.fences.isFenced(host, inc);
-  return isFenced || isCutOff(context, { host, inc }) ? undefined : host;
+  const awaitsStart = advert?.state === "off" && advert.epoch >= g.known.epoch && g.known.run.pin === undefined;
+  return awaitsStart ? undefined : host;
 }
 
 function lateWrites(context: ControllerContext, g: GuestState, now: Now): string | undefined {
