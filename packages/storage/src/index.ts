@@ -65,4 +65,5 @@ export {
   tcpConnections,
 } from "./tcp-connections.ts";
 export { endToolsOn, toolsWith } from "./tool-processes.ts";
+export { withToolSupervisor } from "./tool-supervisor.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

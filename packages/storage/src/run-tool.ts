@@ -1,7 +1,9 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import type { Duplex } from "node:stream";
 import { AgentError } from "@berth/runtime/agent-error";
 import { setAwakeTimeout } from "@berth/runtime/process/awake-timeout";
 import { asStorageUser } from "./storage-user.ts";
+import { type ToolSupervisor, toolSupervisor } from "./tool-supervisor.ts";
 
 export interface ToolOptions {
   /** Standard input. Use it for secrets, which would be visible as arguments. */
@@ -47,7 +49,12 @@ export const runTool: RunTool = (
   const fail = (what: string, exit: ToolError["exit"]) =>
     reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
   const [file, ...words] = asStorageUser([program, ...args]);
-  const child = spawn(file, words, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort });
+  const options = { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env }, signal: abort };
+  const supervisor = toolSupervisor();
+  const child =
+    supervisor === undefined
+      ? spawn(file, words, options)
+      : spawnSupervised([file, ...words], options, supervisor, { promise, reject });
   // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
   const timer = setAwakeTimeout(() => {
     child.kill("SIGKILL");
@@ -70,3 +77,29 @@ export const runTool: RunTool = (
   });
   return promise.finally(() => clearInterval(timer));
 };
+
+/** The shell executes the program only after a line on descriptor 3, and answers there if it cannot find it. */
+const gate = 'read -r _ <&3 || exit; command -v "$1" >/dev/null || { echo >&3; exit 127; }; exec "$@" 3<&-';
+
+/** Starts a process group that executes nothing before the supervisor has admitted it, even if this process dies. */
+function spawnSupervised(
+  command: readonly string[],
+  options: SpawnOptions,
+  supervisor: ToolSupervisor,
+  { promise, reject }: Omit<PromiseWithResolvers<string>, "resolve">,
+): ChildProcess {
+  const stdio = Array<"pipe">(4).fill("pipe");
+  const child = spawn("/bin/sh", ["-c", gate, "sh", ...command], { ...options, stdio, detached: true });
+  if (child.pid === undefined) return child;
+  const control = child.stdio[3] as Duplex;
+  control.on("error", () => {}).on("data", () => child.emit("error", { code: "ENOENT" }));
+  try {
+    const release = supervisor.admit(child.pid);
+    promise.then(release, release);
+    control.write("\n");
+  } catch (error) {
+    control.destroy();
+    reject(error);
+  }
+  return child;
+}

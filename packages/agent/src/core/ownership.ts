@@ -27,6 +27,10 @@ export class Ownership {
     return this.#machine.view(this.#clock.now(), scope);
   }
 
+  isPausedBy(guest: GuestId, job: string): boolean {
+    return this.#machine.jobPauses().some((pause) => pause.guest === guest && pause.job === job);
+  }
+
   /** Returns the gossip entries without tombstones, of which there can be thousands. */
   gossip() {
     return this.#machine.gossipEntries(this.#clock.now()).filter(({ entry }) => entry.body !== null);

@@ -122,6 +122,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.spaceMonitor.refresh();
   });
   subscribeGuestMonitors(services);
+  // The standby takes over before a failed agent has exited, and then reports that no step of a job runs here.
+  services.events.on("fatal", () => services.jobs.engine.stop());
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.

@@ -13,6 +13,7 @@ import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
 import { hasEnded, standbyPath } from "../dead-man/agent-on-duty.ts";
 import { deadManPaths, readExtendedFeed } from "../dead-man/file-link.ts";
+import { killJobTools } from "../dead-man/job-tools.ts";
 import type { DeadManSettings } from "../dead-man/run-dead-man.ts";
 import { replaceTmpfsFile } from "../dead-man/tmpfs-file.ts";
 import { guestsDown } from "./guest-watch.ts";
@@ -55,6 +56,7 @@ const standby = new Standby({
   isAgentOnDuty,
   readCharter: () => files.read("charter"),
   readFeed: () => readExtendedFeed(paths),
+  killTools: () => killJobTools(settings.runDir).length > 0,
   probe: (hosts) => channel.probe(hosts),
   log,
 });

@@ -57,6 +57,8 @@ export type DeadManEvent =
     }
   /** Sent every `pollMs`, with the current content of the tmpfs file. */
   | { readonly kind: "poll"; readonly feed?: DeadManFeed }
+  /** Follows `kill-tools`: whether a tool remains whose files another host can reach. */
+  | { readonly kind: "tools-killed"; readonly isAnyLeft: boolean }
   /** The result of `observe`. A guest that is not listed is confirmed to be off. */
   | { readonly kind: "observed"; readonly guests: readonly DeadManObservation[] }
   /** The result of `freeze`: the process that was signaled, or undefined if the guest cannot be frozen. */
@@ -76,6 +78,8 @@ export type DeadManAction =
   /** Observes every guest: its process by pid and start time, and its state through libvirt with a short timeout. */
   | { readonly kind: "observe" }
   | DeadManCall
+  /** Kills the processes that the agent has started for jobs (protocol, step 25). */
+  | { readonly kind: "kill-tools" }
   /** Destroys the guest's storage connections, together with the data that the kernel has not yet sent on them. */
   | { readonly kind: "sever"; readonly guest: GuestId }
   /** `freeze`, `inspect` and `thaw` are immediate and do not depend on the hypervisor. */

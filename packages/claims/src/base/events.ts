@@ -10,6 +10,7 @@ import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { DiskRelease, DiskRequest } from "./disk-request.ts";
 import type { ExtenderReport } from "./extender-types.ts";
+import type { JobPauseEvent } from "./job-types.ts";
 import type { ArrivalEvent, DrainTerms } from "./move-state.ts";
 import type { Action, DeadManFeed } from "./ready.ts";
 import type { StandbyCharter } from "./standby-types.ts";
@@ -138,6 +139,7 @@ export interface ReachablePeer {
 export type HostEvent =
   | StartEvent
   | ArrivalEvent
+  | JobPauseEvent
   /**
    * Timer event, due at `nextWakeMs` at the latest; extra ones are harmless. Work that is due within `aheadMs` and may
    * run early is done too, which saves a wake-up. @default 0

@@ -2,6 +2,7 @@
  * What the lease extender exchanges with its own host's protocol machine and with the extenders of other hosts. `life`
  * is the number of the agent run.
  */
+import type { AgentRunId } from "./job-types.ts";
 import { type Deadline, later } from "./time.ts";
 import type { Configuration, HostId } from "./types.ts";
 
@@ -46,6 +47,8 @@ export interface ExtendedLease {
 }
 
 export type ExtenderReport =
+  /** The host's standby has reported that this agent run and the tools of its jobs have ended. */
+  | { readonly kind: "run-ended"; readonly host: HostId; readonly run: AgentRunId }
   | ({ readonly kind: "own" } & ExtendedLease)
   | ({ readonly kind: "grant"; readonly isStandby?: true } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
 

@@ -11,6 +11,7 @@ import type { MaintenanceSlot } from "../formats/orders.ts";
 import type { PlacementSnapshot } from "../placement/snapshot.ts";
 import type { DiskResponse, TakenDisk } from "./disk-request.ts";
 import type { HostEvent } from "./events.ts";
+import type { AgentRunId, JobPause, LeaseTerm, RemoteTurn, SeenClaim } from "./job-types.ts";
 import type { DrainTerms } from "./move-state.ts";
 import type { Ready } from "./ready.ts";
 import type { ShutdownView } from "./shutdown-state.ts";
@@ -50,10 +51,20 @@ export interface Host {
   /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
   summary(now: Now): HostSummary;
   guest(guest: GuestId): GuestView | undefined;
-  /** Returns the other machine that may still run the guest, whether or not it is reachable. */
-  mayRunOn(guest: GuestId, now: Now): RemoteProcess | undefined;
+  /**
+   * Returns the other machine that may still run the guest, whether or not it is reachable.
+   * @param seen a claim that the caller knows of, and that this host may have missed
+   */
+  mayRunOn(guest: GuestId, now: Now, seen?: SeenClaim): RemoteProcess | undefined;
   /** Returns why an incarnation of another host may still run the guests that need its lease. */
   mayRunGuests(host: HostId, inc: number, now: Now): RunReason | undefined;
+  /** Returns why another host, or a tool that its agent has started, may still perform a step of that turn. */
+  mayRunStep(turn: RemoteTurn, now: Now): RunReason | undefined;
+  /** Undefined without a lease, or while the dead-man does not know of it because no policy has been loaded. */
+  leaseTerm(now: Now): LeaseTerm | undefined;
+  /** On a voter: the last agent run of the host that has ended with all its jobs' tools, according to its standby. */
+  endedRunOf(host: HostId): AgentRunId | undefined;
+  jobPauses(): readonly JobPause[];
   /** Returns the current input of the placement plan. Has no side effects. */
   placementSnapshot(now: Now): PlacementSnapshot;
   /** Returns why this host would refuse a live migration from the guest's owner, or undefined if it would accept. */

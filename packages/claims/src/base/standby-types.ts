@@ -25,3 +25,9 @@ export interface StandbyCharter {
 
 /** A standby continues its agent's run number. It numbers its requests from here, which no agent run reaches. */
 export const firstStandbyAttempt = 2 ** 40;
+
+/**
+ * A standby numbers its requests from here once the tools of its agent's jobs have ended (protocol, step 25). Standbys
+ * of release 0.4.0 never reach this number, and voters of that release take it for any other.
+ */
+export const firstEndedAttempt = 2 ** 41;

@@ -45,6 +45,8 @@ export class DeadMan {
   #expired = false;
   #expiredMs = 0;
   #feedWatchdog = true;
+  /** Since when (boot time) a job's tool has survived its kill. */
+  #toolsLeftMs: number | undefined;
   #nextWakeMs = 0;
   #nextObserveMs = 0;
   /** When the observation in progress was requested (boot time). */
@@ -72,6 +74,9 @@ export class DeadMan {
         return;
       case "observed":
         this.#onObserved(event.guests);
+        return;
+      case "tools-killed":
+        this.#toolsLeftMs = event.isAnyLeft ? (this.#toolsLeftMs ?? now.bootMs) : undefined;
         return;
       case "freezing":
         this.#onFreezing(event.guest, event.process, now);
@@ -125,6 +130,7 @@ export class DeadMan {
     else if (now.bootMs - this.#expiredMs > undoneResumeMs) this.#undoneResumes = [];
     for (const { guest, process, nextInspectionMs } of this.#frozen.values())
       if (now.bootMs >= nextInspectionMs) this.#actions.push({ kind: "inspect", guest, process });
+    if (this.#rules.jobs.killsTools(expired)) this.#actions.push({ kind: "kill-tools" });
     if (!expired) {
       this.#feedWatchdog = true;
       for (const { guest, surrender } of this.#listed())
@@ -142,6 +148,7 @@ export class DeadMan {
   #setExpired(expired: boolean): void {
     this.#expired = expired;
     this.#watched.clear();
+    this.#toolsLeftMs = undefined;
     this.#nextObserveMs = 0;
     for (const frozen of this.#frozen.values()) frozen.nextInspectionMs = 0;
     this.#log(
@@ -185,9 +192,11 @@ export class DeadMan {
       const next = [severMs, killMs, stopMs].find((ms) => ms > late) ?? Number.POSITIVE_INFINITY;
       this.#nextWakeMs = Math.min(this.#nextWakeMs, now.bootMs + next - late);
     }
-    const feed = this.#rules.feedsWatchdog(unstopped, pastStop);
+    const isToolStuck = now.bootMs - (this.#toolsLeftMs ?? now.bootMs) >= stopMs;
+    const feed = this.#rules.feedsWatchdog(unstopped + Number(isToolStuck), pastStop || isToolStuck);
+    const stuck = pastStop ? `${unstopped} guests` : "the tools of a job";
     if (!feed && this.#feedWatchdog)
-      this.#log("alarm", "WATCHDOG_STOPPED", `${unstopped} guests cannot be stopped; the host must reset`);
+      this.#log("alarm", "WATCHDOG_STOPPED", `${stuck} cannot be stopped; the host must reset`);
     this.#feedWatchdog = feed;
     if (unstopped > 0 || now.bootMs >= this.#nextObserveMs) this.#requestObservation(now);
   }

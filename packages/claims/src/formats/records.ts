@@ -34,6 +34,8 @@ export interface StoredClaim {
   readonly pinState?: PinState;
   /** An operator suspended the guest, and only an operator resumes it. */
   readonly pausedByHand?: true;
+  /** The id of a job that may have suspended the guest, and alone resumes it. Releases up to 0.4.0 ignore it. */
+  readonly pausedByJob?: string;
   /** The guest's memory was saved under this claim, so the next start may restore it. */
   readonly saved?: true;
   /** A local copy predates the claim. It must not be resumed, since the guest may have run on another host since. */

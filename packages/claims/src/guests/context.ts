@@ -124,6 +124,8 @@ export interface LocalState {
   /** The destinations of this host's migrations in progress. */
   readonly moving: Set<HostId>;
   policySeen: boolean;
+  /** No earlier agent run on this store was promised a guest or has owned one. */
+  readonly hasNoHistory: boolean;
   /** When this agent run began (boot time). */
   startedMs: number;
   /** The number of guests that are owned, being claimed or being adopted. */

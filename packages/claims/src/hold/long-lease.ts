@@ -138,7 +138,7 @@ export class LongLease {
     this.#agreed.set(reply.voter, { withholdsLeases: reply.withholdsLeases === true });
     if (!this.#isGranted && rules.isHoldGranted(membership.voterIds, attempt.acks)) {
       this.#isGranted = true;
-      if (attempt.until !== undefined) holder.hold(attempt.until);
+      if (attempt.until !== undefined) holder.hold(attempt.until, now);
     }
     if (this.#isGranted && this.#agreed.size === membership.config.voters.length)
       this.nextMs = Number.POSITIVE_INFINITY;

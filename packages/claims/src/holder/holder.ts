@@ -6,6 +6,7 @@
  * this agent run, and only while the lease that it grants has not expired (protocol, step 3).
  */
 import type { ExtendedLease, OwnLease } from "../base/extender-types.ts";
+import type { LeaseTerm } from "../base/job-types.ts";
 import type { Membership } from "../base/membership.ts";
 import type { Outbox } from "../base/outbox.ts";
 import { majority } from "../base/quorum.ts";
@@ -14,6 +15,7 @@ import type { HostId, VoterId } from "../base/types.ts";
 import type { Renew, RenewReply } from "../formats/messages.ts";
 import type { Identity } from "../formats/records.ts";
 import type { Rules } from "../rules/rules.ts";
+import { LeaseLapses } from "./lease-lapses.ts";
 import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**
@@ -51,6 +53,7 @@ export class Holder {
   readonly #deps: HolderDependencies;
   readonly #host: HostId;
   readonly late = new OverdueHosts();
+  readonly lapses: LeaseLapses;
   readonly #lastReplyAt = new Map<VoterId, Now>();
   #identity: Identity;
   #attempts = new Map<number, Attempt>();
@@ -72,6 +75,8 @@ export class Holder {
   #grantedBy: number | undefined;
   /** Since when (boot time) the lease has been held without a gap. */
   #heldSinceMs = 0;
+  /** Counts how often this agent run has gained a lease while it had none. */
+  #terms = 0;
   /** The last two times (boot time) at which an expired lease was regained, each with its end at that time. */
   #regained: readonly { readonly atMs: number; readonly untilMs: number }[] = [];
 
@@ -80,6 +85,7 @@ export class Holder {
     init: { readonly host: HostId; readonly identity: Identity; readonly validUntil: Deadline | undefined },
   ) {
     this.#deps = deps;
+    this.lapses = new LeaseLapses(deps.rules);
     this.#host = init.host;
     this.#identity = init.identity;
     this.#validUntil = init.validUntil;
@@ -98,7 +104,8 @@ export class Holder {
     return this.#paused;
   }
 
-  hold(until: Deadline): void {
+  hold(until: Deadline, now: Now): void {
+    if (!this.isLeased(now)) this.#terms += 1;
     this.#heldUntil = until;
   }
 
@@ -126,6 +133,12 @@ export class Holder {
   isLeased(now: Now): boolean {
     const { validUntil } = this;
     return validUntil !== undefined && !this.#deps.rules.holderPassed(validUntil, now);
+  }
+
+  term(now: Now): LeaseTerm | undefined {
+    if (!this.isLeased(now) || this.isFenced) return undefined;
+    const { inc, life } = this.#identity;
+    return { run: { inc, life }, number: this.#terms };
   }
 
   get wasGrantedByCurrent(): boolean {
@@ -275,6 +288,8 @@ export class Holder {
   onRenewReply(reply: RenewReply, now: Now): RenewResult {
     this.#lastReplyAt.set(reply.voter, now);
     const late = this.late.learn(reply.voter, reply.late, now);
+    const sentAt = this.#attempts.get(reply.attempt)?.sentAt;
+    if (sentAt !== undefined) this.lapses.learn(reply, sentAt, this.#deps.membership.config, now);
     const before = this.#fencedBy.length;
     let changed = false;
     if (reply.inc !== this.#identity.inc) return { changed, late };
@@ -313,7 +328,10 @@ export class Holder {
     this.#renewedUntil = later(until, this.#renewedUntil ?? until);
     this.#grantedBy = reply.cfg;
     if (this.#validUntil !== undefined && holderRemainingMs(this.#validUntil, until) >= 0) return false;
-    if (!this.isLeased(now)) this.#heldSinceMs = now.bootMs;
+    if (!this.isLeased(now)) {
+      this.#heldSinceMs = now.bootMs;
+      this.#terms += 1;
+    }
     if (this.#validUntil !== undefined && !this.isLeased(now))
       this.#regained = [{ atMs: now.bootMs, untilMs: until.bootMs }, ...this.#regained.slice(0, 1)];
     const wasEnough = rules.leaseSuffices(this.remainingMs(now), membership.config);
@@ -376,6 +394,7 @@ export class Holder {
     this.#attempts = new Map();
     this.#forgetFences();
     this.late.forget();
+    this.lapses.onConfigChange();
     this.#isNewConfig = true;
     this.renewSoon();
   }

@@ -14,6 +14,7 @@ import type {
   RemoteProcess,
   RunReason,
 } from "../base/host.ts";
+import type { AgentRunId, JobPause, LeaseTerm, RemoteTurn, SeenClaim } from "../base/job-types.ts";
 import { Outbox } from "../base/outbox.ts";
 import { Random } from "../base/random.ts";
 import type { LogEvent, Ready } from "../base/ready.ts";
@@ -31,9 +32,10 @@ import { hasCopyOrClaim, isSwitchedOff } from "../guests/orders/held-guests.ts";
 import { onDiskRequest } from "../guests/running/added-disks.ts";
 import { onGuestFault } from "../guests/running/faults.ts";
 import { buildFeed } from "../guests/running/feed.ts";
+import { jobPauses, onJobPause } from "../guests/running/job-pauses.ts";
 import { refusesExecution } from "../guests/running/owned.ts";
 import { noteUndoneResumes } from "../guests/running/pauses.ts";
-import { hostEvidence, remoteProcess } from "../guests/running/remote-process.ts";
+import { hostEvidence, remoteProcess, remoteStep, unknownProcess } from "../guests/running/remote-process.ts";
 import { onRecorded, onRecording, onWritingRecord } from "../guests/running/state-record.ts";
 import { fenceRefusal } from "../lease-extender/fence-refusal.ts";
 import { onArrival, refusesArrival } from "../move/arrival.ts";
@@ -61,6 +63,7 @@ export class HostMachine implements Host {
   #standbyGuests: StandbyGuests | undefined;
   #changedStandbyGuests: Ready["standbyGuests"];
   #wasLeased = false;
+  #isFed = false;
   #fedUntilMs = Number.NaN;
   #nextWakeMs: number | undefined;
 
@@ -104,13 +107,31 @@ export class HostMachine implements Host {
     return found === undefined ? undefined : guestView(this.#started.guests.context, found);
   }
 
-  mayRunOn(guest: GuestId, now: Now): RemoteProcess | undefined {
+  mayRunOn(guest: GuestId, now: Now, seen?: SeenClaim): RemoteProcess | undefined {
     const found = this.#agentRun?.guests.context.all.get(guest);
+    if (seen !== undefined && (found?.known?.epoch ?? 0) < seen.epoch)
+      return unknownProcess(this.#started.guests.context, seen, now);
     return found && remoteProcess(this.#started.guests.context, found, now);
   }
 
   mayRunGuests(host: HostId, inc: number, now: Now): RunReason | undefined {
     return mayStillRun(hostEvidence(this.#started.guests.context, host, inc, now), "lease");
+  }
+
+  mayRunStep(turn: RemoteTurn, now: Now): RunReason | undefined {
+    return remoteStep(this.#started.guests.context, turn, now);
+  }
+
+  leaseTerm(now: Now): LeaseTerm | undefined {
+    return this.#isFed ? this.#agentRun?.holder.term(now) : undefined;
+  }
+
+  endedRunOf(host: HostId): AgentRunId | undefined {
+    return this.#agentRun?.voter?.state.endedRuns.get(host);
+  }
+
+  jobPauses(): readonly JobPause[] {
+    return this.#agentRun === undefined ? [] : jobPauses(this.#agentRun.guests.context);
   }
 
   gossipEntries(now: Now): readonly ReceivedEntry[] {
@@ -177,6 +198,10 @@ export class HostMachine implements Host {
         return;
       case "disk-request":
         onDiskRequest(guests.context, event.guest, event.request, now);
+        return;
+      case "job-pause-begins":
+      case "job-pause-ends":
+        onJobPause(guests.context, event, now);
         return;
       case "guest-fault":
         onGuestFault(guests.context, event, now);
@@ -405,7 +430,9 @@ export class HostMachine implements Host {
     agentRun.guests.feedDirty = false;
     this.#fedUntilMs = until;
     const feed = buildFeed(agentRun.guests.context, agentRun.bootId, agentRun.earlierFeed);
-    if (feed !== undefined) this.#outbox.feed(feed);
+    if (feed === undefined) return;
+    this.#outbox.feed(feed);
+    this.#isFed = true;
   }
 
   #earliestWake(agentRun: AgentRun, now: Now): number {

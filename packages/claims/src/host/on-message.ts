@@ -97,7 +97,8 @@ export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderR
   const { holder, voter, guests, membership } = agentRun;
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
   for (const report of reports) {
-    if (report.kind === "own") holder.onExtended(report);
+    if (report.kind === "run-ended") voter?.state.endedRuns.set(report.host, report.run);
+    else if (report.kind === "own") holder.onExtended(report);
     else if (report.cfg === voter?.state.activeCfg) {
       const { host, inc, expires } = report;
       extendLease(voter.state, host, inc, expires);

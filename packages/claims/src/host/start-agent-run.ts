@@ -66,7 +66,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
   const leaseReturn = new LeaseReturn({ rules, outbox, membership }, durable);
   if (earlierFeed !== undefined && !holds.isEmpty && !leaseReturn.isReturnedBy(identity.inc))
-    holder.hold(earlierFeed.deadline);
+    holder.hold(earlierFeed.deadline, now);
   const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds, leaseReturn });
   const startupBarrier = new StartupBarrier(
     { late: holder.late, membership },
@@ -203,6 +203,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     awaitedHosts: new Map(),
     moving: new Set(),
     policySeen: false,
+    hasNoHistory: !event.durable.some(({ kind }) => kind === "promised" || kind === "owned"),
     samePolicySinceMs: undefined,
     clearing: false,
     switchingOff: false,

@@ -13,7 +13,7 @@ import type {
   Grant,
   OwnLease,
 } from "../base/extender-types.ts";
-import { firstStandbyAttempt } from "../base/standby-types.ts";
+import { firstEndedAttempt, firstStandbyAttempt } from "../base/standby-types.ts";
 import { after, holderRemainingMs, later, type Now } from "../base/time.ts";
 import type { HostId, VoterId } from "../base/types.ts";
 import { productionRules, type Rules } from "../rules/rules.ts";
@@ -89,6 +89,12 @@ export class LeaseExtender {
     if (message.kind === "extend") return this.#onRequest(from, message);
     this.#onReply(from, message);
     return undefined;
+  }
+
+  /** Lets a standby's further requests say that the tools of its agent's jobs have ended. */
+  reportEnd(): void {
+    if (this.#lastAttempt < firstEndedAttempt)
+      this.#lastAttempt = firstEndedAttempt + Math.ceil(this.#ports.now().monoMs);
   }
 
   #takeCommands(): void {
@@ -169,6 +175,8 @@ export class LeaseExtender {
     if (!this.#rules.extendsGrant(grant.expires, this.#ports.now())) return undefined;
     this.#grants.set(from, { ...grant, expires });
     this.#granted.set(from, request);
+    if (request.attempt >= firstEndedAttempt && (last?.life !== request.life || last.attempt < firstEndedAttempt))
+      this.#ports.report({ kind: "run-ended", host: from, run: { inc: request.inc, life: request.life } });
     return reply;
   }
 }

@@ -16,6 +16,8 @@ export interface StandbyPorts extends Pick<ExtenderPorts, "now" | "wakeAt" | "pu
   readCharter(): StandbyCharter | undefined;
   /** Returns the dead-man's file, including any extension. */
   readFeed(): DeadManFeed | undefined;
+  /** Kills the tools that the agent has started for jobs. Returns whether one of them is left. */
+  killTools(): boolean;
   /** Only agents answer probes. Their replies arrive through `onProbed`. */
   probe(hosts: readonly HostId[]): void;
   log(event: LogEvent): void;
@@ -46,7 +48,10 @@ export class Standby {
 
   /** Call when an agent has ended, and when the timer fires. */
   wake(): void {
-    this.#extenderOf(this.#charter()?.lease)?.wake();
+    const extender = this.#extenderOf(this.#charter()?.lease);
+    if (extender === undefined) return;
+    if (this.#rules.jobs.reportsEnd(this.#ports.killTools())) extender.reportEnd();
+    extender.wake();
   }
 
   /** Handles a message whose sender is authenticated. Returns the reply if it is a request that is granted. */

@@ -1,5 +1,5 @@
 /**
- * Decides whether another host may still run a guest's process. Silence is no evidence: a host keeps its lease without
+ * Decides whether another host may still run a guest's process or a job's step. Silence is no evidence: a host keeps its lease without
  * a peer connection, and a pinned guest needs no lease at all. Code outside this package uses the answer in the host's
  * view, and never derives one from reachability.
  */
@@ -20,21 +20,25 @@ export interface HostEvidence {
   readonly isExtended: boolean;
   /** According to their latest replies, the grants of a majority of the voters have expired. */
   readonly hasGrantExpired: boolean;
+  /** For a step: its lease has provably lapsed since its turn began, or its agent and its tools have ended (step 25). */
+  readonly hasTurnEnded?: boolean;
 }
 
 /**
- * What ends a guest's process on a host that is cut off.
+ * What ends a process on a host that is cut off.
  *
  * - `lease`: the dead-man stops it when the lease expires.
  * - `pin`: nothing does, and its claim has a pin that `confirm-dead` has not ended.
  * - `none`: nothing is certain to, because it is in gossip mode or was never claimed.
+ * - `term`: it is a job's step, which ends for good with the first gap in the lease, or with its agent and its tools.
  */
-export type Confinement = "lease" | "pin" | "none";
+export type Confinement = "lease" | "pin" | "none" | "term";
 
-/** Returns why the host may execute the guest, now or once it has a lease again; undefined if it never will. */
+/** Returns why the host may execute the process, now or once it has a lease again; undefined if it never will. */
 export function mayStillRun(host: HostEvidence, confinement: Confinement): RunReason | undefined {
   if (confinement === "pin") return "pin";
-  if (host.isConfirmedOff || host.hasRejoined) return undefined;
+  // A new incarnation does not wait for the tools of a job.
+  if (host.isConfirmedOff || (confinement === "term" ? host.hasTurnEnded : host.hasRejoined)) return undefined;
   if (confinement === "none") return "unconfined";
   if (host.isFenced) return undefined;
   if (host.isHeld) return "hold";

@@ -31,6 +31,7 @@ import type { Hold, HoldOrder, StopOrder } from "../formats/hold-messages.ts";
 import type { DurableRecord } from "../formats/records.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { placementRules } from "../placement/placement-rules.ts";
+import { jobRules } from "./job-rules.ts";
 import { endsWith } from "./lifetimes.ts";
 import { pinRules } from "./pin-rules.ts";
 import { replicaRules } from "./replica-rules.ts";
@@ -366,6 +367,7 @@ export const productionRules = Object.freeze({
   coversLostQuorum: (isVoter: boolean): boolean => isVoter,
   shutdown: shutdownRules,
   standby: standbyRules,
+  jobs: jobRules,
 
   // Registers of former guests: protocol, step 18.
 

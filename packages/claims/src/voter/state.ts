@@ -4,6 +4,7 @@
  */
 
 import { noBallot } from "../base/ballot.ts";
+import type { AgentRunId } from "../base/job-types.ts";
 import type { Deadline, Now } from "../base/time.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "../base/types.ts";
 import type { SnapshotPage } from "../formats/messages.ts";
@@ -37,6 +38,8 @@ export interface VoterState {
   readonly syncedOrders: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
   readonly extensions: Map<HostId, RecentExtension>;
+  /** The last agent run that each host's standby has reported as ended. */
+  readonly endedRuns: Map<HostId, AgentRunId>;
   /** The newer incarnation that waits for each host's lease to expire. */
   readonly waiting: Map<HostId, number>;
   /** The hosts that another installation has replaced since their last lease. */
@@ -84,6 +87,7 @@ export function loadVoter(
     next: { promised: noBallot },
     leases: new Map(),
     extensions: new Map(),
+    endedRuns: new Map(),
     waiting: new Map(),
     replaced: new Set(),
     contested: new Map(),

@@ -81,6 +81,7 @@ export class DeadManFixture {
     return {
       now: () => this.#now,
       wakeAt: () => {},
+      killTools: () => false,
       readFeed: () => this.file,
       observe: (done) => {
         const { kernelStorage } = this;

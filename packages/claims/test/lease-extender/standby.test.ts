@@ -23,7 +23,15 @@ function voter(disk = "v1") {
   const keeper = new CharterKeeper(publish, { kind: "start", durable, config, bootId: "b", nonce: "n" });
   const nothing = () => undefined;
   const standby = new Standby({
-    ...{ wakeAt: nothing, publish: nothing, send: nothing, readFeed: nothing, probe: nothing, log: nothing },
+    ...{
+      wakeAt: nothing,
+      publish: nothing,
+      send: nothing,
+      killTools: () => false,
+      readFeed: nothing,
+      probe: nothing,
+      log: nothing,
+    },
     now: () => ({ bootMs: 0, monoMs: 0 }),
     isAgentOnDuty: () => false,
     readCharter: () => charter,

@@ -176,6 +176,7 @@ export class SmallFleet {
     return {
       now: () => this.now(),
       wakeAt: (bootMs) => this.at(Math.max(1, bootMs - this.nowMs), poll),
+      killTools: () => false,
       readFeed: () => {
         if (m.feed === undefined || m.feed.deadline.bootMs <= this.nowMs) m.stoppedMs = this.nowMs;
         return m.feed;

@@ -3,21 +3,34 @@
  * every step that may have begun, its predecessor can begin no other, and two jobs cannot both get the same guest.
  * Only a job that changes nothing but the policy can begin without a majority, and only if no reachable host objects.
  */
-import type { HostId } from "@berth/claims";
+import type { AgentRunId, Configuration, HostId } from "@berth/claims";
 import { Refusal } from "../refusal.ts";
-import { response, run, type Task } from "../task.ts";
+import { response, run, sleep, type Task, type Timers } from "../task.ts";
 import { compareJobs, continuesAlone, isFinished, type Job, type JobBallot, needsQuorum } from "./job.ts";
+import type { CountedVote, JobPeers } from "./job-peers.ts";
 import type { JobReplica, JobVote } from "./job-replica.ts";
+import type { JobVoter } from "./job-voter.ts";
 
 export interface JournalPorts<J extends Job> {
   readonly self: HostId;
+  readonly timers: Timers;
   readonly replica: JobReplica<J>;
-  voters(): readonly HostId[];
-  /** The other hosts that get a copy. */
-  peers(): readonly HostId[];
-  /** Undefined for a reachable host whose release has no jobs. Fails if the host does not respond. */
-  send(host: HostId, job: J, promise: JobBallot | undefined): Task<JobVote<J> | undefined>;
+  readonly voter: Pick<JobVoter<J>, "vote">;
+  readonly peers: Pick<JobPeers<J>, "hosts" | "vote">;
+  config(): Pick<Configuration, "number" | "voters">;
+  /** Returns a job as it is stored. @default unchanged */
+  stored?(job: J): J;
 }
+
+interface Tally<J extends Job> {
+  readonly isChosen: boolean;
+  readonly votes: readonly JobVote<J>[];
+  /** The voters that have accepted but do not count yet, if they would complete the majority. */
+  readonly behind: readonly HostId[];
+}
+
+/** After a change of voters, a write waits this long for them to catch up. */
+const catchUp = { limitMs: 10_000, pollMs: 100 };
 
 /** The host no longer runs the job, and must not act on it. */
 export class JobNotStored extends Refusal {}
@@ -37,9 +50,9 @@ export class JobJournal<J extends Job> {
 
   /** Stores a new job, and returns the version to run. @throws like {@link write} */
   *begin(job: J): Task<J> {
-    const { isChosen, votes } = yield* this.#collect(job, undefined);
-    if (isChosen) return job;
-    if (needsQuorum(job) || votes.some(({ isAccepted }) => !isAccepted)) throw notStored(job, votes);
+    const tally = yield* this.#store(job);
+    if (tally.isChosen) return job;
+    if (needsQuorum(job) || tally.votes.some(({ isAccepted }) => !isAccepted)) throw notStored(job, tally);
     const marked = { ...job, serial: job.serial + 1, withoutQuorum: true };
     yield* this.write(marked);
     return marked;
@@ -47,12 +60,12 @@ export class JobJournal<J extends Job> {
 
   /** @throws JobNotStored; the errors of this host's disk */
   *write(job: J): Task {
-    const { isChosen, votes } = yield* this.#collect(job, undefined);
-    if (!isChosen) throw notStored(job, votes);
+    const tally = yield* this.#store(this.#ports.stored?.(job) ?? job);
+    if (!tally.isChosen) throw notStored(job, tally);
   }
 
   /** Makes this host the runner of a job, and returns its newest version, which may be finished. @throws JobNotStored */
-  *takeOver(known: J): Task<J> {
+  *takeOver(known: J, agentRun?: AgentRunId): Task<J> {
     const { self: host, replica } = this.#ports;
     const round = 1 + Math.max(replica.entries.get(known.id)?.promised.round ?? 0, this.#rounds.get(known.id) ?? 0);
     const { isChosen, votes } = yield* this.#collect(known, { round, host });
@@ -63,35 +76,45 @@ export class JobJournal<J extends Job> {
       throw new JobNotStored("no quorum has let this host continue the job");
     }
     this.#rounds.delete(known.id);
-    const job = isFinished(newest) ? newest : { ...newest, round, host, serial: newest.serial + 1 };
+    const job = isFinished(newest) ? newest : { ...newest, round, host, run: agentRun, serial: newest.serial + 1 };
     yield* this.write(job);
     return job;
   }
 
+  *#store(job: J): Task<Tally<J>> {
+    const { timers } = this.#ports;
+    for (const endMs = timers.nowMs() + catchUp.limitMs; ; yield* sleep(timers, catchUp.pollMs)) {
+      const tally = yield* this.#collect(job, undefined);
+      if (tally.isChosen || tally.behind.length === 0 || timers.nowMs() >= endMs) return tally;
+    }
+  }
+
   /** Voters of an earlier release count only once all others have answered, so that commands work during an upgrade. */
-  *#collect(job: J, promise: JobBallot | undefined): Task<{ isChosen: boolean; votes: readonly JobVote<J>[] }> {
-    const ports = this.#ports;
-    const own = yield* ports.replica.vote(job, promise);
-    if (!own.isAccepted) return { isChosen: false, votes: [own] };
-    const [voters, peers, votes] = [ports.voters(), ports.peers(), [own]];
-    const count = { accepted: Number(voters.includes(ports.self)), older: 0, pending: peers.length, isOver: false };
+  *#collect(job: J, promise: JobBallot | undefined): Task<Tally<J>> {
+    const { self, voter, peers, config } = this.#ports;
+    const own = yield* voter.vote(job, promise);
+    if (!own.isAccepted) return { isChosen: false, votes: [own], behind: [] };
+    const [{ number, voters }, hosts] = [config(), peers.hosts()];
+    const answers = new Map<HostId, CountedVote<J> | undefined>([[self, own]]);
+    const count = { pending: hosts.length, isOver: false };
     return yield* response((respond) => {
       const judge = () => {
+        const votes = [...answers.values()].filter((vote) => vote !== undefined);
         const isUnopposed = count.pending === 0 && votes.every(({ isAccepted }) => isAccepted);
-        const hasMajority = 2 * (count.accepted + (isUnopposed ? count.older : 0)) > voters.length;
-        const isChosen = hasMajority || (isUnopposed && continuesAlone(job, ports.self));
+        const accepting = voters
+          .map(({ host }) => host)
+          .filter((host) => answers.has(host) && (answers.get(host)?.isAccepted ?? isUnopposed));
+        const behind = accepting.filter((host) => (answers.get(host)?.countsIn ?? number) !== number);
+        const isMajority = (size: number) => 2 * size > voters.length;
+        const isChosen = isMajority(accepting.length - behind.length) || (isUnopposed && continuesAlone(job, self));
         if (count.isOver || (!isChosen && count.pending > 0)) return;
         count.isOver = true;
-        respond({ isChosen, votes: [...votes] });
+        respond({ isChosen, votes, behind: isMajority(accepting.length) ? behind : [] });
       };
-      for (const host of peers)
-        run(ports.send(host, job, promise), (outcome) => {
+      for (const host of hosts)
+        run(peers.vote(host, job, promise), (outcome) => {
           count.pending -= 1;
-          if (outcome.ok && outcome.value !== undefined) votes.push(outcome.value);
-          if (outcome.ok && voters.includes(host)) {
-            if (outcome.value === undefined) count.older += 1;
-            else if (outcome.value.isAccepted) count.accepted += 1;
-          }
+          if (outcome.ok) answers.set(host, outcome.value);
           judge();
         });
       judge();
@@ -99,8 +122,12 @@ export class JobJournal<J extends Job> {
   }
 }
 
-function notStored(job: Job, votes: readonly JobVote<Job>[]): JobNotStored {
+function notStored(job: Job, { votes, behind }: Tally<Job>): JobNotStored {
   const other = votes.find(({ isAccepted }) => !isAccepted)?.job;
+  if (other === undefined && behind.length > 0)
+    return new JobNotStored(
+      `the voters on ${behind.join(" and ")} have yet to copy the fleet's jobs; bring back or remove the hosts that \`berth status\` lists as down`,
+    );
   if (other === undefined) return new JobNotStored("no quorum has stored the job; see `berth status`");
   if (other.id === job.id) return new JobNotStored("another host has taken the job over");
   return new JobConflict(`another command is still working on ${other.guests.join(" and ")}; see \`berth get jobs\``);

@@ -32,6 +32,15 @@ export class JobReplica<J extends Job> {
     return [...this.entries.values()].map(({ job }) => job);
   }
 
+  get unfinished(): J[] {
+    return this.all().filter((job) => !isFinished(job));
+  }
+
+  /** Adopts what another host has accepted and promised. */
+  merge(entry: JobEntry<J>): Task {
+    return this.#queue.inTurn("writes", this.#merge(entry));
+  }
+
   /**
    * Keeps the newest version of a job. The vote accepts it unless a higher ballot was promised.
    * @param promise a ballot to promise as well, for a host that takes the job over
@@ -42,7 +51,9 @@ export class JobReplica<J extends Job> {
 
   *#vote(job: J, promise: JobBallot | undefined): Task<JobVote<J>> {
     const held = this.entries.get(job.id);
-    const rival = held === undefined && promise === undefined && job.serial === 1 ? this.#rivalOf(job) : undefined;
+    // A repeated write is checked again, because this host may have copied the rival since the first.
+    const isNew = promise === undefined && job.serial === 1 && (held?.job.serial ?? 1) === 1;
+    const rival = isNew ? this.#rivalOf(job) : undefined;
     if (rival !== undefined) return { ...rival, isAccepted: false };
     const newest = held === undefined || compareJobs(job, held.job) > 0 ? job : held.job;
     const { round, host } = promise ?? job;
@@ -58,9 +69,19 @@ export class JobReplica<J extends Job> {
     return { ...entry, isAccepted: promise === undefined ? isAllowed && compareJobs(job, newest) === 0 : isHigher };
   }
 
-  #rivalOf({ guests }: J): JobEntry<J> | undefined {
+  *#merge({ job, promised: { round, host } }: JobEntry<J>): Task {
+    const held = this.entries.get(job.id);
+    const newest = held === undefined || compareJobs(job, held.job) > 0 ? job : held.job;
+    const isHigher = held === undefined || compareBallots({ round, host }, held.promised) > 0;
+    if (!isHigher && newest === held.job) return;
+    const entry = { job: newest, promised: isHigher ? { round, host } : held.promised };
+    yield* this.#persist(entry);
+    this.entries.set(job.id, entry);
+  }
+
+  #rivalOf({ id, guests }: J): JobEntry<J> | undefined {
     return [...this.entries.values()].find(
-      ({ job }) => !isFinished(job) && job.guests.some((guest) => guests.includes(guest)),
+      ({ job }) => job.id !== id && !isFinished(job) && job.guests.some((guest) => guests.includes(guest)),
     );
   }
 }

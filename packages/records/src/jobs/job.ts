@@ -1,5 +1,5 @@
 /** A guest command whose progress a quorum has stored. Jobs are stored and sent, so their field names are fixed. */
-import type { GuestId, HostId } from "@berth/claims";
+import type { AgentRunId, GuestId, HostId, SeenClaim } from "@berth/claims";
 
 interface StepTraits {
   /** A completed step can be taken back. After any other step, its job can only go forward. */
@@ -71,6 +71,12 @@ export interface Job extends JobBallot {
   readonly hasBegun: boolean;
   /** The only host that can reach the job's files. */
   readonly boundTo?: HostId | undefined;
+  /** The agent run that has this turn, if the job needs a lease. Release 0.4.0 drops this field. */
+  readonly run?: AgentRunId | undefined;
+  /** Set if the current step has begun on the guest's owner. Release 0.4.0 drops this field. */
+  readonly beganUnder?: SeenClaim | undefined;
+  /** The guest's host, if it runs release 0.3.0 and the job's tasks are therefore sent there. */
+  readonly taskHost?: HostId | undefined;
   /** No quorum stored the job when it began, so its host continues it without one. */
   readonly withoutQuorum?: boolean | undefined;
   /** Why the job cannot continue now. */
@@ -85,6 +91,15 @@ export function isFinished({ phase }: Pick<Job, "phase">): boolean {
 /** A job that does no more than `berth policy push` can run without a quorum, as that command can. */
 export function needsQuorum({ steps }: Pick<Job, "steps">): boolean {
   return steps.some(({ kind }) => !stepTraits[kind].isPolicyOnly);
+}
+
+/** Whether the step works on the guest's disks or process, so that two hosts must never perform it at once. */
+export function isExclusive(kind: StepKind | undefined): boolean {
+  return kind !== undefined && !stepTraits[kind].isPolicyOnly && !stepTraits[kind].changesPower;
+}
+
+export function needsLease({ steps, taskHost }: Pick<Job, "steps" | "taskHost">): boolean {
+  return taskHost === undefined && steps.some(({ kind }) => isExclusive(kind));
 }
 
 export function continuesAlone({ withoutQuorum, host }: Job, self: HostId): boolean {

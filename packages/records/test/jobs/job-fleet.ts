@@ -1,6 +1,6 @@
 /** Three voters that run the shipped journal and steps on a model of a guest, and can be interrupted at every port call. */
 import { isFinished, type Job, type StepKind, stepTraits } from "../../src/jobs/job.ts";
-import { JobJournal } from "../../src/jobs/job-journal.ts";
+import { JobJournal, type JournalPorts } from "../../src/jobs/job-journal.ts";
 import { JobReplica } from "../../src/jobs/job-replica.ts";
 import { JobRun } from "../../src/jobs/job-run.ts";
 import { attempt, call, run, type Task } from "../../src/task.ts";
@@ -13,6 +13,13 @@ export type Fault = "crash" | "error" | "stall" | "cancel" | "refusal";
 export function jobOf(steps: readonly StepKind[], more: Partial<Job> = {}): Job {
   const start = { round: 0, host: "h1", serial: 1, phase: "forward", at: 0, hasBegun: false } as const;
   return { id: "a", guests: ["db"], steps: steps.map((kind) => ({ kind })), ...start, ...more };
+}
+
+/** The voters never change, so every vote counts and nothing waits for a timer. */
+export function journalOf(self: string, replica: JobReplica<Job>, voters: string[], peers: JournalPorts<Job>["peers"]) {
+  const config = () => ({ number: 1, voters: voters.map((host) => ({ host, voter: host })) });
+  const timers = { nowMs: () => 0, after: () => () => {} };
+  return new JobJournal({ self, replica, voter: replica, peers, config, timers });
 }
 
 export class JobFleet {
@@ -37,12 +44,9 @@ export class JobFleet {
 
   journal(self: string, turn = { isDead: false }): JobJournal<Job> {
     const fleet = this;
-    return new JobJournal({
-      self,
-      replica: this.replica(self),
-      voters: () => hosts,
-      peers: () => hosts.filter((host) => host !== self),
-      *send(host, job, promise) {
+    return journalOf(self, this.replica(self), hosts, {
+      hosts: () => hosts.filter((host) => host !== self),
+      *vote(host, job, promise) {
         yield* fleet.#point(turn, "network");
         if (fleet.unreachable.has(host)) throw new Error("unreachable");
         if (fleet.older.has(host)) return undefined;

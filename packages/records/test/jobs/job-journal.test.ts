@@ -1,9 +1,9 @@
+import { jobRules } from "@berth/claims";
 import { expect, test } from "vitest";
-import { JobJournal } from "../../src/jobs/job-journal.ts";
 import { JobReplica } from "../../src/jobs/job-replica.ts";
-import { runnerOf } from "../../src/jobs/job-runner.ts";
+import { type RunnerFacts, runnerOf } from "../../src/jobs/job-runner.ts";
 import { immediately, type Outcome, run, type Task, unwrap } from "../../src/task.ts";
-import { JobFleet, jobOf } from "./job-fleet.ts";
+import { JobFleet, jobOf, journalOf } from "./job-fleet.ts";
 
 function now<Value>(task: Task<Value>): Value {
   const outcomes: Outcome<Value>[] = [];
@@ -138,15 +138,19 @@ test.each([
     { owner: "h1" },
     "h2",
   ],
+  ["its lost host if a standby keeps the guest there", revert, { owner: "h1", process: "extension" }, "h1"],
+  ["its lost host if the guest is pinned there", revert, { owner: "h1", process: "pin" }, "h1"],
+  ["any host if only the policy of a pinned guest is left", { at: 1 }, { owner: "h1", process: "pin" }, "h2"],
+  ["any host if the dead-man has stopped the guest", revert, { owner: "h1", process: "unfenced" }, "h2"],
   ["the only host that has its files", { boundTo: "h1" }, { owner: "h3" }, "h1"],
 ])("a job is continued by %s", (_title, job, facts, host) => {
-  const all = { candidates: ["h2", "h3"], owner: undefined, home: undefined, isRunnerLost: true, ...facts };
-  expect(runnerOf({ ...clone, ...job }, all)).toBe(host);
+  const all = { candidates: ["h2", "h3"], owner: undefined, home: undefined, process: undefined, isRunnerLost: true };
+  expect(runnerOf({ ...clone, ...job }, { ...all, ...facts } as RunnerFacts, jobRules)).toBe(host);
 });
 
 test("the only host of a fleet stores a job by itself", () => {
   const replica = new JobFleet().replica("h1");
-  const send = () => immediately(() => undefined);
-  now(new JobJournal({ self: "h1", replica, voters: () => ["h1"], peers: () => [], send }).write(clone));
+  const vote = () => immediately(() => undefined);
+  now(journalOf("h1", replica, ["h1"], { hosts: () => [], vote }).write(clone));
   expect(replica.entries.get(clone.id)?.job).toEqual(clone);
 });

@@ -6,6 +6,7 @@ import { recorderTickMs } from "@berth/records/recorder/recorder";
 import { run, type Task } from "@berth/records/task";
 import type { HostPorts } from "../host/host-ports.ts";
 import type { CallResult } from "../host/hypervisor.ts";
+import type { JobNotice } from "../jobs/job-calls.ts";
 import { DrbdError } from "../replicas/drbd-host.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import type { Notice } from "./notice.ts";
@@ -91,7 +92,7 @@ export class RecordDriver {
     this.#agent.whenAwake(() => this.machines.events.onPeerDown(host));
   }
 
-  onNotice(from: string, notice: Notice): void {
+  onNotice(from: string, notice: Exclude<Notice, JobNotice>): void {
     if (runsOldRelease(this.#ports.mirrors, this.#agent.machine.node)) return;
     this.#agent.whenAwake(() => {
       if (notice.kind === "readiness") this.machines.readiness.onReport(from, notice.obstacles);

@@ -1,4 +1,5 @@
 import type { HoldSubject, profiles } from "@berth/claims";
+import type { JobCommand } from "../jobs/commands.ts";
 
 /**
  * Faults as data. A fault plan is a list of them, and stays valid when one is removed, which is how a failing run is
@@ -148,6 +149,15 @@ export interface FaultShapes {
   readonly "replica-fails": GuestOnHost & Lasting & { readonly keepsMetadata?: boolean };
   /** An operator lets the guest start on this host's replica, current or not. */
   readonly "accept-data": GuestOnHost;
+  /**
+   * An operator gives a guest command on this host. Each step of its job takes about `forMs`. Without `guest`, it
+   * concerns a guest that no host owns.
+   */
+  readonly job: OnHostLasting & { readonly command: JobCommand; readonly guest?: number };
+  /** The tools of jobs are blocked in the kernel, so that they survive a kill. */
+  readonly "stuck-tools": OnHostLasting;
+  /** The file of one of the host's jobs is unreadable when its agent next starts. */
+  readonly "damaged-job": OnHost;
   /** An operator confirms that a host is powered off. */
   readonly "confirm-dead": OnHost;
   /** An operator on this host creates a new voter set after quorum is permanently lost. */

@@ -8,6 +8,7 @@ import { areClonesHeard, canDisproveDeath } from "./blocked-protocols.ts";
 import { dataFaults, replicaFaults } from "./data-injectors.ts";
 import { bulk, type Fault, stopWaitMs } from "./faults.ts";
 import { during, guestName, type InjectorContext, type Injectors } from "./injection.ts";
+import { jobFaults } from "./jobs.ts";
 import { reuseName } from "./reused-names.ts";
 import { siteFaults } from "./site-injectors.ts";
 import { faultText } from "./text.ts";
@@ -279,6 +280,7 @@ const injectors: Injectors = {
   ...replicaFaults,
   ...dataFaults,
   ...siteFaults,
+  ...jobFaults,
   ...maintenance,
   ...networkFaults,
   ...processFaults,

@@ -100,6 +100,10 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "link-cut": (f, n) => `the link between the replicas of ${n.guest(f.guest)} is down, for ${seconds(f.forMs)}`,
   "replica-fails": (f, n) => `the disk of ${n.guest(f.guest)} on ${n.host(f.host)} fails, for ${seconds(f.forMs)}`,
   "accept-data": (f, n) => `an operator accepts the data of ${n.guest(f.guest)} on ${n.host(f.host)}`,
+  job: (f, n) =>
+    `an operator begins a job, ${f.command}, for ${f.guest === undefined ? "a guest without an owner" : n.guest(f.guest)}`,
+  "stuck-tools": (f, n) => `the tools of jobs on ${n.host(f.host)} cannot be killed, for ${seconds(f.forMs)}`,
+  "damaged-job": (f, n) => `a job's file on ${n.host(f.host)} is damaged, and the agent restarts`,
   "confirm-dead": (f, n) => `an operator confirms that ${n.host(f.host)} is dead`,
   "reset-quorum": (f, n) =>
     `an operator resets the quorum on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,

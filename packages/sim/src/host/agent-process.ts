@@ -14,8 +14,11 @@ import {
   recordKey,
   withExtension,
 } from "@berth/claims";
+import type { Notice } from "../data/notice.ts";
 import { RecordDriver } from "../data/record-driver.ts";
 import { isRecordKey, storedRecord } from "../data/record-files.ts";
+import { JobDriver } from "../jobs/job-driver.ts";
+import { isJobKey } from "../jobs/job-files.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import { type StoresListener, startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
@@ -44,6 +47,8 @@ export class AgentProcess {
   readonly stuck = new Set<string>();
   /** Set only in fleets whose guests have data. */
   readonly records: RecordDriver | undefined;
+  /** Set only in fleets that get jobs. */
+  readonly jobs: JobDriver | undefined;
   onStores: StoresListener | undefined;
   readonly leaseThread: LeaseThread;
   /** Whether the agent's run number is durable, so that it may send messages. */
@@ -99,6 +104,7 @@ export class AgentProcess {
     this.leaseThread = new LeaseThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
     this.records = ports.data.size === 0 ? undefined : new RecordDriver(this, ports);
+    this.jobs = ports.jobs && new JobDriver(this, ports, ports.jobs());
   }
 
   get core(): Host {
@@ -124,7 +130,7 @@ export class AgentProcess {
   start(): void {
     const { machine } = this;
     const durable = [...machine.disk.records].flatMap(([key, value]) =>
-      isRecordKey(key) ? [] : (value as DurableRecord),
+      isRecordKey(key) || isJobKey(key) ? [] : (value as DurableRecord),
     );
     const feed = withExtension(machine.feed, machine.extendedLease);
     const nonce = machine.generateNonce();
@@ -132,6 +138,7 @@ export class AgentProcess {
     this.handle({ ...base, charter: machine.charter, ...(feed && { feed }) });
     this.handle({ kind: "members", hosts: this.#ports.members() });
     this.records?.start();
+    this.jobs?.start();
     if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined)
       this.onStores = startProbing(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
@@ -191,6 +198,26 @@ export class AgentProcess {
     this.#ports.delivered(this.machine.node, event);
     if (event.kind !== "policy" || this.records === undefined) this.#loop.handle(event);
     else this.records.onPolicy(event.guests, () => this.#loop.handle(event));
+  }
+
+  /** Calls `done` once the records of all events so far are durable. */
+  whenStored(done: () => void): void {
+    this.machine.disk.write([], () => this.whenAwake(done));
+  }
+
+  onPeerUp(host: string): void {
+    this.records?.onPeerUp(host);
+    this.jobs?.onPeerUp(host);
+  }
+
+  onPeerDown(host: string): void {
+    this.records?.onPeerDown(host);
+    this.jobs?.onPeerDown(host);
+  }
+
+  onNotice(from: string, notice: Notice): void {
+    if (notice.kind === "job-call" || notice.kind === "job-answer") this.jobs?.onNotice(from, notice);
+    else this.records?.onNotice(from, notice);
   }
 
   observe(): void {

@@ -14,6 +14,8 @@ export interface Builds {
   readonly standby: (ports: StandbyPorts) => Standby;
   /** @default the production rules */
   readonly replicas?: Rules["replicas"];
+  /** @default the production rules */
+  readonly jobs?: Rules["jobs"];
 }
 
 /** Deliberate bugs in the code that drives the state machines. Each is enabled by one mutant. */

@@ -98,6 +98,7 @@ export class DeadManProcess {
       releaseDisks: (guest, done) => this.#call("let-go", guest, done),
       sever: (guest) => machine.storage.sever(guest),
       kill: (action) => this.#kill(action),
+      killTools: () => machine.tools.killAll(),
       freezer: this.#freezer(),
       watchdog: (feeds, now) => {
         const { feed } = machine;

@@ -18,6 +18,8 @@ import type {
 import type { StoredRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
+import type { ToolProcesses } from "../jobs/tool-processes.ts";
+import type { JobOracle } from "../oracle/jobs.ts";
 import type { Mirror } from "../replicas/mirror.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -38,6 +40,7 @@ export interface ProcessHost {
   readonly disk: Disk;
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
+  readonly tools: ToolProcesses;
   readonly configFile: Configuration;
   readonly policy: readonly PromisedGuest[];
   readonly watchdogMs: number;
@@ -92,6 +95,8 @@ export interface HostPorts {
   /** The guests whose data is modeled. */
   readonly data: ReadonlyMap<string, GuestData>;
   readonly mirrors: ReadonlyMap<string, Mirror>;
+  /** Undefined if the fleet gets no jobs. */
+  readonly jobs: (() => JobOracle) | undefined;
   /** Reports that an agent has created or received a state record, before the record is durable. */
   offered(node: number, record: StoredRecord): void;
   /** The host has warned that it starts the guest without a word from its home. */

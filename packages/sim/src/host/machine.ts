@@ -7,6 +7,7 @@ import type {
   PromisedGuest,
   StandbyCharter,
 } from "@berth/claims";
+import { ToolProcesses } from "../jobs/tool-processes.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -55,6 +56,7 @@ export class Machine implements ProcessHost {
   readonly hypervisor: Hypervisor;
   readonly watchdogMs: number;
   readonly memoryKib: number;
+  readonly tools: ToolProcesses;
   readonly autostart = new Set<string>();
   readonly onPowerOff: (() => void)[] = [];
   policy: readonly PromisedGuest[] = [];
@@ -109,6 +111,7 @@ export class Machine implements ProcessHost {
     this.#random = deps.random;
     this.#uuidOf = deps.uuidOf;
     this.#ports = ports;
+    this.tools = new ToolProcesses(this, ports.queue);
     this.configFile = configFile;
   }
 
@@ -284,6 +287,7 @@ export class Machine implements ProcessHost {
     this.deadMan?.crash();
     this.deadMan = undefined;
     this.hypervisor.powerOff();
+    this.tools.powerOff();
     this.disk.powerLoss();
     for (const listener of this.onPowerOff) listener();
     this.feed = undefined;

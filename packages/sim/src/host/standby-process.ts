@@ -30,6 +30,7 @@ export class StandbyProcess {
       },
       send: (to, request) => ports.sendDatagram(machine.node, to, request),
       isAgentOnDuty: () => machine.agent !== undefined,
+      killTools: () => machine.tools.killAll(),
       readCharter: () => machine.charter,
       readFeed: () => withExtension(machine.feed, machine.extendedLease),
       probe: (hosts) => {

@@ -109,7 +109,11 @@ function counted(core: Host, count: IdleCount): Host {
     guest: (guest) => core.guest(guest),
     advertsOf: (guest) => core.advertsOf(guest),
     mayRunGuests: (host, inc, now) => core.mayRunGuests(host, inc, now),
-    mayRunOn: (guest, now) => core.mayRunOn(guest, now),
+    mayRunOn: (guest, now, seen) => core.mayRunOn(guest, now, seen),
+    mayRunStep: (turn, now) => core.mayRunStep(turn, now),
+    leaseTerm: (now) => core.leaseTerm(now),
+    endedRunOf: (host) => core.endedRunOf(host),
+    jobPauses: () => core.jobPauses(),
     gossipEntries: (now) => core.gossipEntries(now),
   };
 }

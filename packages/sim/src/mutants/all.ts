@@ -9,6 +9,7 @@ import { commandMutants } from "./commands.ts";
 import { dataMutants } from "./data.ts";
 import { directedMutants } from "./directed.ts";
 import { guestMutants } from "./guest.ts";
+import { jobMutants } from "./jobs.ts";
 import { leaseExtenderMutants } from "./lease-extender.ts";
 import { lifetimeMutants } from "./lifetimes.ts";
 import { lostStoreMutants } from "./lost-store.ts";
@@ -52,6 +53,7 @@ export const mutants: readonly Mutant[] = [
   ...commandMutants,
   ...siteMutants,
   ...pinMutants,
+  ...jobMutants,
   ...lifetimeMutants,
   ...collectionMutants,
   ...outageMutants,

@@ -45,6 +45,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
     extender: (ports) => new LeaseExtender(ports, rules),
     standby: (ports) => new Standby(ports, rules),
     replicas: rules.replicas,
+    jobs: rules.jobs,
   };
 }
 

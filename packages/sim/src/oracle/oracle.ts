@@ -11,6 +11,7 @@ import { CordonOracle } from "./cordons.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, ExecutionOracle, type Exemption } from "./executions.ts";
 import { HoldOracle } from "./holds.ts";
+import { JobOracle } from "./jobs.ts";
 import { LeaseOracle } from "./leases.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
@@ -66,6 +67,7 @@ export class Oracle {
   readonly cordons: CordonOracle;
   readonly holds: HoldOracle;
   readonly site: SiteOracle;
+  readonly jobs: JobOracle;
   readonly data = new Map<string, DataOracle>();
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -96,6 +98,7 @@ export class Oracle {
     this.stops = new StopOracle(fleet);
     this.cordons = new CordonOracle(fleet);
     this.site = new SiteOracle(fleet);
+    this.jobs = new JobOracle(fleet);
     this.outages = new OutageOracle(fleet, this.stops, this.cordons, this.site);
     this.#queue = queue;
     this.#times = times;
@@ -182,6 +185,7 @@ export class Oracle {
 
   executionChanged(machine: Machine, process: GuestProcess, executing: boolean, isPreexisting: boolean): void {
     this.outages.executionChanged(machine, process, executing);
+    this.jobs.executionChanged(machine, process, executing);
     if (!executing) {
       this.executions.ended(process);
       this.writes.halted(process);

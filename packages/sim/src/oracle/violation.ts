@@ -48,6 +48,12 @@ export type ViolationCode =
   | "STOPPED_OUT_OF_ORDER"
   /** Two maintenance runs had the slot at the same time. */
   | "SLOT_SHARED"
+  /** Two hosts, or two tools on one host, worked on one guest's job at the same time. */
+  | "TWO_RUNNERS"
+  /** A job continued from an outdated version, or its result differs from what its steps have done. */
+  | "JOB_FORKED"
+  /** Berth resumed a guest that a job had paused and still needed paused. */
+  | "JOB_PAUSE_ENDED"
   /** Claims are written in an endless loop. */
   | "LIVELOCK"
   /** The fleet has not recovered although the faults are over and the recovery time has passed. */

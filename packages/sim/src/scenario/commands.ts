@@ -30,6 +30,8 @@ export type Expectation = { readonly atMs: number; readonly line: number } & (
   | { readonly kind: "boots"; readonly guest: string; readonly count: number }
   /** The number of executing guests on each host, in host order. */
   | { readonly kind: "loads"; readonly counts: readonly number[] }
+  /** The newest phase of each job that any host has stored, in the order of their commands. */
+  | { readonly kind: "jobs"; readonly phases: readonly string[] }
   | { readonly kind: "whole" }
   | { readonly kind: "violation"; readonly code: string }
 );
@@ -181,7 +183,11 @@ class Draft {
   #readExpectation(tokens: Tokens, atMs: number): void {
     const { line } = tokens;
     if (tokens.take("whole")) this.#expectations.push({ kind: "whole", atMs, line });
-    else if (tokens.take("loads"))
+    else if (tokens.take("jobs")) {
+      const phases: string[] = [];
+      while (!tokens.done) phases.push(tokens.word());
+      this.#expectations.push({ kind: "jobs", phases, atMs, line });
+    } else if (tokens.take("loads"))
       this.#expectations.push({
         kind: "loads",
         counts: Array.from({ length: this.#hosts }, () => tokens.number()),

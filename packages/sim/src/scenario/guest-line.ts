@@ -53,6 +53,7 @@ export function readGuest(tokens: Tokens, eligible: readonly number[]): GuestSpe
 function readIsolated(tokens: Tokens): OnIsolated {
   const kind = tokens.word("pause, down, pause-then-down or run");
   if (kind === "pause" || kind === "down" || kind === "run") return { kind };
+  if (kind === "run-if-pinned") return { kind: "pause", runsIfPinned: true };
   if (kind === "pause-then-down") return { kind, afterMs: tokens.timeMs() };
   return tokens.fail(`"${kind}" is not pause, down, pause-then-down or run`);
 }

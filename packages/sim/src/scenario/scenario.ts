@@ -73,6 +73,10 @@ function checkExpectation(world: World, expectation: Expectation): string | unde
       const missing = livenessViolation(world);
       return missing.length === 0 ? undefined : `the fleet has not recovered: ${missing.join("; ")}`;
     }
+    case "jobs": {
+      const [phases, expected] = [world.oracle.jobs.phases().join(" "), expectation.phases.join(" ")];
+      return phases === expected ? undefined : `the jobs are "${phases}", expected "${expected}"`;
+    }
     case "on": {
       const nodes = world.oracle.executions.copiesOf(expectation.guest).map(({ node }) => node);
       const same = nodes.length === expectation.nodes.length && expectation.nodes.every((node) => nodes.includes(node));

@@ -1,6 +1,7 @@
 import type { HoldSubject } from "@berth/claims";
 import { profiles } from "@berth/claims";
 import type { FaultBody } from "../faults/faults.ts";
+import { type JobCommand, jobCommands } from "../jobs/commands.ts";
 import type { ProfileName } from "../world/fleet-spec.ts";
 
 /**
@@ -155,6 +156,15 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     w.expect("in");
     return { kind: "delay", host, outMs, inMs: w.timeMs(), forMs: w.forMs() };
   },
+  job: (w) => {
+    const command = w.word("a command") as JobCommand;
+    if (!(command in jobCommands)) w.fail(`"${command}" is not one of ${Object.keys(jobCommands).join(", ")}`);
+    const guest = w.take("of") ? { guest: w.guest() } : {};
+    w.expect("on");
+    return { kind: "job", command, ...guest, host: w.node(), forMs: w.forMs() };
+  },
+  "stuck-tools": (w) => ({ kind: "stuck-tools", host: w.node(), forMs: w.forMs() }),
+  "damaged-job": (w) => ({ kind: "damaged-job", host: w.node() }),
   snapshot: (w) => ({ kind: "snapshot", guest: w.guest() }),
   "definition-edit": (w) => ({ kind: "definition-edit", guest: w.guest() }),
   "offline-change": (w) => {

@@ -6,6 +6,7 @@ import { withCommands } from "../faults/commands.ts";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultBody, forEverMs } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
+import { withJobs } from "../faults/jobs.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
 import { withManualActions } from "../faults/manual-actions.ts";
@@ -96,7 +97,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
   const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
-  const fleet = { ...reusing, faults: withoutCollisions(reusing.faults) };
+  const working = options.guestJobs === true ? withJobs(reusing, window) : reusing;
+  const fleet = { ...working, faults: withoutCollisions(working.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   return options.site === true ? withSiteShutdown(whole, window) : whole;
 }
@@ -117,6 +119,7 @@ function randomOptions(seed: number): GeneratorOptions {
     crashes: Prng.stream(seed, "mix crashes").chance(0.3),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     adoption: Prng.stream(seed, "mix adoption").chance(0.15),
+    guestJobs: Prng.stream(seed, "mix jobs").chance(0.35),
     stores: Prng.stream(seed, "mix stores").chance(0.1),
     replicas: Prng.stream(seed, "mix replicas").chance(0.15),
   };

@@ -18,6 +18,7 @@ const additions = {
   commands: "stops, cordons, mistaken fences, and sometimes hundreds of stops or holds",
   stores: "hosts that lose only their storage",
   replicas: "replicated disks, whose links and disks fail",
+  guestJobs: "guest commands whose jobs meet the other faults, and damaged files of jobs",
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",

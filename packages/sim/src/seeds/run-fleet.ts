@@ -1,6 +1,6 @@
 import type { DataFigures } from "../oracle/data.ts";
 import { failoverDeadlineMs, lateFailovers, votersUpSinceMs } from "../oracle/failover-deadline.ts";
-import { livenessViolation } from "../oracle/liveness.ts";
+import { hasQuorum, livenessViolation } from "../oracle/liveness.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
@@ -22,6 +22,8 @@ export interface FleetResult {
 const sliceMs = 10_000;
 const outageGraceMs = 65_000;
 const lockedOutMs = 120_000;
+/** A job that has waited for long is retried every 30 s, and may then have to change its host. */
+const jobRetriesMs = 90_000;
 /** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
 /** A script that stops and then starts every guest needs this many further ACCEPTs for each guest and voter. */
@@ -62,6 +64,12 @@ function firstViolation(world: World, missingNow: () => string[], code: Violatio
   return missing.length > 0 ? { code, atMs: world.queue.nowMs, text: missing.join("; ") } : seen;
 }
 
+function unfinishedJobs(world: World): Violation | undefined {
+  const missing = () => (hasQuorum(world) ? world.oracle.jobs.livenessViolation() : []);
+  if (missing().length > 0) runUntil(world, world.queue.nowMs + jobRetriesMs);
+  return firstViolation(world, missing, "NOT_RECOVERED");
+}
+
 /** Injects the final, permanent failure into the recovered fleet, and checks that the guests fail over in time. */
 function runFinalFailure(world: World, { last = [] }: FleetSpec): Violation | undefined {
   if (last.length === 0) return undefined;
@@ -81,7 +89,9 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
   runUntil(world, untilMs);
   awaitOutageGrace(world);
   const violation =
-    firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? runFinalFailure(world, spec);
+    firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ??
+    unfinishedJobs(world) ??
+    runFinalFailure(world, spec);
   if (violation !== undefined) world.log("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
   return {
     violation,

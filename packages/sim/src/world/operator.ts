@@ -1,6 +1,6 @@
 import type { Command } from "@berth/agent/operations/command-table";
 import type { HoldSubject, OperatorCommand, Voter } from "@berth/claims";
-import { endOf } from "../faults/faults.ts";
+import { endOf, forEverMs } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
 import { storedConfigNumber, voterOf } from "../oracle/stored-identity.ts";
@@ -118,10 +118,17 @@ export class Operator {
   resetQuorum(
     target: Machine,
     among: readonly Machine[],
-    dead: readonly Machine[],
+    known: readonly Machine[],
     acceptedBy?: Machine["agent"],
   ): void {
     const fleet = this.#fleet;
+    // The refusal names any other host that has been lost meanwhile, and the operator adds it.
+    const lost = fleet.spec.faults.flatMap((fault) =>
+      fault.kind === "power-loss" && fault.forMs >= forEverMs && fault.atMs < fleet.queue.nowMs
+        ? fleet.machineAt(fault.host)
+        : [],
+    );
+    const dead = [...new Set([...known, ...lost.filter((machine) => machine !== target && !among.includes(machine))])];
     // While the agent that has accepted the reset lives, a second reset elsewhere would split the fleet.
     const isInProgress = acceptedBy?.alive === true && !this.#lacksClaims(target, dead);
     const host = isInProgress ? target : this.#resetHost(target, dead);

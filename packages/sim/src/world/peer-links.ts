@@ -91,16 +91,16 @@ export class PeerLinks<Notice> {
   #open(a: End<Notice>, b: End<Notice>): void {
     const connection: Connection<Notice> = { ends: [a, b], heardMs: this.#deps.queue.nowMs, isOpen: true };
     this.#connections.set(this.#keyOf(a.machine, b.machine), connection);
-    a.agent.records?.onPeerUp(b.machine.identity);
-    b.agent.records?.onPeerUp(a.machine.identity);
+    a.agent.onPeerUp(b.machine.identity);
+    b.agent.onPeerUp(a.machine.identity);
   }
 
   #close(connection: Connection<Notice>): void {
     const [a, b] = connection.ends;
     connection.isOpen = false;
     this.#connections.delete(this.#keyOf(a.machine, b.machine));
-    a.agent.records?.onPeerDown(b.machine.identity);
-    b.agent.records?.onPeerDown(a.machine.identity);
+    a.agent.onPeerDown(b.machine.identity);
+    b.agent.onPeerDown(a.machine.identity);
   }
 
   #between(own: Machine, peer: Machine): Connection<Notice> | undefined {

@@ -19,6 +19,7 @@ import type { Disk, DiskWrite } from "../host/disk.ts";
 import type { EndedBy, GuestProcess } from "../host/guest-process.ts";
 import type { HostPorts } from "../host/host-ports.ts";
 import { Machine } from "../host/machine.ts";
+import { isJobKey } from "../jobs/job-files.ts";
 import { guestFacts, oracleTimes } from "../oracle/facts.ts";
 import { type GuestFacts, Oracle } from "../oracle/oracle.ts";
 import { voterOf } from "../oracle/stored-identity.ts";
@@ -75,7 +76,7 @@ export class World implements Fleet {
   readonly #guardedIsUnknown: boolean;
   readonly #data = new Map<string, GuestData>();
   readonly #mirrors = new Map<string, Mirror>();
-  /** Set only in fleets whose guests have data. */
+  /** Set only in fleets that get jobs, or whose guests have data. */
   readonly #links: PeerLinks<Notice> | undefined;
   #disks = new Map<string, GuestDisk>();
   /** By link: when the newest storage report that has arrived was sent. */
@@ -123,9 +124,12 @@ export class World implements Fleet {
     const { queue, network, machines } = this;
     const deliver = (from: Machine, to: Machine, notice: Notice): void => {
       this.#hashArrival(from, to, notice.kind);
-      to.agent?.records?.onNotice(from.identity, notice);
+      to.agent?.onNotice(from.identity, notice);
     };
-    this.#links = this.#data.size === 0 ? undefined : new PeerLinks({ queue, network, machines, deliver });
+    this.#links =
+      this.#data.size === 0 && ports.jobs === undefined
+        ? undefined
+        : new PeerLinks({ queue, network, machines, deliver });
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
     createVoters(config, (host) => this.#byName.get(host)?.disk);
@@ -325,6 +329,7 @@ export class World implements Fleet {
       connectedPeers: (node) => this.#links?.peersOf(this.machineAt(node)).map(({ identity }) => identity) ?? [],
       data: this.#data,
       mirrors: this.#mirrors,
+      jobs: spec.faults.some(({ kind }) => kind === "job") ? () => this.oracle.jobs : undefined,
       offered: (node, record) => {
         const machine = this.machineAt(node);
         if (this.oracle.data.get(record.guest)?.offered(machine, record) !== true) return;
@@ -427,6 +432,7 @@ export class World implements Fleet {
   #written(node: number, key: string, value: unknown, batch: readonly DiskWrite[]): void {
     this.hash.addTime(this.queue.nowMs);
     this.hash.addName(key);
+    if (isJobKey(key)) return;
     const stored = isRecordKey(key) ? (value as StoredRecord | undefined) : undefined;
     if (stored !== undefined) this.oracle.data.get(stored.guest)?.written(this.machineAt(node), stored);
     const activates = batch.some((write) => write.key === "voter-active");

@@ -3,11 +3,13 @@
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { AgentError } from "@berth/runtime/agent-error";
+import { withToolSupervisor } from "@berth/storage";
 import * as z from "zod";
 import { Rpc } from "../../core/rpc.ts";
 import { poolCalls, poolTimeoutsMs } from "../../pools/pool-calls.ts";
 import {
   ballotSchema,
+  caughtUpSchema,
   entrySchema,
   errorOf,
   failureOf,
@@ -15,6 +17,7 @@ import {
   jobSchema,
   progressSchema,
   pushedSchema,
+  runSchema,
 } from "./job-schema.ts";
 
 const nothing = z.object({});
@@ -23,10 +26,23 @@ const withId = z.object({ id: z.string() });
 
 const calls = {
   ...poolCalls,
-  vote: [withJob.extend({ promise: ballotSchema.optional() }), entrySchema.extend({ isAccepted: z.boolean() })],
+  vote: [
+    withJob.extend({ promise: ballotSchema.optional() }),
+    entrySchema.extend({ isAccepted: z.boolean(), countsIn: z.int().optional() }),
+  ],
   unfinished: [nothing, z.object({ ids: z.array(z.string()) })],
-  /** `progress` is set while the host is working on the job. */
-  read: [withId, z.object({ job: jobSchema.optional(), progress: progressSchema.optional() })],
+  list: [
+    z.object({ afterId: z.string() }),
+    z.object({
+      config: z.int(),
+      caughtUp: caughtUpSchema.optional(),
+      ids: z.array(z.string()).readonly(),
+      hasMore: z.boolean(),
+    }),
+  ],
+  /** `progress` is set while the host may be working on the job. */
+  read: [withId, entrySchema.partial().extend({ progress: progressSchema.optional() })],
+  endedRun: [z.object({ host: z.string() }), z.object({ run: runSchema.optional() })],
   start: [withJob, withJob],
   cancel: [withId, nothing],
   mayPush: [withJob, nothing],
@@ -37,6 +53,7 @@ const calls = {
 const timeoutsMs: Partial<Record<keyof typeof calls, number>> = {
   ...poolTimeoutsMs,
   read: 3_000,
+  endedRun: 3_000,
   start: 50_000,
   push: 600_000,
   findPush: 600_000,
@@ -52,6 +69,8 @@ export function createJobRpc(
     calls,
     notices: ["job-call", "job-answer"],
     options: (call) => ({ timeoutMs: timeoutsMs[call] ?? 20_000, endOnPeerDown: network }),
+    // A call does the same on this host as on a peer. Killing LVM for a job's sake could leave a guest's disk suspended.
+    intercept: (_from, _call, serve) => withToolSupervisor(undefined, serve),
     encodeResponse: (body) => ({ body }),
     encodeError: (error) => ({ body: null, failure: failureOf(error) }),
     decodeOutcome(outcome, host) {

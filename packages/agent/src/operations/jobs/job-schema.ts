@@ -1,5 +1,6 @@
 /** Version 1 of a job, as hosts store and send it. */
 import { currentStep, type JobFailure, type StepKind, stepTraits } from "@berth/records/jobs/job";
+import { TurnInterrupted } from "@berth/records/jobs/job-turn";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestCalls } from "../../guests/guest-calls.ts";
@@ -10,6 +11,16 @@ const text = z.string();
 const count = z.int().nonnegative();
 
 export const ballotSchema = z.object({ round: count, host: text });
+export const runSchema = z.object({ inc: count, life: count });
+export const caughtUpSchema = z.object({
+  number: count,
+  voters: z.array(z.object({ voter: text, host: text })).readonly(),
+});
+export const voterRecordSchema = z.object({
+  version: z.literal(1),
+  caughtUp: caughtUpSchema.optional(),
+  hasLostJobs: z.literal(true).optional(),
+});
 export const failureSchema = z.object({
   code: text,
   message: text,
@@ -57,6 +68,8 @@ export const jobSchema = ballotSchema.extend({
   at: count,
   hasBegun: z.boolean(),
   boundTo: text.optional(),
+  run: runSchema.optional(),
+  beganUnder: z.object({ host: text, inc: count, epoch: count }).optional(),
   /** Release 0.4.0 drops this field, and then waits for a quorum. */
   withoutQuorum: z.boolean().optional(),
   waitsFor: text.optional(),
@@ -109,6 +122,7 @@ export function jobItem(job: GuestJob, progress?: JobProgress): JobItem {
 const finalCodes: readonly AgentErrorCode[] = ["REFUSED", "NOT_FOUND", "POLICY_INVALID"];
 
 export function failureOf(error: unknown): JobFailure {
+  if (error instanceof TurnInterrupted) return { code: "ABORTED", message: error.message };
   if (!(error instanceof AgentError)) return { code: "OPERATION_FAILED", message: reasonOf(error) };
   return { code: error.code, message: reasonOf(error), remedy: error.remedy, isFinal: finalCodes.includes(error.code) };
 }

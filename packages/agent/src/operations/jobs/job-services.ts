@@ -1,9 +1,11 @@
 import { randomUUID } from "node:crypto";
+import type { Host } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { HostContext } from "../../core/host-context.ts";
 import { isUnderWay } from "../../status/items/job-items.ts";
 import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
+import type { RecordStore } from "../../store/record-store.ts";
 import { authoriseCallTo } from "../check-request.ts";
 import type { FleetAccess } from "../fleet-access.ts";
 import type { FleetDetails } from "../fleet-details.ts";
@@ -20,8 +22,9 @@ import { newJob } from "./job-schema.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
-interface Dependencies extends TaskDependencies {
-  readonly network: HostContext["network"];
+interface Dependencies extends TaskDependencies, Pick<HostContext, "network" | "clock"> {
+  readonly machine: Host;
+  readonly store: Pick<RecordStore, "load">;
   readonly jobRpc: JobRpc;
   readonly operations: Operations;
   readonly guestTasks: GuestTasks;
@@ -36,7 +39,12 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
   const jobEngine = new JobEngine(parts, source);
   const requests = new JobRequests({ ...parts, jobEngine });
   serveTaskCalls(deps, requests, jobEngine);
-  return { requests, list: parts.jobList, services: [parts.jobRpc, parts.jobStore, parts.jobSigning, jobEngine] };
+  return {
+    requests,
+    engine: jobEngine,
+    list: parts.jobList,
+    services: [parts.jobRpc, parts.jobStore, parts.jobSigning, jobEngine],
+  };
 }
 
 function ownFleetAccess(

@@ -1,20 +1,26 @@
 /** Keeps this host's copies of the fleet's jobs on disk, and in step with those of its peers. */
 import { rm } from "node:fs/promises";
-import type { HostId } from "@berth/claims";
+import { type HostId, jobRules } from "@berth/claims";
 import { isFinished } from "@berth/records/jobs/job";
+import { fetchUnfinished } from "@berth/records/jobs/job-copies";
 import { JobJournal } from "@berth/records/jobs/job-journal";
+import type { JobPeers } from "@berth/records/jobs/job-peers";
 import { JobReplica } from "@berth/records/jobs/job-replica";
+import { firstVoterRecord, JobVoter } from "@berth/records/jobs/job-voter";
 import type { StartCheck } from "@berth/records/start/start-check";
-import { conditionOf } from "@berth/runtime/agent-error";
+import { all, attempt, run } from "@berth/records/task";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
-import { promiseOf, taskOf } from "../../core/tasks.ts";
-import { neededJobs } from "./created-files.ts";
-import { jobPath, readJobs, writeDurably } from "./job-files.ts";
+import { promiseOf, realTimers, taskOf } from "../../core/tasks.ts";
+import type { RecordStore } from "../../store/record-store.ts";
+import { finishedStep, neededJobs } from "./created-files.ts";
+import { jobPath, openJobFiles, writeDurably } from "./job-files.ts";
+import { jobPeers } from "./job-peers.ts";
 import type { JobRpc } from "./job-rpc.ts";
 import type { GuestJob, JobProgress } from "./job-schema.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLog" | "policy"> {
+  readonly store: Pick<RecordStore, "load">;
   readonly startCheck: Pick<StartCheck, "recordOf">;
   readonly membership: Membership;
   readonly jobRpc: JobRpc;
@@ -23,41 +29,63 @@ interface Dependencies extends Pick<HostContext, "home" | "ownership" | "eventLo
 export const listedMs = 86_400_000;
 /** A job with a grant is remembered for as long as that is valid, so that nobody can use it twice. */
 export const grantLifetimeMs = 7 * listedMs;
+const pruneEveryMs = 3_600_000;
 
 export class JobStore implements Service {
-  readonly tickMs = 3_600_000;
+  readonly self: HostId;
+  readonly peers: JobPeers<GuestJob>;
   readonly replica: JobReplica<GuestJob>;
   readonly journal: JobJournal<GuestJob>;
+  readonly #voter: JobVoter<GuestJob>;
   readonly #deps: Dependencies;
+  #prunedMs = performance.now();
 
   constructor(deps: Dependencies) {
-    const { home, ownership, eventLog, jobRpc } = deps;
+    const { home, store, membership, ownership, eventLog, jobRpc } = deps;
+    const { self, stateDir } = home;
+    const files = openJobFiles(
+      stateDir,
+      () => firstVoterRecord(store.load(), home.founding),
+      (path) => {
+        const text = `${path} cannot be read, so the peers' copies of the jobs apply`;
+        eventLog.write({ level: "warning", code: "STATE_FILE_CORRUPT", text });
+      },
+    );
     this.#deps = deps;
-    const stored = readJobs(home.stateDir, (path) =>
-      eventLog.write({
-        level: "warning",
-        code: "STATE_FILE_CORRUPT",
-        text: `${path} cannot be read, so the peers' copy of that job applies`,
+    this.self = self;
+    this.peers = jobPeers(self, membership, jobRpc);
+    this.replica = new JobReplica(files.entries, (entry) =>
+      taskOf(async () => {
+        await files.ready();
+        await writeDurably(jobPath(stateDir, entry.job.id), JSON.stringify(entry));
       }),
     );
-    this.replica = new JobReplica(stored, (entry) =>
-      taskOf(() => writeDurably(jobPath(home.stateDir, entry.job.id), JSON.stringify(entry))),
+    const ports = { self, replica: this.replica, peers: this.peers };
+    this.#voter = new JobVoter(
+      {
+        ...ports,
+        rules: jobRules,
+        summary: () => ownership.standing(),
+        persist: (record) => taskOf(() => files.writeVoter(record)),
+      },
+      files.voter,
     );
     this.journal = new JobJournal({
-      self: home.self,
-      replica: this.replica,
-      voters: () => ownership.standing().config.voters.map(({ host }) => host),
-      peers: () => this.#peers,
-      send: (host, job, promise) => taskOf(() => jobRpc.call(host, "vote", { job, promise }).catch(ignoreOlder)),
+      ...ports,
+      timers: realTimers,
+      voter: this.#voter,
+      config: () => ownership.standing().config,
+      stored: (job) => (isFinished(job) ? { ...job, steps: job.steps.map(finishedStep) } : job),
     });
     jobRpc.register({
-      vote: (_from, { job, promise }) => promiseOf(this.replica.vote(job, promise)),
+      vote: (_from, { job, promise }) => promiseOf(this.#voter.vote(job, promise)),
       unfinished: () => ({ ids: this.unfinished.map(({ id }) => id) }),
+      list: (_from, { afterId }) => this.#voter.list(afterId),
     });
   }
 
   get unfinished(): GuestJob[] {
-    return this.replica.all().filter((job) => !isFinished(job));
+    return this.replica.unfinished;
   }
 
   /** Returns whether this is the job's current version. */
@@ -68,52 +96,36 @@ export class JobStore implements Service {
   /** Fetches a host's version of a job. Returns its progress if that host is working on it. */
   async fetch(host: HostId, id: string): Promise<JobProgress | undefined> {
     const { job, progress } = await this.#deps.jobRpc.call(host, "read", { id });
-    if (job !== undefined && host !== this.#deps.home.self) await this.learn(job);
+    if (job !== undefined && host !== this.self) await this.learn(job);
     return progress;
   }
 
   start(): void {
-    for (const host of this.#peers) this.onPeerUp(host);
+    for (const host of this.peers.hosts()) this.onPeerUp(host);
   }
 
   onPeerUp(host: HostId): void {
-    this.#catchUp(host).catch(() => {});
+    run(attempt(fetchUnfinished(this, host)));
   }
 
   tick(): void {
+    this.#voter.catchUp();
+    if (performance.now() - this.#prunedMs < pruneEveryMs) return;
+    this.#prunedMs = performance.now();
     this.#prune().catch(() => {});
-  }
-
-  get #peers(): HostId[] {
-    const { membership, home } = this.#deps;
-    return membership.members.members.flatMap(({ hostId, role }) =>
-      role === "observer" || hostId === home.self ? [] : hostId,
-    );
-  }
-
-  async #catchUp(host: HostId): Promise<void> {
-    const { ids } = await this.#deps.jobRpc.call(host, "unfinished", {});
-    for (const id of new Set([...ids, ...this.unfinished.map((job) => job.id)])) await this.fetch(host, id);
   }
 
   /** A job is forgotten only if no member has an unfinished copy, from which it would run again. */
   async #prune(): Promise<void> {
-    const { jobRpc, home } = this.#deps;
     const isOld = ({ createdMs, grant, phase }: GuestJob) =>
       Date.now() - createdMs > (grant === undefined && phase !== "failed" ? listedMs : grantLifetimeMs);
     const needed = neededJobs(this.replica.all(), this.#deps);
     const old = this.replica.all().filter((job) => isFinished(job) && isOld(job) && !needed.has(job.id));
     if (old.length === 0) return;
-    const answers = await Promise.all(
-      this.#peers.map((host) => jobRpc.call(host, "unfinished", {}).catch(ignoreOlder)),
-    );
-    for (const { id } of old.filter((job) => !answers.some((answer) => answer?.ids.includes(job.id)))) {
-      await rm(jobPath(home.stateDir, id), { force: true });
+    const open = await promiseOf(all(this.peers.hosts().map((host) => this.peers.unfinished(host))));
+    for (const { id } of old.filter((job) => !open.some((ids) => ids.includes(job.id)))) {
+      await rm(jobPath(this.#deps.home.stateDir, id), { force: true });
       this.replica.entries.delete(id);
     }
   }
-}
-
-function ignoreOlder(error: unknown): undefined {
-  if (conditionOf(error) !== "CALL_UNKNOWN") throw error;
 }

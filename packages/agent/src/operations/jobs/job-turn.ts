@@ -1,13 +1,13 @@
 /** Connects one host's turn at a job, which `@berth/records/jobs` decides, to the code of its steps. */
 import { channel } from "node:diagnostics_channel";
 import { setTimeout as delay } from "node:timers/promises";
-import { isFinished } from "@berth/records/jobs/job";
-import { JobRun, type Recovery } from "@berth/records/jobs/job-run";
-import type { Task } from "@berth/records/task";
+import type { Recovery } from "@berth/records/jobs/job-run";
+import type { StepPorts, JobTurn as Turn } from "@berth/records/jobs/job-turn";
 import { AgentError } from "@berth/runtime/agent-error";
+import { withToolSupervisor } from "@berth/storage";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
-import { finishedStep } from "./created-files.ts";
-import { failureOf, type GuestJob, type JobProgress, type JobStep } from "./job-schema.ts";
+import type { JobToolList } from "../../dead-man/job-tools.ts";
+import type { GuestJob, JobProgress, JobStep } from "./job-schema.ts";
 
 export interface StepHandler {
   /** Must call `turn.begin` before its first change. */
@@ -23,38 +23,36 @@ const pollMs = 200;
 
 export class JobTurn {
   progress: JobProgress = {};
-  readonly #run: JobRun<GuestJob>;
+  readonly ports: StepPorts;
+  readonly #turn: Turn<GuestJob>;
   readonly #ended = new AbortController();
   readonly #canceled = new AbortController();
   #signal = this.#ended.signal;
 
-  constructor(job: GuestJob, write: (job: GuestJob) => Task, handlerOf: (step: JobStep) => StepHandler) {
+  constructor(turn: Turn<GuestJob>, handlerOf: (step: JobStep) => StepHandler, tools?: JobToolList) {
+    this.#turn = turn;
+    const supervisor = tools && { admit: (pid: number) => this.#admit(tools, pid) };
     const inStep = <Result>(work: (handler: StepHandler) => Promise<Result>, ...signals: AbortSignal[]) =>
-      taskOf(async () => {
-        this.#ended.signal.throwIfAborted();
+      taskOf(() => {
         this.#signal = AbortSignal.any([this.#ended.signal, ...signals]);
         this.progress = {};
-        return work(handlerOf(this.step));
+        return withToolSupervisor(supervisor, () => work(handlerOf(this.step)));
       });
     const perform = async (handler: StepHandler) => {
       await handler.perform(this);
       await this.#publish("after");
     };
-    this.#run = new JobRun(
-      {
-        write: (next) => write(isFinished(next) ? { ...next, steps: next.steps.map(finishedStep) } : next),
-        perform: () => inStep(perform, ...(this.#canceled.signal.aborted ? [] : [this.#canceled.signal])),
-        recover: () => inStep(async (handler) => (await handler.recover?.(this)) ?? "undone"),
-        undo: () => inStep(async (handler) => handler.undo?.(this)),
-        failureOf,
-        isCanceled: () => this.#canceled.signal.aborted,
-      },
-      job,
-    );
+    this.ports = {
+      perform: () => inStep(perform, ...(turn.isCanceled ? [] : [this.#canceled.signal])),
+      recover: () => inStep(async (handler) => (await handler.recover?.(this)) ?? "undone"),
+      undo: () => inStep(async (handler) => handler.undo?.(this)),
+      cancel: () => this.#canceled.abort(new AgentError("ABORTED", "the command was canceled")),
+      end: (why) => this.#ended.abort(new AgentError("ABORTED", why)),
+    };
   }
 
   get job(): GuestJob {
-    return this.#run.job;
+    return this.#turn.job;
   }
 
   get guest(): string {
@@ -74,34 +72,25 @@ export class JobTurn {
     return this.job.at - Number(this.job.phase === "backward");
   }
 
-  /** Resolves once the job is finished or waits. Rejects if it cannot be stored. */
-  run(): Promise<void> {
-    return promiseOf(this.#run.run());
-  }
-
-  cancel(): void {
-    this.#canceled.abort(new AgentError("ABORTED", "the command was canceled"));
-  }
-
-  /** Ends the work on this host. A later turn recovers the current step. */
-  end(why: string): void {
-    this.#ended.abort(new AgentError("ABORTED", why));
-  }
-
   /** Stores at a quorum that the step is about to change something. @param isLocal no other host can recover it */
   async begin(intent?: unknown, isLocal = false): Promise<void> {
-    await this.#store(intent, { hasBegun: true, ...(isLocal && { boundTo: this.job.host }) });
+    await promiseOf(this.#turn.begin(this.#withIntent(intent), isLocal));
     await this.#publish("before");
   }
 
   async save(intent: unknown): Promise<void> {
-    await this.#store(intent, {});
+    await promiseOf(this.#turn.save(this.#withIntent(intent)));
     await this.#publish("during");
+  }
+
+  /** Reads the lease now, whereas `signal` is aborted by a timer. @throws if this host may no longer perform a step */
+  check(): void {
+    this.#turn.check();
   }
 
   /** The entry is stored with the job's next write. */
   log(entry: GuestJob["log"][number]): void {
-    if (!this.job.log.includes(entry)) this.#run.job = { ...this.job, log: [...this.job.log, entry] };
+    if (!this.job.log.includes(entry)) this.#turn.amend({ log: [...this.job.log, entry] });
   }
 
   /** Polls until nothing is `left`. @throws AgentError OPERATION_FAILED after `limitMs`; the signal's reason */
@@ -115,8 +104,16 @@ export class JobTurn {
     }
   }
 
-  #store(intent: unknown, change: Partial<GuestJob>): Promise<void> {
-    return promiseOf(this.#run.save({ ...change, steps: this.job.steps.with(this.#index, { ...this.step, intent }) }));
+  /** The tool is listed before the lease is read, so the dead-man finds it when that lease expires. */
+  #admit(tools: JobToolList, pid: number): () => void {
+    const { id, boundTo } = this.job;
+    const release = tools.add(pid, id, boundTo === undefined);
+    this.check();
+    return release;
+  }
+
+  #withIntent(intent: unknown): Partial<GuestJob> {
+    return { steps: this.job.steps.with(this.#index, { ...this.step, intent }) };
   }
 
   async #publish(moment: "before" | "during" | "after"): Promise<void> {

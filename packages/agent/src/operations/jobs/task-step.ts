@@ -33,6 +33,7 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
     },
     warn: (text) => turn.log(`warning: ${text.replace(/^warning: /, "")}`),
     save: (intent) => turn.save(intent),
+    check: () => turn.check(),
   });
   const run = async (turn: JobTurn, planned: PlannedTask) => {
     const { guest, step, job } = turn;

@@ -43,7 +43,11 @@ export class SnapshotGuest {
   }
 
   withImages<Result>(use: (images: GuestImages) => Promise<Result>): Task<Result> {
-    return taskOf(async () => use(await this.#open()));
+    return taskOf(async () => {
+      const images = await this.#open();
+      this.job.check();
+      return use(images);
+    });
   }
 
   /** Undefined if the guest has no process on this host, once libvirt has finished earlier calls. */
@@ -70,10 +74,10 @@ export class SnapshotGuest {
     };
   }
 
-  /** Ends a pause with one of libvirt's `reasons`. It waits while the protocol holds the guest back. */
+  /** Ends a pause that libvirt has begun for one of its `reasons`. It waits while the protocol holds the guest back. */
   async resume(...reasons: readonly string[]): Promise<void> {
     const images = await this.#open();
-    await this.#until("the guest may not execute here now", async () => {
+    await this.until("the guest may not execute here now", async () => {
       if (!reasons.includes((await images.pauseReason()) ?? "")) return true;
       if (this.#mayExecute())
         await images.resume().catch(async (error: unknown) => {
@@ -87,7 +91,7 @@ export class SnapshotGuest {
   async record(): Promise<void> {
     const { deps, guest } = this.job;
     const images = await this.#open();
-    await this.#until("no quorum has recorded the guest's disks and snapshots", async () => {
+    await this.until("no quorum has recorded the guest's disks and snapshots", async () => {
       deps.recorder.machine.request(guest);
       await recordAtHome(deps, guest);
       return this.#isRecorded(images);
@@ -137,7 +141,8 @@ export class SnapshotGuest {
     return view?.owned === true && ["running", "suspended"].includes(view.phase);
   }
 
-  async #until(problem: string, isMet: () => Promise<boolean>): Promise<void> {
+  /** Polls until the condition is met. @throws AgentError with `problem` after 30 s; the signal's reason */
+  async until(problem: string, isMet: () => Promise<boolean>): Promise<void> {
     for (const endMs = performance.now() + timeoutMs; !(await isMet()); await delay(pollMs)) {
       this.job.signal.throwIfAborted();
       if (performance.now() > endMs) throw refusal(`${problem}; see \`berth status\``);

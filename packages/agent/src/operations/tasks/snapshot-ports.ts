@@ -10,6 +10,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { imageFiles, snapshotFiles } from "@berth/storage";
 import { taskOf } from "../../core/tasks.ts";
 import { thaw, withFrozenFileSystems } from "./freeze.ts";
+import { beginPause, endPause } from "./job-pause.ts";
 import type { SnapshotGuest } from "./snapshot-guest.ts";
 import { findSnapshot, pathOf, SnapshotCheck, sealOf } from "./snapshot-integrity.ts";
 import type { RevertDetails } from "./snapshot-intents.ts";
@@ -105,6 +106,7 @@ export function revertPorts(subject: SnapshotGuest, name: string, stored: Revert
     process: () => taskOf(() => processOf(subject, stored)),
     pause: () =>
       subject.withImages(async (images) => {
+        await beginPause(subject);
         await images.mark(originalMark).set(true);
         await images.suspend();
       }),
@@ -116,11 +118,12 @@ export function revertPorts(subject: SnapshotGuest, name: string, stored: Revert
       }),
     resume: () =>
       taskOf(async () => {
-        const mark = (await subject.activeImages())?.mark(originalMark);
-        if (mark === undefined) return;
-        if (!(await mark.isSet())) return subject.resume("from-snapshot");
-        if (!stored.wasPaused) await subject.resume("user");
-        await mark.set(false);
+        const images = await subject.activeImages();
+        if (images === undefined) return;
+        const isOriginal = await images.mark(originalMark).isSet();
+        const hasPaused = isOriginal ? !stored.wasPaused : (await images.pauseReason()) === "from-snapshot";
+        await endPause(subject, images, hasPaused);
+        if (isOriginal) await images.mark(originalMark).set(false);
       }),
     setClock: () =>
       taskOf(async () => {

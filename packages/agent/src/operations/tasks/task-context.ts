@@ -6,6 +6,7 @@ import type { StartCheck } from "@berth/records/start/start-check";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type DiskSource, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
 import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import { promiseOf } from "../../core/tasks.ts";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
@@ -19,6 +20,7 @@ import type { StateRecorder } from "../../storage/records/state-recorder.ts";
 export interface TaskDependencies
   extends Pick<HostContext, "agent" | "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "network"> {
   readonly membership: Membership;
+  readonly protocol: Pick<ProtocolLoop, "handle" | "stored">;
   readonly pools: PoolService;
   readonly spaceMonitor: { refresh(): void };
   readonly diskAccess: Pick<DiskAccess, "use">;
@@ -47,6 +49,8 @@ export interface TaskControl {
   warn(text: string): void;
   /** Replaces the intent at a quorum. Rejects if there is none, or if another host has taken the job over. */
   save(intent: object): Promise<void>;
+  /** Throws if this host may no longer perform the step. Call it before libvirt; tools are checked by themselves. */
+  check(): void;
 }
 
 /** A task whose `run` has failed, or was interrupted at any point, on this host or on one that has lost its lease. */

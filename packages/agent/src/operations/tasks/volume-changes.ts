@@ -120,7 +120,7 @@ function movePorts(subject: SnapshotGuest, volume: NewVolume): MovePorts {
         await seal(job, volume, true);
       }),
     endMirror: () => taskOf(() => endMirrors(job, [volume])),
-    pause: () => subject.withImages(pause),
+    pause: () => taskOf(() => pause(job)),
     resume: () => taskOf(() => resume(job)),
     catchUp: (limitMs) =>
       subject.withImages(async (images) => {

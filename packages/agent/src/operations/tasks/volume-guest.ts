@@ -6,6 +6,7 @@ import * as z from "zod";
 import { taskOf } from "../../core/tasks.ts";
 import type { Volume } from "../../pools/pool-service.ts";
 import { thaw, withFrozenFileSystems } from "./freeze.ts";
+import { beginPause, endPause } from "./job-pause.ts";
 import { SnapshotGuest } from "./snapshot-guest.ts";
 import {
   type InterruptedTask,
@@ -59,18 +60,22 @@ export function ifActive(
   );
 }
 
-/** The mark tells this pause from an operator's, also for the next run of the agent. */
-export async function pause(images: GuestImages): Promise<void> {
-  if ((await images.pauseReason()) !== undefined) return;
-  await images.mark(pauseMark).set(true);
-  await images.suspend();
+/** The mark says that the job has suspended the guest, which an operator may have done before. */
+export function pause(job: RunningTask): Promise<void> {
+  return ifActive(job, async (images, subject) => {
+    await beginPause(subject);
+    if ((await images.pauseReason()) !== undefined) return;
+    await images.mark(pauseMark).set(true);
+    job.check();
+    await images.suspend();
+  });
 }
 
 export function resume(job: RunningTask): Promise<void> {
   return ifActive(job, async (images, subject) => {
-    if (!(await images.mark(pauseMark).isSet())) return;
-    await subject.resume("user");
-    await images.mark(pauseMark).set(false);
+    const hasPaused = await images.mark(pauseMark).isSet();
+    await endPause(subject, images, hasPaused);
+    if (hasPaused) await images.mark(pauseMark).set(false);
   });
 }
 
@@ -86,7 +91,7 @@ export function captureAll(
   captures: readonly (() => Promise<void>)[],
 ): Promise<void> {
   return withFrozenFileSystems(images, job.warn, async () => {
-    if (captures.length > 1) await pause(images);
+    if (captures.length > 1) await pause(job);
     const results = captures.map((capture) => capture());
     await Promise.allSettled(results);
     await resume(job);

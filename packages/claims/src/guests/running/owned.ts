@@ -21,6 +21,7 @@ import { effectivePromise, type GuestState, isActive, isUnknown } from "../state
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { isFrozen, setFrozenPhase } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
+import { hasJobPause } from "./job-pauses.ts";
 import { noteDiskRecovered, staysPaused } from "./pauses.ts";
 import { awaitsReclaim, needsNoLease, reviewPin } from "./pinning.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
@@ -62,9 +63,13 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     return;
   }
   const shutdown = stopInPlace(context, g, now);
-  if (shutdown === "resume" && canBeginAction(context, g, now)) resume(context, g, promise, now);
-  if (shutdown !== undefined || leave(context, g, promise, now)) return;
-  if (leaveToLibvirt(context, g, now)) return;
+  // A migration would end the job's pause, and a shutdown would have to end it or destroy the guest.
+  const awaitsJob = hasJobPause(context, g);
+  if (shutdown === "resume" && !awaitsJob && canBeginAction(context, g, now)) resume(context, g, promise, now);
+  if (shutdown !== undefined) return;
+  if (awaitsJob && promise.wanted !== "down")
+    explainDrainWait(g, context.here.draining ? "a job has paused it; see `berth get jobs`" : undefined);
+  else if (leave(context, g, promise, now) || leaveToLibvirt(context, g, now)) return;
   refresh(context, g, now);
   if (!context.here.observedOnce || !canBeginAction(context, g, now)) return;
   if (dropStaleCopy(context, g, now)) return;

@@ -1,6 +1,6 @@
 /**
- * Handles an owned guest that is paused under a valid lease: by the hypervisor, an operator, or Berth itself. Only what
- * Berth paused is resumed immediately. A manual pause is respected, and a guest with a disk error is resumed with
+ * Handles an owned guest that is paused under a valid lease: by the hypervisor, an operator, a job or the protocol. Only
+ * what the protocol paused is resumed immediately. A manual pause is respected, and a guest with a disk error is resumed with
  * backoff.
  */
 
@@ -13,6 +13,7 @@ import { ownedClaim } from "../state/claim.ts";
 import { setPhase } from "../state/phase.ts";
 import { beginDiskBackoff, countDiskRetry, endDiskBackoff, expectCrash } from "../state/runs.ts";
 import type { GuestState } from "../state.ts";
+import { staysPausedForJob } from "./job-pauses.ts";
 import { needsNoLease } from "./pinning.ts";
 import { forgetPause, seconds } from "./runs.ts";
 
@@ -33,6 +34,7 @@ const pauseReasons: Readonly<Partial<Record<NonNullable<GuestObservation["cause"
 
 /** Whether the guest stays paused for now. If so, sets its phase and schedules the next evaluation. */
 export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
+  if (staysPausedForJob(context, g)) return true;
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
   const why = cause === undefined || isOurs ? undefined : pauseReasons[cause];

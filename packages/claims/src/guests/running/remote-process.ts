@@ -1,6 +1,7 @@
 /** Collects the evidence from which `mayStillRun` decides about a process on another host. */
 
-import type { RemoteProcess } from "../../base/host.ts";
+import type { RemoteProcess, RunReason } from "../../base/host.ts";
+import { compareRuns, type RemoteTurn, type SeenClaim } from "../../base/job-types.ts";
 import type { Now } from "../../base/time.ts";
 import type { HostId } from "../../base/types.ts";
 import { type Confinement, type HostEvidence, mayStillRun } from "../../rules/may-still-run.ts";
@@ -38,4 +39,22 @@ export function remoteProcess(context: ControllerContext, g: GuestState, now: No
     known.inc,
     gossip.store.guest(guest).get(known.owner)?.mode === "gossip" ? "none" : "lease",
   );
+}
+
+/** This host has yet to learn of the claim, as after its agent's start, so it cannot tell whether that has a pin. */
+export function unknownProcess(
+  context: ControllerContext,
+  { host, inc }: SeenClaim,
+  now: Now,
+): RemoteProcess | undefined {
+  const reason = host === context.self ? undefined : mayStillRun(hostEvidence(context, host, inc, now), "none");
+  return reason && { host, reason };
+}
+
+export function remoteStep(context: ControllerContext, turn: RemoteTurn, now: Now): RunReason | undefined {
+  const { host, run, knownMs, endedRuns } = turn;
+  const hasLapsed = context.holder.lapses.lapsedMs(host) > knownMs;
+  const hasAgentEnded = run !== undefined && endedRuns.some((ended) => compareRuns(ended, run) >= 0);
+  const evidence = hostEvidence(context, host, run?.inc ?? Number.POSITIVE_INFINITY, now);
+  return mayStillRun({ ...evidence, hasTurnEnded: hasLapsed || hasAgentEnded }, "term");
 }

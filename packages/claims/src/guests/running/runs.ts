@@ -93,11 +93,11 @@ function clearClaimFlags(context: ControllerContext, g: GuestState, state: Guest
   setClaim(context, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
-/** Ends a manual pause. That of a previous run, for example, does not apply to a fresh boot. */
+/** Ends an operator's or a job's pause. That of a previous run, for example, does not apply to a fresh boot. */
 export function forgetPause(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
-  if (claim?.pausedByHand !== true) return;
-  const { pausedByHand: _paused, ...rest } = claim;
+  if (claim === undefined || (claim.pausedByHand !== true && claim.pausedByJob === undefined)) return;
+  const { pausedByHand: _manual, pausedByJob: _job, ...rest } = claim;
   setClaim(context, g, { is: "owned", claim: rest });
 }
 

@@ -1,0 +1,28 @@
+/** Gives `@berth/records/jobs` its calls to other hosts. */
+import type { HostId } from "@berth/claims";
+import type { JobPeers } from "@berth/records/jobs/job-peers";
+import { conditionOf } from "@berth/runtime/agent-error";
+import type { Membership } from "../../core/host-context.ts";
+import { taskOf } from "../../core/tasks.ts";
+import type { JobRpc } from "./job-rpc.ts";
+import type { GuestJob } from "./job-schema.ts";
+
+export function jobPeers(self: HostId, membership: Membership, jobRpc: JobRpc): JobPeers<GuestJob> {
+  return {
+    hosts: () =>
+      membership.members.members.flatMap(({ hostId, role }) => (role === "observer" || hostId === self ? [] : hostId)),
+    vote: (host, job, promise) => taskOf(() => jobRpc.call(host, "vote", { job, promise }).catch(ignoreOlder)),
+    read: (host, id) =>
+      taskOf(async () => {
+        const { progress, ...entry } = await jobRpc.call(host, "read", { id });
+        return { ...entry, mayBeWorking: progress !== undefined };
+      }),
+    unfinished: (host) => taskOf(async () => (await jobRpc.call(host, "unfinished", {}).catch(ignoreOlder))?.ids ?? []),
+    list: (host, afterId) => taskOf(() => jobRpc.call(host, "list", { afterId }).catch(ignoreOlder)),
+    endedRun: (voter, host) => taskOf(async () => (await jobRpc.call(voter, "endedRun", { host })).run),
+  };
+}
+
+function ignoreOlder(error: unknown): undefined {
+  if (conditionOf(error) !== "CALL_UNKNOWN") throw error;
+}
