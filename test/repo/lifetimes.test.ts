@@ -33,8 +33,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
   "leases and fences": `
     context#confirmedOff disk-fencing#powerOns disk-fencing#poweredOff extended-leases#announced
     extended-leases#disputed fences#fenced former-incarnation.json lease-extender#granted lease-extender#grants
-    long-grants#grants membership#sealedBy record:returned-lease record:voter-holds record:voter-host
-    standby#answered standby#answers standby#downSinceMs state#awaited state#contested state#extensions
+    lease-lapses#lapsedMs long-grants#grants membership#sealedBy record:returned-lease record:voter-holds record:voter-host
+    standby#answered standby#answers standby#downSinceMs state#awaited state#contested state#endedRuns state#extensions
     state#hosts state#lastRenewalAt state#leases state#replaced state#syncedOrders state#waiting`,
   revocations: `
     farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json tokens.json`,
@@ -68,7 +68,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     fleet-pass#guests fleet.lock former-firmware#cleared freed-disks#guests freed-disks#pending
     guest-controller#awaitingDeadMan guest-networks#askingAgent guest-networks#awaitingAgent guest-networks#reading
     guest-networks#tracked history-keeper#migrating history-keeper#unrestored home-recorder#due
-    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen late-accepts#groups
+    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools late-accepts#groups
     local-states#defined local-states#due move-requests#requests own-starts own-starts#guests readiness#active
     readiness#changedMs readiness#checking readiness#guests readiness#obstacles readiness#requested
     readiness#storeObstacles readiness#unchecked rebuild-check#overlaid record-exchange#promised recorder#due

@@ -1,7 +1,8 @@
 import { appendFileSync } from "node:fs";
+import { until } from "../../support/until.ts";
 import type { Point } from "./gate.ts";
 import { asksForRestart, type Round } from "./round.ts";
-import type { SiteOptions } from "./site.ts";
+import { type SiteOptions, timeoutMs } from "./site.ts";
 
 export interface Fault extends SiteOptions {
   /** @default at every point */
@@ -33,6 +34,26 @@ function requireNoCopy(round: Round): Promise<void> {
   return round.eventually(
     ({ point, job }) =>
       point.step === "clone" && point.moment === "before" && job?.state !== "undone" && "the clone was not undone",
+  );
+}
+
+/** Runs the jobs while the guests' host is silent, which lasts at least until it has lost its lease. */
+async function whileSilent(round: Round, silence: () => unknown, repair: () => unknown): Promise<void> {
+  const { site } = round;
+  const expiries = () => site.owner.deadManLog().split("DEADLINE_PASSED").length;
+  const before = expiries();
+  await silence();
+  await until("h2 loses its lease", () => expiries() > before, timeoutMs, 200);
+  await round.runUntilBlocked();
+  await repair();
+}
+
+function partition(round: Round): Promise<void> {
+  const { fleet } = round.site;
+  return whileSilent(
+    round,
+    () => fleet.partition(["h2"], ["h1", "h3"]),
+    () => fleet.heal(),
   );
 }
 
@@ -77,6 +98,43 @@ export const faults = {
     async strike(round) {
       await round.site.owner.daemon("agent").kill();
       round.release();
+      await round.site.owner.start("agent");
+    },
+  },
+  partition: { profile: "lan", isRemote: true, endsGuests: true, strike: partition },
+  "pinned-partition": {
+    profile: "lan",
+    isRemote: true,
+    isPinned: true,
+    appliesAt: (_, command) => !command.includes("new"),
+    strike: partition,
+  },
+  stall: {
+    profile: "lan",
+    isRemote: true,
+    endsGuests: true,
+    strike(round) {
+      const agent = round.site.owner.daemon("agent");
+      return whileSilent(
+        round,
+        () => agent.signal("SIGSTOP"),
+        () => agent.signal("SIGCONT"),
+      );
+    },
+  },
+  // The standby keeps the lease, unless it gives that up for a guest that a job has paused or stopped.
+  standby: {
+    profile: "lan",
+    isRemote: true,
+    endsGuests: true,
+    async strike(round) {
+      await round.site.owner.daemon("agent").kill();
+      round.release();
+      await round.eventually(
+        ({ command, job }) =>
+          command.isStopped === true && job?.host === "h2" && job.state === "waiting" && "the job has not passed on",
+      );
+      await round.runUntilBlocked();
       await round.site.owner.start("agent");
     },
   },

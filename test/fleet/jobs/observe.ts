@@ -90,7 +90,9 @@ function promiseText(promise: GuestPromise | undefined): string {
   if (promise === undefined) return "none";
   const { spec, cpus, diskMb } = promise.resources;
   const hardware = spec ? [cpusIn(spec.xml), ...disksIn(spec.xml)] : [cpus, diskMb];
-  return [promise.state, promise.hostClass, ...hardware].join(" ");
+  // The rehearsal's guests are not pinned.
+  const hostClass = promise.hostClass === "h2" ? "web" : promise.hostClass;
+  return [promise.state, hostClass, ...hardware].join(" ");
 }
 
 const isQcow2 = (bytes: Buffer) => bytes.toString("latin1", 0, 3) === "QFI";

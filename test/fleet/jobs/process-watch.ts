@@ -6,7 +6,7 @@ import type { FleetHost } from "../../support/fleet/fleet-host.ts";
  * which lack its serial port.
  */
 export class ProcessWatch {
-  /** The guests that have had a process on two hosts at once, even a paused one. */
+  /** The guests that have executed on two hosts at once. A host without a lease may keep a paused or frozen copy. */
   readonly overlaps = new Set<string>();
   readonly #hosts: readonly FleetHost[];
   readonly #timer = setInterval(() => this.#sample(), 100);
@@ -17,9 +17,17 @@ export class ProcessWatch {
 
   /** Returns the guest's processes, as in `h2:517`. */
   of(guest: string): string[] {
-    return this.#onEachHost(({ name, libvirtd }) => {
-      const pid = Number.parseInt(readFileSync(libvirtd.outsidePath(`/run/libvirt/qemu/${guest}.pid`), "utf8"), 10);
-      return existsSync(libvirtd.outsidePath(`/proc/${pid}`)) ? [`${name}:${pid}`] : [];
+    return this.#onEachHost((host) => {
+      const pid = pidOf(host, guest);
+      return existsSync(host.libvirtd.outsidePath(`/proc/${pid}`)) ? [`${host.name}:${pid}`] : [];
+    });
+  }
+
+  #executing(guest: string): string[] {
+    return this.#onEachHost((host) => {
+      const isFrozen = /\) [TZ] /.test(readOn(host, `/proc/${pidOf(host, guest)}/stat`));
+      const isRunning = readOn(host, `/run/libvirt/qemu/${guest}.xml`).includes("<domstatus state='running'");
+      return isRunning && !isFrozen ? [host.name] : [];
     });
   }
 
@@ -32,7 +40,7 @@ export class ProcessWatch {
       readdirSync(libvirtd.outsidePath("/run/libvirt/qemu")).flatMap((file) => /^g.*(?=\.pid$)/.exec(file) ?? []),
     );
     for (const [index, guest] of guests.entries())
-      if (guests.indexOf(guest) < index && this.of(guest).length > 1) this.overlaps.add(guest);
+      if (guests.indexOf(guest) < index && this.#executing(guest).length > 1) this.overlaps.add(guest);
   }
 
   #onEachHost(read: (host: FleetHost) => string[]): string[] {
@@ -40,9 +48,17 @@ export class ProcessWatch {
       try {
         return host.isUp ? read(host) : [];
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+        if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
         throw error;
       }
     });
   }
+}
+
+function readOn({ libvirtd }: FleetHost, path: string): string {
+  return readFileSync(libvirtd.outsidePath(path), "utf8");
+}
+
+function pidOf(host: FleetHost, guest: string): number {
+  return Number.parseInt(readOn(host, `/run/libvirt/qemu/${guest}.pid`), 10);
 }

@@ -25,6 +25,8 @@ export interface SiteOptions {
   readonly profile?: ProfileName;
   /** Puts the storage on a small file system, which a host loses if it reboots. */
   readonly isSmall?: true;
+  /** Policy names h2 for every guest, which is pinned there. */
+  readonly isPinned?: true;
 }
 
 export const blockBytes = 65_536;
@@ -53,13 +55,22 @@ export class Site {
   }
 
   /** Resolves once every guest runs on h2 and has its history. */
-  static async start(subjects: readonly Subject[], { profile = "standard", isSmall }: SiteOptions): Promise<Site> {
+  static async start(subjects: readonly Subject[], options: SiteOptions): Promise<Site> {
+    const { profile = "standard", isSmall, isPinned } = options;
     const existing = subjects.filter(({ command }) => command.disks.length > 0);
     let mounted: string | undefined;
     const fleet = await Fleet.start({
       profile,
-      guests: existing.map((subject) => ({ name: subject.guest, host: "web", edit: () => guestXml(subject) })),
-      config: [`volume_dir: ${nasPath}`, "sign_for_members: true"],
+      guests: existing.map((subject) => ({
+        name: subject.guest,
+        host: isPinned ? "h2" : "web",
+        edit: () => guestXml(subject),
+      })),
+      config: [
+        `volume_dir: ${nasPath}`,
+        "sign_for_members: true",
+        ...(isPinned ? ["guest_defaults: { on_isolated: run_if_pinned }"] : []),
+      ],
       nas: {},
       berth: false,
       prepare([first]) {
@@ -104,7 +115,12 @@ export class Site {
   }
 
   async startBerth(host: FleetHost): Promise<void> {
-    const preload = [`NODE_OPTIONS=--import=${import.meta.dirname}/preload.ts`, `TEST_GATE=${this.fleet.folder}/gate`];
+    // A test can replace the agents' tools in `bin`.
+    const preload = [
+      `NODE_OPTIONS=--import=${import.meta.dirname}/preload.ts`,
+      `TEST_GATE=${this.fleet.folder}/gate`,
+      `PATH=${this.fleet.folder}/bin:${process.env.PATH}`,
+    ];
     // The service units give both daemons priority over guests and tools.
     host.wrapperOf = (daemon) => ["nice", "-n", "-10", "env", ...(daemon === "agent" ? preload : [])];
     await host.libvirtd.run("ip", "link", "add", "br0", "up", "type", "bridge");

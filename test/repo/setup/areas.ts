@@ -17,7 +17,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: inPackages("claims", "records", "sim"),
     suites: ["integration", "faults", "seeds", "mutation"],
     gate: [
-      "packages/sim/test/seeds/seeds-{commands,crashes,data,pins,replicas,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,stores}.integration.test.ts",
       "packages/sim/test/seeds/{seeds-regressions,shrunk-fleets}.integration.test.ts",
       "packages/sim/test/mutants/mutants.integration.test.ts",
     ],
@@ -94,7 +94,10 @@ export const areas: Readonly<Record<string, Area>> = {
       "deploy/examples/backup/",
     ],
     suites: ["disks", "tasks", "interruptions", "life", "everyday", "vm"],
-    gate: ["test/fleet/disks/{backup,commands,dissolve,failover,interruptions,reused-names,volumes}.system.test.ts"],
+    gate: [
+      "test/fleet/disks/{backup,commands,dissolve,failover,interruptions,reused-names,volumes}.system.test.ts",
+      "test/fleet/jobs/leftovers.system.test.ts",
+    ],
   },
   lifetime: {
     sources: inPackages("agent", "claims", "cli", "planner", "records", "storage"),

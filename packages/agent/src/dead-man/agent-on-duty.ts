@@ -60,17 +60,8 @@ export function ownProcess(): ProcessIdentity {
   return { pid: process.pid, startTicks: Number(statusFields(process.pid)[19]) };
 }
 
-/** Undefined if no process has the pid. */
-export function startTicksOf(pid: number): number | undefined {
-  try {
-    return Number(statusFields(pid)[19]);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Returns the fields of proc_pid_stat(5) that follow the command name. */
-function statusFields(pid: number): readonly string[] {
+export function statusFields(pid: number): readonly string[] {
   const stat = readUtf8(`/proc/${pid}/stat`, "state");
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }

@@ -2,10 +2,10 @@
  * The process groups that the agent has started for jobs (protocol, step 25). They can outlive the agent and its lease,
  * so they are listed in tmpfs, where the dead-man, the standby and the next agent find and kill them.
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
-import { processScope, startTicksOf } from "./agent-on-duty.ts";
+import { processScope, statusFields } from "./agent-on-duty.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 
 /** The identity is that of the group's leader. */
@@ -84,8 +84,30 @@ export class JobToolList {
 function signalGroup({ pid, startTicks }: ProcessIdentity, signal: "SIGKILL" | 0): boolean {
   if ((startTicksOf(pid) ?? startTicks) !== startTicks) return false;
   try {
-    return process.kill(-pid, signal);
+    process.kill(-pid, signal);
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== "ESRCH";
+  }
+  // A signal also reaches zombies, and a stopped agent does not reap its children.
+  return runsIn(pid, pid) || readdirSync("/proc").some((name) => /^\d+$/.test(name) && runsIn(pid, Number(name)));
+}
+
+/** A process has ended when all its threads have. */
+function runsIn(group: number, pid: number): boolean {
+  const fields = fieldsOf(pid);
+  return Number(fields?.[2]) === group && (fields?.[0] !== "Z" || Number(fields[17]) > 1);
+}
+
+function startTicksOf(pid: number): number | undefined {
+  const fields = fieldsOf(pid);
+  return fields && Number(fields[19]);
+}
+
+/** Undefined if no process has the pid. */
+function fieldsOf(pid: number): readonly string[] | undefined {
+  try {
+    return statusFields(pid);
+  } catch {
+    return undefined;
   }
 }

@@ -28,10 +28,8 @@ export function buildFeed(
   if (!context.here.policySeen || !context.here.observedOnce) {
     // Without a file, the dead-man stops the guests that the store owns, and kills the tools of every job. A host that
     // has never had a policy has no such guests, and its first job may be the one that writes the policy.
-    if (earlier === undefined)
-      return context.here.hasNoHistory && deadline !== passedDeadline
-        ? { bootId, inc, deadline, ...times, guests: [] }
-        : undefined;
+    const isNew = context.here.hasNoHistory && context.here.observedOnce && deadline !== passedDeadline;
+    if (earlier === undefined) return isNew ? { bootId, inc, deadline, ...times, guests: [] } : undefined;
     // Once fenced, drop `owned` without awaiting the list of domains: frozen guests can block the hypervisor forever.
     const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
     return { ...earlier, ...times, inc, deadline, guests };

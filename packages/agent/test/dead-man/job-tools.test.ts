@@ -1,0 +1,64 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { processScope } from "../../src/dead-man/agent-on-duty.ts";
+import { JobToolList, killJobTools } from "../../src/dead-man/job-tools.ts";
+import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
+
+/** Starts a shell in a process group of its own, with a child. */
+async function startGroup() {
+  const shell = spawn("sh", ["-c", "sleep 600 & echo $!; wait"], { detached: true });
+  const pid = shell.pid as number;
+  const child = Number((await once(shell.stdout, "data"))[0]);
+  const runs = (each: number) =>
+    existsSync(`/proc/${each}`) && !/\) Z /.test(readFileSync(`/proc/${each}/stat`, "utf8"));
+  onTestFinished(() => void (runs(child) && process.kill(-pid, "SIGKILL")));
+  return { pid, running: () => [pid, child].filter(runs).length };
+}
+
+test("another process finds a listed tool, and kills it with its children", async () => {
+  const [runDir, group] = [testDirectory(), await startGroup()];
+  new JobToolList(runDir).add(group.pid, "a", true);
+  expect(killJobTools(runDir)).toMatchObject([{ job: "a", isShared: true }]);
+  await expect.poll(group.running).toBe(0);
+});
+
+test("the next agent kills what its predecessor has left, and counts it until it has ended", async () => {
+  const [runDir, group] = [testDirectory(), await startGroup()];
+  new JobToolList(runDir).add(group.pid, "a", false);
+  const next = new JobToolList(runDir);
+  expect(next.has("a")).toBe(true);
+  await expect.poll(() => next.has("a")).toBe(false);
+  expect(group.running()).toBe(0);
+});
+
+test("only the tools of the named job are killed", async () => {
+  const [list, first, second] = [new JobToolList(testDirectory()), await startGroup(), await startGroup()];
+  list.add(first.pid, "a", true);
+  list.add(second.pid, "b", true);
+  list.kill("a");
+  await expect.poll(first.running).toBe(0);
+  expect(second.running()).toBe(2);
+});
+
+test("a process that has reused a tool's pid is left alone", async () => {
+  const [runDir, group] = [testDirectory(), await startGroup()];
+  const tools = [{ pid: group.pid, startTicks: 1, job: "a", isShared: true }];
+  replaceTmpfsFile(join(runDir, "job-tools"), { version: 1, scope: processScope(), tools });
+  expect(killJobTools(runDir)).toEqual([]);
+  expect(group.running()).toBe(2);
+});
+
+test("a killed tool has ended even if its stopped agent cannot reap it", async () => {
+  const runDir = testDirectory();
+  const agent = spawn("sh", ["-c", "setsid sh -c 'echo $$; exec sleep 600' & exec sleep 600"]);
+  onTestFinished(() => void agent.kill("SIGKILL"));
+  const pid = Number((await once(agent.stdout, "data"))[0]);
+  agent.kill("SIGSTOP");
+  new JobToolList(runDir).add(pid, "a", true);
+  await expect.poll(() => killJobTools(runDir)).toEqual([]);
+  expect(readFileSync(`/proc/${pid}/stat`, "utf8")).toMatch(/\) Z /);
+});
