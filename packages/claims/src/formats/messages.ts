@@ -307,3 +307,10 @@ export type Message = VoterRequest | VoterReply | ConfigNotice | Extending | Col
 
 /** A request with at least this many registers is expensive: it is resent less often and yields to renewals. */
 export const largeRequestFrom = 8;
+
+/** Returns a key that a PREPARE or an ACCEPT shares with its retransmissions, or undefined for any other message. */
+export function requestKey(from: HostId, message: Message): string | undefined {
+  if (message.kind !== "prepare" && message.kind !== "accept") return undefined;
+  const names = message.kind === "prepare" ? message.guests : message.values.map(({ guest }) => guest);
+  return JSON.stringify([from, message.kind, message.cfg, message.ballot, names]);
+}

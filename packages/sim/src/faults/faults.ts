@@ -64,6 +64,8 @@ export interface FaultShapes {
   /** The host's disk is replaced by an empty one while the agent is down. A reinstalled host is off, and gets a new key. */
   readonly "wipe-disk": OnHostLasting & { readonly isReinstalled?: true };
   readonly "slow-disk": OnHostLasting & { readonly slowMs: number };
+  /** The voter serves one PREPARE, ACCEPT or FENCE every `requestMs`, and none during the first `stallMs`. */
+  readonly "slow-requests": OnHostLasting & { readonly requestMs: number; readonly stallMs?: number };
   /** The host loses power and has booted again after `forMs`. */
   readonly "power-loss": OnHostLasting;
   /** All hosts lose power together. Host n is back after `forMs` + n x `staggerMs`. */

@@ -132,6 +132,10 @@ const machineFaults = {
     during(fleet, forMs, "", (by) => {
       fleet.machineAt(host).disk.slowMs = by > 0 ? slowMs : 0;
     }),
+  "slow-requests": ({ host, requestMs, stallMs = 0, forMs }, { fleet }) =>
+    during(fleet, forMs, "", (by) => {
+      fleet.machineAt(host).requestCost = by > 0 ? { requestMs, fromMs: fleet.queue.nowMs + stallMs } : undefined;
+    }),
   "lost-fsync": ({ host }, { fleet }) => {
     fleet.machineAt(host).disk.lying = true;
   },

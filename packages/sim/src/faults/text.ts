@@ -36,6 +36,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
       ? `${n.host(f.host)} is reinstalled with a new key, which takes ${seconds(f.forMs)}`
       : `the disk of ${n.host(f.host)} is replaced by an empty one; the agent is down for ${seconds(f.forMs)}`,
   "slow-disk": (f, n) => `each sync on ${n.host(f.host)} takes ${seconds(f.slowMs)} longer, for ${seconds(f.forMs)}`,
+  "slow-requests": (f, n) =>
+    `each request to the voter on ${n.host(f.host)} takes ${seconds(f.requestMs)}${f.stallMs ? `, after a stall of ${seconds(f.stallMs)}` : ""}, for ${seconds(f.forMs)}`,
   "power-loss": (f, n) =>
     f.forMs < forEverMs
       ? `${n.host(f.host)} loses power; it is up again after ${seconds(f.forMs)}`

@@ -9,9 +9,11 @@ import {
   HostLoop,
   type LogEvent,
   type LoopPorts,
+  type Message,
   ObservationOrder,
   type PromisedGuest,
   recordKey,
+  type Send,
   withExtension,
 } from "@berth/claims";
 import { RecordDriver } from "../data/record-driver.ts";
@@ -23,6 +25,7 @@ import { ActionExecutor } from "./action-executor.ts";
 import { createOldHost } from "./builds.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import { LeaseThread } from "./lease-thread.ts";
+import { RequestQueue } from "./request-queue.ts";
 
 /**
  * Simulates one agent run: the protocol's state machine and the loop that drives it, as in the real agent.
@@ -62,6 +65,7 @@ export class AgentProcess {
   readonly #observations = new ObservationOrder();
   readonly #executor: ActionExecutor;
   readonly #gossip: GossipBatcher;
+  readonly #requests: RequestQueue;
   #sinceObserved = 0;
   #observedAtMs = 0;
   #sincePeerReport = 0;
@@ -97,7 +101,9 @@ export class AgentProcess {
     this.#gossip = new GossipBatcher((push) => ports.send(machine.node, "*", push), this.#timer());
     this.#executor = new ActionExecutor(this, ports, (end) => this.#onActionEnded(end));
     this.leaseThread = new LeaseThread(this, ports);
-    this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
+    this.#requests = new RequestQueue(ports.queue, (event) => this.handle(event));
+    const core = ports.flaws.answersDuplicatesEarly === true ? this.#answeringEarly() : this.#core;
+    this.#loop = new HostLoop({ machine: core, ports: this.#loopPorts() });
     this.records = ports.data.size === 0 ? undefined : new RecordDriver(this, ports);
   }
 
@@ -178,6 +184,10 @@ export class AgentProcess {
     this.observe();
   }
 
+  receive(from: string, message: Message): void {
+    this.#requests.take({ kind: "message", from, message }, this.machine.requestCost);
+  }
+
   handle(event: HostEvent): void {
     if (!this.#alive) return;
     if (this.halted) {
@@ -205,6 +215,20 @@ export class AgentProcess {
     const { random, adversarial, steady, queue } = this.#ports;
     const delay = steady ? 2 : adversarial && random.chance(0.1) ? random.between(20, 200) : random.between(1, 5);
     queue.after(this.machine.hypervisor.beginList(delay), this.#onObserved, this.machine.observation());
+  }
+
+  /** Sends the answers of a batch without records past the batches that still wait for the disk. */
+  #answeringEarly(): Pick<Host, "step" | "takeReady"> {
+    const isAnswer = ({ message: { kind } }: Send) => kind === "prepare-reply" || kind === "accept-reply";
+    return {
+      step: (event, now) => this.#core.step(event, now),
+      takeReady: () => {
+        const ready = this.#core.takeReady();
+        if (ready.persist.length > 0) return ready;
+        for (const { to, message } of ready.send.filter(isAnswer)) this.#ports.send(this.machine.node, to, message);
+        return { ...ready, send: ready.send.filter((send) => !isAnswer(send)) };
+      },
+    };
   }
 
   /** Builds the loop's ports. Each flaw makes a port violate its contract. */

@@ -20,6 +20,8 @@ export interface Builds {
 export interface LoopFlaws {
   /** Sends and acts before the disk has synced. */
   readonly sendsBeforePersist?: boolean;
+  /** Answers a repeated PREPARE or ACCEPT at once, although the sync of the first one is still pending. */
+  readonly answersDuplicatesEarly?: boolean;
   /** Starts a resume after its deadline has passed. */
   readonly ignoresNotAfter?: boolean;
   /** Reports a resume as too late to start, although it was just sent to the hypervisor. */

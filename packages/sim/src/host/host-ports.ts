@@ -25,6 +25,7 @@ import type { Prng } from "../time/prng.ts";
 import type { Builds, LoopFlaws } from "./builds.ts";
 import type { Disk } from "./disk.ts";
 import type { Hypervisor } from "./hypervisor.ts";
+import type { RequestCost } from "./request-queue.ts";
 
 /** The simulated machine as seen by the processes that run on it. */
 export interface ProcessHost {
@@ -55,6 +56,7 @@ export interface ProcessHost {
   frozenGuests: readonly string[];
   surrenderedGuests: readonly string[];
   undoneResumes: readonly string[];
+  readonly requestCost: RequestCost | undefined;
   readonly isPolicyBroken: boolean;
   /** True time at which an agent on this host received the current policy, or infinity if none has. */
   policyReceivedMs: number;

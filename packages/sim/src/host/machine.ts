@@ -16,6 +16,7 @@ import type { Disk } from "./disk.ts";
 import type { HostClock } from "./host-clock.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Hypervisor } from "./hypervisor.ts";
+import type { RequestCost } from "./request-queue.ts";
 import { StandbyProcess } from "./standby-process.ts";
 
 /**
@@ -70,6 +71,7 @@ export class Machine implements ProcessHost {
   surrenderedGuests: readonly string[] = [];
   undoneResumes: readonly string[] = [];
   /** With an unreadable policy, a running agent keeps its own copy; a newly started one knows of no guest. */
+  requestCost: RequestCost | undefined;
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
   deadMan: DeadManProcess | undefined;

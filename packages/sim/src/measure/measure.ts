@@ -1,4 +1,5 @@
 import { World } from "../world/world.ts";
+import { reportBallots } from "./ballots.ts";
 import { reportFailover } from "./failover.ts";
 import { reportGrowth } from "./growth.ts";
 import { reportIdle } from "./idle.ts";
@@ -13,6 +14,7 @@ const targetSpeed = 300;
 
 const measurements: Readonly<Record<string, (print: (line: string) => void) => boolean>> = {
   failover: (print) => reportFailover(print),
+  ballots: (print) => reportBallots(print),
   start: (print) => reportStart(print),
   growth: (print) => reportGrowth(print, 31, 1_000),
   outages: (print) => reportOutages(print),

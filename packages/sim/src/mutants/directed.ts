@@ -161,6 +161,17 @@ export const directedMutants: readonly Mutant[] = [
   ),
   mutant(
     {
+      name: "duplicate-before-sync",
+      weakens: "a repeated request is answered while the sync of the first one is still pending",
+      seeds: 0,
+      directed: [
+        directedFleet([1, 2, 3].map((host) => ({ atMs: 3500, kind: "slow-disk", host, slowMs: 1500, forMs: 20_000 }))),
+      ],
+    },
+    { loop: { answersDuplicatesEarly: true } },
+  ),
+  mutant(
+    {
       name: "wiped-voter-keeps-its-name",
       weakens: "a voter whose disk was wiped responds under its old identity",
       seeds: 0,

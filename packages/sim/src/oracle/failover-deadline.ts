@@ -45,6 +45,8 @@ export function lateFailovers(fleet: Fleet): string[] {
  * It takes longer for a host that a minority has fenced and that has no majority without that minority. Such a host
  * first loses its lease, then waits for D_A before starting a new incarnation, and only then can be fenced by the
  * voters that had been granting its lease. A clone can put its original in that position a second time.
+ *
+ * Slow voters add a fixed number of their answers, however long they stay slow.
  */
 export function failoverDeadlineMs(fleet: Fleet): number {
   const { claims } = fleet.oracle;
@@ -53,7 +55,18 @@ export function failoverDeadlineMs(fleet: Fleet): number {
   const isFenced = fleet.members().some((machine) => incarnationOf(machine) <= claims.fencedAnywhere(machine.identity));
   const isCloned = fleet.spec.faults.some(({ kind }) => kind === "clone");
   const minorityFenceMs = isFenced || isCloned ? leaseMs + (config?.profile.fenceMs ?? 0) : 0;
-  return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000;
+  return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000 + answersMax * slowAnswerMs(fleet);
+}
+
+/** A failover takes about twenty syncs in a row, and as many again if hosts compete for a guest. */
+const answersMax = 40;
+
+/** The longest time that the final failure adds to one answer, if every host has sent a request. */
+function slowAnswerMs({ spec }: Fleet): number {
+  const addedMs = (spec.last ?? []).map((fault) =>
+    fault.kind === "slow-disk" ? fault.slowMs : fault.kind === "slow-requests" ? fault.requestMs * spec.hosts : 0,
+  );
+  return Math.max(0, ...addedMs);
 }
 
 /** Returns since when the agents of a majority of the voters have been running; 0 if they are not running now. */

@@ -19,6 +19,7 @@ import type { ReplicaOracle } from "./replicas.ts";
 import { SiteOracle } from "./site.ts";
 import { StopOracle } from "./stops.ts";
 import { incarnationOf, isReleasing, knownHost, voterOf } from "./stored-identity.ts";
+import { unsyncedAnswer } from "./unsynced-answers.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -144,6 +145,8 @@ export class Oracle {
     this.obstacles?.sent(from, message);
     this.collection.sent(message);
     this.outages.sent(from, message);
+    const unsynced = unsyncedAnswer(from.disk, message);
+    if (unsynced !== undefined) this.report("ANSWER_BEFORE_SYNC", `${from.name} answers ${to} about ${unsynced}`);
     // The repeated return of an earlier boot's long lease says nothing about the present one.
     if (message.kind === "hold" && message.inc < incarnationOf(from)) return;
     this.leases.sent(from.name, message, this.#queue.nowMs);

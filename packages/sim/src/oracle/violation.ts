@@ -28,6 +28,8 @@ export type ViolationCode =
   | "COLLECTED_EARLY"
   /** A voter promised a ballot below the one under which it had erased the register. */
   | "PROMISE_BROKEN"
+  /** A voter answered a PREPARE or an ACCEPT while the sync of that answer was still pending. */
+  | "ANSWER_BEFORE_SYNC"
   /** A voter reported a value from before the register was deleted. */
   | "CLAIM_RESURRECTED"
   /** A voter granted a lease to an incarnation that its own disk records as fenced. */

@@ -199,6 +199,11 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     w.expect("by");
     return { kind: "slow-disk", host, slowMs: w.timeMs(), forMs: w.forMs() };
   },
+  "slow-requests": (w) => {
+    const host = w.node();
+    w.expect("by");
+    return { kind: "slow-requests", host, requestMs: w.timeMs(), forMs: w.forMs() };
+  },
   "power-loss": (w) => ({ kind: "power-loss", host: w.node(), forMs: w.forMs() }),
   "fleet-power-cut": (w) => {
     const forMs = w.forMs();

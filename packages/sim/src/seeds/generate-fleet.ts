@@ -17,6 +17,7 @@ import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
 import { withReusedNames } from "../faults/reused-names.ts";
 import { withSiteShutdown } from "../faults/site.ts";
+import { withSlowVoters } from "../faults/slow-voters.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -98,7 +99,8 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
   const fleet = { ...reusing, faults: withoutCollisions(reusing.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
-  return options.site === true ? withSiteShutdown(whole, window) : whole;
+  const sited = options.site === true ? withSiteShutdown(whole, window) : whole;
+  return options.slow === true ? withSlowVoters(sited) : sited;
 }
 
 function randomOptions(seed: number): GeneratorOptions {

@@ -20,6 +20,7 @@ const additions = {
   replicas: "replicated disks, whose links and disks fail",
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
+  slow: "voters that stay slow while the last host fails",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",
 };
 

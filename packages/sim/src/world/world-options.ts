@@ -18,6 +18,8 @@ export interface WorldOptions {
   /** Observes what is sent to each node. */
   readonly onMessage?: (to: number, message: Message) => void;
   readonly onNotice?: (to: number, notice: Notice) => void;
+  /** Observes what becomes durable on each node. */
+  readonly onWritten?: (node: number, key: string) => void;
   /** Start time of each machine, by node number. @default all within half a second */
   readonly startsMs?: readonly number[];
   /** Limits each host's policy to the guests whose class matches it. Used to measure large fleets. */

@@ -69,7 +69,7 @@ export class World implements Fleet {
   readonly clones: Machine[] = [];
   readonly wipedVoterKeepsName: boolean;
   readonly #log: SimulationLog | undefined;
-  readonly #taps: Pick<WorldOptions, "dropped" | "onMessage" | "onNotice">;
+  readonly #taps: Pick<WorldOptions, "dropped" | "onMessage" | "onNotice" | "onWritten">;
   readonly #steadyHypervisors: boolean;
   readonly #ownGuestsOnly: boolean;
   readonly #guardedIsUnknown: boolean;
@@ -261,7 +261,7 @@ export class World implements Fleet {
       return;
     }
     this.oracle.arrived(to, envelope.message);
-    to.agent.handle({ kind: "message", from: from.identity, message: this.keys.checked(envelope.message) });
+    to.agent.receive(from.identity, this.keys.checked(envelope.message));
   }
 
   #hashArrival(from: Machine, to: Machine, kind: string): void {
@@ -427,6 +427,7 @@ export class World implements Fleet {
   #written(node: number, key: string, value: unknown, batch: readonly DiskWrite[]): void {
     this.hash.addTime(this.queue.nowMs);
     this.hash.addName(key);
+    this.#taps.onWritten?.(node, key);
     const stored = isRecordKey(key) ? (value as StoredRecord | undefined) : undefined;
     if (stored !== undefined) this.oracle.data.get(stored.guest)?.written(this.machineAt(node), stored);
     const activates = batch.some((write) => write.key === "voter-active");
