@@ -25,3 +25,7 @@ export function compareBallots(a: Ballot, b: Ballot): number {
 export function ballotAbove(highestSeen: number, host: HostId, life: number): Ballot {
   return { n: highestSeen + 1, host, life };
 }
+
+export function isSameBallot(a: Ballot | undefined, b: Ballot): boolean {
+  return a !== undefined && compareBallots(a, b) === 0;
+}

@@ -149,6 +149,17 @@ export interface ExtendedHost {
   readonly isStandby?: true;
 }
 
+/** How this host's ballots fare. The counts begin with the agent run. */
+export interface BallotsView {
+  /** How long a majority of the voters takes to answer; 0 if that is fast, or if no ballot ran recently. */
+  readonly answerMs: number;
+  readonly slowVoters: readonly { readonly host: HostId; readonly answerMs: number }[];
+  readonly begun: number;
+  readonly resent: number;
+  /** The ballots that were given up because too few voters answered. */
+  readonly expired: number;
+}
+
 /**
  * A host's own state, for status, the planner and tests. The agent's snapshot includes it, so the field names are
  * fixed. `life` is the number of the agent run, and `votersHeard` counts the reachable voters.
@@ -177,6 +188,8 @@ export interface HostView {
   readonly usesPins?: true;
   /** Absent if there are none. */
   readonly extendedLeases?: readonly ExtendedHost[];
+  /** Absent from the snapshots of releases up to 0.5.0. */
+  readonly ballots?: BallotsView;
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

@@ -2,32 +2,36 @@
 
 import type { Now } from "../base/time.ts";
 import type { Ballot, GuestId, VoterId } from "../base/types.ts";
-import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../formats/messages.ts";
+import { type Accept, guestsPerMessage, type Prepare } from "../formats/messages.ts";
 import { encodeRegister } from "../formats/registers.ts";
+import type { BallotTime } from "./ballot-time.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Intent, Proposal, SideIntent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
-
-/** Minimum delay before a large request is resent. */
-const largeResendMs = 1_000;
 
 export class Attempt {
   static readonly guestsMax = guestsPerMessage;
 
   readonly key: string;
   readonly ballot: Ballot;
-  readonly startedAt: Now;
+  /** When (boot time) the ballot began, when it last sent a new request, and when it last sent any. */
+  readonly beganMs: number;
+  askedMs: number;
+  sentMs: number;
   readonly proposals = new Map<GuestId, Proposal>();
   /** Guests that fail together retry together. Separate ballots would add load to voters that were too slow. */
   jitter: number | undefined;
   readonly #toPrepare = new Set<GuestId>();
   readonly #toAccept = new Set<GuestId>();
-  #resentAfterMs = 0;
+  readonly #time: BallotTime;
 
-  constructor(ballot: Ballot, startedAt: Now) {
+  constructor(ballot: Ballot, time: BallotTime, now: Now) {
     this.key = attemptKey(ballot);
     this.ballot = ballot;
-    this.startedAt = startedAt;
+    this.#time = time;
+    this.beganMs = now.bootMs;
+    this.askedMs = now.bootMs;
+    this.sentMs = now.bootMs;
   }
 
   addClaim(guest: GuestId, intent: Intent, resources: readonly ResourceId[]): void {
@@ -89,22 +93,31 @@ export class Attempt {
     }
   }
 
-  flush(deps: ClaimantDependencies): void {
-    if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (proposal) => this.#toPrepare.has(proposal.guest));
+  flush(deps: ClaimantDependencies, now: Now): void {
+    if (this.#toPrepare.size + this.#toAccept.size === 0) return;
+    this.askedMs = now.bootMs;
+    this.sentMs = now.bootMs;
+    if (this.#toPrepare.size > 0) {
+      this.#time.onSent(this.key, "prepare", now);
+      this.#sendPrepare(deps, (proposal) => this.#toPrepare.has(proposal.guest));
+    }
+    if (this.#toAccept.size > 0) {
+      this.#time.onSent(this.key, "accept", now);
+      this.#sendAccept(deps, (proposal) => this.#toAccept.has(proposal.guest));
+    }
     this.#toPrepare.clear();
-    if (this.#toAccept.size === 0) return;
-    this.#sendAccept(deps, (proposal) => this.#toAccept.has(proposal.guest));
     this.#toAccept.clear();
   }
 
-  /** Sends each voter only what it has not answered. Large requests back off, as they may be what keeps it busy. */
-  resend(deps: ClaimantDependencies, afterMs: number): void {
-    if (
-      this.proposals.size >= largeRequestFrom &&
-      afterMs < Math.max(largeResendMs, deps.membership.config.profile.renewMs, 3 * this.#resentAfterMs)
-    )
-      return;
-    this.#resentAfterMs = afterMs;
+  /** When (boot time) the missing answers are overdue. */
+  overdueMs(now: Now): number {
+    return this.sentMs + this.#time.resendMs(now, this.sentMs - this.askedMs);
+  }
+
+  /** Sends each voter only what it has not answered. */
+  resend(deps: ClaimantDependencies, now: Now): void {
+    this.sentMs = now.bootMs;
+    this.#time.onResent(this.key, now);
     this.#sendPrepare(deps, () => true);
     this.#sendAccept(deps, () => true);
   }

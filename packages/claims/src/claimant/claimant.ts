@@ -3,7 +3,8 @@
  *
  * This takes two round trips instead of three. If a majority already reports the owner as expired, FENCE is sent
  * together with PREPARE, because a fence is permanent and only has to precede the ACCEPT. Many guests share one ballot
- * and one message. `guests/` decides *whether* a guest should be claimed.
+ * and one message: proposals that arrive during a ballot wait for the next one. `guests/` decides *whether* a guest
+ * should be claimed.
  */
 import { ballotAbove } from "../base/ballot.ts";
 import type { Now } from "../base/time.ts";
@@ -11,7 +12,8 @@ import type { Ballot, GuestId, HostId } from "../base/types.ts";
 import type { AcceptReply, FenceReply, PrepareReply } from "../formats/messages.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { write } from "./accept-phase.ts";
-import { Attempt } from "./attempt.ts";
+import { Attempt, attemptKey } from "./attempt.ts";
+import { BallotTime, resendMinMs } from "./ballot-time.ts";
 import type { Claiming } from "./claiming.ts";
 import type { ClaimantDependencies } from "./dependencies.ts";
 import { Fences } from "./fences.ts";
@@ -23,12 +25,12 @@ import { diskRequestOf, type Ended, type Intent, type Outcome, type Proposal, ty
 import { isRequested, type ResourceId, resourceText } from "./resource-claims.ts";
 import { TakenDisks } from "./taken-disks.ts";
 
-/** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
-const resendMs = 400;
-
 export class Claimant implements Claiming {
   readonly deps: ClaimantDependencies;
   readonly fences: Fences;
+  readonly time: BallotTime;
+  /** Since this agent run began: the ballots, and how often one was resent or ran out of time. */
+  readonly counts = { begun: 0, resent: 0, expired: 0 };
   readonly lateAccepts = new LateAccepts();
   readonly takenDisks = new TakenDisks();
   readonly attempts = new Map<string, Attempt>();
@@ -44,6 +46,7 @@ export class Claimant implements Claiming {
   constructor(deps: ClaimantDependencies) {
     this.deps = deps;
     this.fences = new Fences(deps);
+    this.time = new BallotTime(deps.membership, () => this.attempts.keys());
   }
 
   /** When the next {@link tick} is due (boot time). */
@@ -86,7 +89,7 @@ export class Claimant implements Claiming {
   /** Fences the host regardless of its lease. Resent until a majority acknowledges the request or it times out. */
   confirmDead(host: HostId, inc: number, now: Now, operator: string): void {
     this.fences.ask(host, inc, now, operator);
-    this.#nextResendMs = Math.min(this.#nextResendMs, now.bootMs + resendMs);
+    this.#nextResendMs = Math.min(this.#nextResendMs, now.bootMs + resendMinMs);
   }
 
   takeOutcomes(): readonly Outcome[] {
@@ -103,11 +106,29 @@ export class Claimant implements Claiming {
 
   /** Sends the proposals that were queued or became ready during this step, in as few messages as possible. */
   flush(now: Now): void {
-    while (this.#waiting.length > 0) {
+    const sharedFromMs = this.#waiting.length === 0 ? 0 : this.#nextBallotMs(now);
+    while (this.#waiting.length > 0 && sharedFromMs <= now.bootMs) {
       const batch = this.#nextBatch(now);
       if (batch.length > 0) this.#begin(batch, now);
     }
-    for (const attempt of this.attempts.values()) attempt.flush(this.deps);
+    if (this.#waiting.length > 0) this.#nextResendMs = Math.min(this.#nextResendMs, sharedFromMs);
+    for (const attempt of this.attempts.values()) {
+      attempt.flush(this.deps, now);
+      this.#nextResendMs = Math.min(this.#nextResendMs, attempt.overdueMs(now));
+    }
+  }
+
+  /**
+   * Returns when (boot time) the queued proposals get their ballot at the latest. They wait for the ballots in progress,
+   * but no longer than those should take, because a lost message must not delay other guests.
+   */
+  #nextBallotMs(now: Now): number {
+    if (this.#waiting.some(({ intent }) => isPressing(intent))) return 0;
+    const forMs = this.time.sharingMs(now);
+    const undecided = [...this.attempts.values()].filter((attempt) =>
+      [...attempt.proposals.values()].some((each) => each.rejections.length === 0 && !this.#isChosen(attempt, each)),
+    );
+    return Math.max(0, ...undecided.map(({ beganMs }) => beganMs + forMs));
   }
 
   /** Takes as many queued proposals as fit into one message with their resource claims. */
@@ -125,7 +146,7 @@ export class Claimant implements Claiming {
         // Two guests on this host share a UUID or disk, so they are claimed one after the other.
         this.#attemptByRegister.delete(next.guest);
         const reason = "another guest with its UUID or disk is being claimed";
-        const retryAtMs = now.bootMs + resendMs;
+        const retryAtMs = now.bootMs + this.time.resendMs(now);
         this.#outcomes.push({ kind: "failed", retryAtMs, reason, guest: next.guest, intent: next.intent.kind });
         continue;
       }
@@ -146,26 +167,28 @@ export class Claimant implements Claiming {
 
   #begin(batch: readonly BatchedProposal[], now: Now): void {
     const { holder, membership } = this.deps;
-    const attempt = new Attempt(this.newBallot(), now);
+    const attempt = new Attempt(this.newBallot(), this.time, now);
+    this.counts.begun += 1;
     for (const { guest, intent, resources } of batch) {
       attempt.addClaim(guest, intent, resources);
       for (const name of [guest, ...resources]) this.#attemptByRegister.set(name, attempt);
     }
     this.attempts.set(attempt.key, attempt);
-    attempt.flush(this.deps);
+    attempt.flush(this.deps, now);
     for (const { owner } of batch) {
       if (owner === undefined || this.fences.isFenced(owner.host, owner.inc)) continue;
       if (holder.late.fenceableFromMs(membership.voterIds, owner.host, owner.inc) <= now.bootMs)
         this.fences.ask(owner.host, owner.inc, now);
     }
-    this.#nextResendMs = Math.min(this.#nextResendMs, now.bootMs + resendMs);
   }
 
   onPrepareReply(reply: PrepareReply, now: Now): void {
+    this.time.onAnswer(attemptKey(reply.ballot), "prepare", reply.voter, now);
     onPrepareReply(this, reply, now);
   }
 
   onAcceptReply(reply: AcceptReply, now: Now): void {
+    this.time.onAnswer(attemptKey(reply.ballot), "accept", reply.voter, now);
     for (const { guest, value } of this.lateAccepts.take(reply, this.deps.membership.voterIds))
       if (value !== undefined) this.#outcomes.push({ kind: "settled", guest, intent: "refresh", value });
     onAcceptReply(this, reply, now);
@@ -241,7 +264,10 @@ export class Claimant implements Claiming {
     this.deps.outbox.log({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
   }
 
-  /** The first retry is immediate, as the ballot was probably just outdated. Later ones back off with jitter. */
+  /**
+   * The first retry is immediate, as the ballot was probably just outdated. Later ones back off with jitter. A rival
+   * gets the time to finish its ballot, or the two would preempt each other for as long as the voters are slow.
+   */
   fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void {
     const leader = "leader" in failed.intent ? attempt.proposals.get(failed.intent.leader) : failed;
     if (leader === undefined || attempt.proposals.get(failed.guest) !== failed) return;
@@ -251,8 +277,16 @@ export class Claimant implements Claiming {
     }
     const failures = this.#failures.get(failed.guest) ?? 0;
     this.#failures.set(failed.guest, failures + 1);
-    if (failures > 0) attempt.jitter ??= 0.5 + this.deps.random.next();
-    const pauseMs = failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures) * (attempt.jitter ?? 1);
+    const group = attempt.groupOf(failed);
+    // A ballot that is rejected after its promises was not outdated, so its rival is still at work.
+    const hasRival = group.some(
+      ({ rejections, phase }) => rejections.length > 0 && (failures > 0 || phase === "accepting"),
+    );
+    const rivalMs =
+      hasRival && !isPressing(failed.intent) ? Math.min(4, Math.max(1, failures)) * this.time.rivalMs(now) : 0;
+    const meanMs = Math.max(rivalMs, failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures));
+    if (meanMs > 0) attempt.jitter ??= 0.5 + this.deps.random.next();
+    const pauseMs = meanMs * (attempt.jitter ?? 1);
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason });
   }
 
@@ -260,28 +294,38 @@ export class Claimant implements Claiming {
     this.lateAccepts.expire(now);
     if (this.attempts.size > 0) this.fences.askAgain(now);
     if (now.bootMs < this.#nextResendMs) return;
-    this.fences.resend(now, resendMs);
-    const limitMs = Math.max(2_000, this.deps.membership.config.profile.fenceMs);
-    for (const attempt of [...this.attempts.values()]) {
-      const forMs = now.bootMs - attempt.startedAt.bootMs;
-      if (forMs >= resendMs) this.#endRefreshed(attempt);
-      if (forMs >= resendMs) this.#failRejected(attempt, now);
-      if (forMs < limitMs) attempt.resend(this.deps, forMs);
-      else
-        for (const late of [...attempt.proposals.values()]) this.fail(attempt, late, "too few voters responded", now);
-    }
+    const limitMs = this.time.limitMs(now);
+    const askedMs = Math.min(now.bootMs, ...[...this.attempts.values()].map((attempt) => attempt.askedMs));
+    const fenceResendMs = this.time.resendMs(now, now.bootMs - askedMs);
+    this.fences.resend(now, fenceResendMs);
+    for (const attempt of [...this.attempts.values()]) this.#pursue(attempt, limitMs, now);
+    // The next flush adds the time at which each ballot is overdue.
     const isDone = this.attempts.size === 0 && !this.fences.isConfirming;
-    this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
+    this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMinMs;
+  }
+
+  /** Once answers are overdue, ends the proposals that need not or cannot wait for them, and resends the others. */
+  #pursue(attempt: Attempt, limitMs: number, now: Now): void {
+    const isExpired = now.bootMs - attempt.askedMs >= limitMs;
+    if (now.bootMs < attempt.overdueMs(now) && !isExpired) return;
+    this.#endRefreshed(attempt);
+    this.#failRejected(attempt, now);
+    if (attempt.proposals.size === 0) return;
+    this.counts[isExpired ? "expired" : "resent"] += 1;
+    if (!isExpired) attempt.resend(this.deps, now);
+    else for (const late of [...attempt.proposals.values()]) this.fail(attempt, late, "too few voters responded", now);
+  }
+
+  #isChosen(attempt: Attempt, proposal: Proposal): boolean {
+    const { rules, membership } = this.deps;
+    return attempt.groupOf(proposal).every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
   }
 
   /** Ends the refreshes that a majority has accepted, because the remaining voters have had enough time to reply. */
   #endRefreshed(attempt: Attempt): void {
-    const { rules, membership } = this.deps;
-    for (const proposal of [...attempt.proposals.values()]) {
-      const isChosen = attempt.groupOf(proposal).every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
-      if (proposal.value !== undefined && !("leader" in proposal.intent) && isChosen)
+    for (const proposal of [...attempt.proposals.values()])
+      if (proposal.value !== undefined && !("leader" in proposal.intent) && this.#isChosen(attempt, proposal))
         this.finish(attempt, proposal, { kind: "chosen", value: proposal.value, everywhere: false });
-    }
   }
 
   /** Fails proposals that one voter rejected while the others do not reply: only a higher ballot can succeed. */
@@ -303,6 +347,12 @@ export class Claimant implements Claiming {
     for (const attempt of [...this.attempts.values()])
       for (const open of [...attempt.proposals.values()]) this.fail(attempt, open, "the voter set changed", now);
   }
+}
+
+/** An operator's stop expires within seconds, and a migrated guest is paused from its release until its claim. */
+function isPressing(intent: Intent | SideIntent): boolean {
+  if (intent.kind === "release") return intent.handover !== undefined;
+  return intent.kind === "stop" || (intent.kind === "claim" && intent.ticket !== undefined);
 }
 
 interface QueuedProposal {

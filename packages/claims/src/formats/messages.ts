@@ -305,9 +305,6 @@ export type VoterReply =
 export type GossipMessage = GossipPush | GossipDigest | GossipSummary | GossipWant;
 export type Message = VoterRequest | VoterReply | ConfigNotice | Extending | Collect | CollectReply | GossipMessage;
 
-/** A request with at least this many registers is expensive: it is resent less often and yields to renewals. */
-export const largeRequestFrom = 8;
-
 /** Returns a key that a PREPARE or an ACCEPT shares with its retransmissions, or undefined for any other message. */
 export function requestKey(from: HostId, message: Message): string | undefined {
   if (message.kind !== "prepare" && message.kind !== "accept") return undefined;

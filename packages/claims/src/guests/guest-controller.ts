@@ -241,6 +241,7 @@ export class GuestController {
   /** While `clearing`, an old incarnation is being stopped and owned guests are skipped. */
   run(now: Now, clearing: boolean): void {
     const { all, claimant, here, holder, membership } = this.context;
+    here.plans.claimMs = claimant.time.claimMs(now);
     for (const name of this.#queue.take(all, now)) {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;

@@ -134,6 +134,7 @@ function onReply(agentRun: AgentRun, from: HostId, reply: VoterReply, now: Now):
   if (changeReply !== "not-mine") return;
   if (reply.cfg !== membership.config.number || !membership.isVoter(reply.voter, from)) return;
   if (reply.kind === "renew-reply") {
+    claimant.time.onRenewalAnswer(reply.voter, now);
     if (reply.verdict.kind === "wait") agentRun.leaseReturn.repeat(from, holder.identity.inc);
     const { changed, late } = holder.onRenewReply(reply, now);
     if (changed) guests.touchAll();

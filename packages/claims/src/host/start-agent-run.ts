@@ -220,7 +220,7 @@ function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: Dead
     policy: "",
     newlyWanted: 0,
     policyReceivedMs: 0,
-    plans: { tookMs: new Map(), isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
+    plans: { tookMs: new Map(), claimMs: 0, isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
     retentionMs,
     balances,
     balanceMs: 0,

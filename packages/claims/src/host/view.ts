@@ -1,4 +1,4 @@
-import type { GuestView, HostSummary, HostView } from "../base/host.ts";
+import type { BallotsView, GuestView, HostSummary, HostView } from "../base/host.ts";
 import { majority } from "../base/quorum.ts";
 import type { Now } from "../base/time.ts";
 import { bothPassed } from "../base/time.ts";
@@ -118,6 +118,7 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
     ...(usesPins(agentRun) && { usesPins: true }),
     ...(extendedLeases.length > 0 && { extendedLeases }),
+    ballots: ballotsView(agentRun, now),
     votersHeard: holder.reachableVoters(now),
     votersNeeded: majority(config.voters.length),
   };
@@ -127,6 +128,15 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
   const sealed = voter.state.sealed !== undefined;
   const registers = voter.state.registers.size;
   return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed, registers } };
+}
+
+function ballotsView({ claimant: { time, counts }, membership }: AgentRun, now: Now): BallotsView {
+  const slow = time.slowVoters(now);
+  const slowVoters = membership.config.voters.flatMap(({ voter, host }) => {
+    const ms = slow.get(voter);
+    return ms === undefined ? [] : { host, answerMs: Math.round(ms) };
+  });
+  return { answerMs: Math.round(time.expectedMs(now)), slowVoters, ...counts };
 }
 
 function siteView(

@@ -1,3 +1,4 @@
+import { isSameBallot } from "../base/ballot.ts";
 import { tombstone } from "../formats/collect-messages.ts";
 import type { Accept, AcceptReply } from "../formats/messages.ts";
 import { decodeRegister } from "../formats/registers.ts";
@@ -26,6 +27,10 @@ export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["
     if (!isOwnerAccepted || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };
     const isStopped = !isSameRun && state.holds.stops.stoppedBy(guest) !== undefined;
     if (!rules.mayClaimStopped(isStopped, value.owner)) return { guest, fenced: true };
+    const stored = state.registers.get(guest);
+    const isRepeated = [stored?.promised, stored?.acceptedBallot].every((each) => isSameBallot(each, accept.ballot));
+    // A repeated request needs no write. Its reply still waits for the first one, as all output does (`host-loop.ts`).
+    if (isRepeated && JSON.stringify(stored?.value) === JSON.stringify(value)) return { guest };
     const register = { promised: accept.ballot, acceptedBallot: accept.ballot, value };
     state.registers.set(guest, register);
     outbox.persist({ kind: "voter-register", guest, value: register });

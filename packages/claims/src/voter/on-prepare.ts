@@ -1,3 +1,4 @@
+import { isSameBallot } from "../base/ballot.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import type { LateHost, Prepare, PrepareReply } from "../formats/messages.ts";
@@ -36,7 +37,8 @@ function promise(deps: VoterDependencies, prepare: Prepare, guest: GuestId): Pre
   if (!rules.mayPromise(promised, prepare.ballot)) return { guest, rejectedBy: promised };
   const value = { ...register, promised: prepare.ballot };
   state.registers.set(guest, value);
-  outbox.persist({ kind: "voter-register", guest, value });
+  // A repeated request needs no write. Its reply still waits for the first one, as all output does (`host-loop.ts`).
+  if (!isSameBallot(register?.promised, prepare.ballot)) outbox.persist({ kind: "voter-register", guest, value });
   const { acceptedBallot, value: accepted } = value;
   return {
     guest,

@@ -1,11 +1,11 @@
 /**
  * Prioritizes the delivery of received messages to the protocol.
  *
- * A late renewal can cost a lease. Late gossip is harmless and digests repair its loss, and a claim of many guests is
+ * A late renewal can cost a lease. Late gossip is harmless and digests repair its loss, and a ballot's request is
  * retransmitted. During large changes these two kinds are nearly all the work, so they are queued to keep each event
- * loop iteration short.
+ * loop iteration short. A retransmission is dropped while its original is still waiting.
  */
-import { type HostId, largeRequestFrom, type Message } from "@berth/claims";
+import { type HostId, type Message, requestKey } from "@berth/claims";
 import { Listeners } from "../listeners.ts";
 import { SlowLane } from "./slow-lane.ts";
 
@@ -41,7 +41,7 @@ export class Inbox {
   }
 
   take(from: HostId, message: Message): void {
-    const id = largeRequestId(from, message);
+    const id = requestKey(from, message);
     if (message.kind.startsWith("gossip-")) this.#gossip.take({ from, message });
     else if (id === undefined) this.listeners.emit(from, message);
     else if (!this.#claims.has((waiting) => waiting.id === id)) this.#claims.take({ from, message, id });
@@ -52,12 +52,4 @@ export class Inbox {
     this.#claims.stop();
     this.listeners.clear();
   }
-}
-
-/** Returns an id shared by a request for many registers and its retransmissions, or undefined for any other message. */
-function largeRequestId(from: HostId, message: Message): string | undefined {
-  if (message.kind !== "prepare" && message.kind !== "accept") return undefined;
-  const names = message.kind === "prepare" ? message.guests : message.values.map(({ guest }) => guest);
-  if (names.length < largeRequestFrom) return undefined;
-  return JSON.stringify([from, message.kind, message.cfg, message.ballot, names]);
 }

@@ -29,28 +29,27 @@ function slowHost(isLagging = false) {
 
 test.each([
   ["gossip", push],
-  ["large claims", prepare(8)],
-])("delivers a renewal and a small claim ahead of queued %s", async (_what, message) => {
+  ["claims", prepare(1)],
+])("delivers a renewal ahead of queued %s", async (_what, message) => {
   const { inbox, heard: delivered } = slowHost();
   for (const from of ["a", "b", "c"]) inbox.take(from, message);
   await nextTurn();
   inbox.take("renews", renew);
-  inbox.take("claims", prepare(7));
-  await expect.poll(() => delivered).toEqual(["a", "renews", "claims", "b", "c"]);
+  await expect.poll(() => delivered).toEqual(["a", "renews", "b", "c"]);
 });
 
-test("drops a retransmitted large claim while the original is queued, but delivers it afterward", async () => {
+test("drops a retransmitted claim while the original is queued, but delivers it afterward", async () => {
   const { inbox, heard: delivered } = slowHost();
-  for (const message of [prepare(8), prepare(8), prepare(8, 2)]) inbox.take("a", message);
-  inbox.take("b", prepare(8));
+  for (const message of [prepare(1), prepare(1), prepare(1, 2)]) inbox.take("a", message);
+  inbox.take("b", prepare(1));
   await expect.poll(() => delivered).toEqual(["a", "a", "b"]);
-  inbox.take("a", prepare(8));
+  inbox.take("a", prepare(1));
   await expect.poll(() => delivered).toEqual(["a", "a", "b", "a"]);
 });
 
-test("delivers large claims before gossip on a lagging host", async () => {
+test("delivers claims before gossip on a lagging host", async () => {
   const { inbox, heard: delivered } = slowHost(true);
   inbox.take("gossips", push);
-  inbox.take("claims", prepare(8));
+  inbox.take("claims", prepare(1));
   await expect.poll(() => delivered).toEqual(["claims", "gossips"]);
 });

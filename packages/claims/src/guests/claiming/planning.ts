@@ -2,8 +2,8 @@
  * Every host computes the same plan independently, and immediately claims its own part of it.
  *
  * Evaluations record which guests need a host, and those guests are then planned together. A plan stays valid for
- * longer than gossip takes, and for as long as its guests keep being claimed. Guests that are still unclaimed after
- * that are planned again, excluding any host that claimed none.
+ * longer than gossip and a claim take, and for as long as its guests keep being claimed. Guests that are still
+ * unclaimed after that are planned again, excluding any host that claimed none.
  */
 
 import type { Now } from "../../base/time.ts";
@@ -66,7 +66,9 @@ export function isOwnTurn(
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) displaceGuests(context, g, planned);
     setPhase(g, "idle", waitText(self, planned));
-    context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
+    // The plan ends earlier if the voters become fast again.
+    const checkMs = Math.min(untilMs, Math.max(untilMs - here.plans.claimMs, now.bootMs + planValidMs));
+    context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : checkMs);
     return false;
   }
   // A host that claimed other guests merely had a different plan. Excluding it would make each host exclude a different

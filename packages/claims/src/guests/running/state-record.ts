@@ -14,12 +14,8 @@ import {
 } from "../state/claim.ts";
 import type { GuestState } from "../state.ts";
 
-/**
- * While more starts than this are under way on a host, or further claims wait for them, those that end within `batchMs`
- * share one ballot for their records. A guest with data stays paused meanwhile, and the last starts are not delayed.
- */
-const massStartMin = 8;
-const batchMs = 2_000;
+/** The first record of an adopted guest waits at most this long for those of the others, to share their ballot. */
+const adoptionWaitMs = 2_000;
 
 export function claimedVersion(g: GuestState): StateVersion | undefined {
   return ownedClaim(g)?.run.version;
@@ -50,11 +46,26 @@ export function onRecorded(
     is: "owned",
     claim: { ...claim, run, ...(event.blocksResume === true && { blocksResume: true }) },
   });
-  const isFirst = g.runs.hasExecuted ? before === undefined : (before?.epoch ?? 0) < claim.epoch;
-  const { starting, claimPace } = context.here;
-  const isBatched = isFirst && event.hasSoleReplica !== true && (starting > massStartMin || claimPace.freeSlots === 0);
-  publishVersion(g, isBatched ? Math.ceil(now.bootMs / batchMs) * batchMs : now.bootMs);
+  if (g.runs.hasExecuted && before === undefined && event.hasSoleReplica !== true) publishAdopted(context, g, now);
+  else publishVersion(g, now.bootMs);
   context.touch(g);
+}
+
+/** Records are written more slowly than ballots run, so each would get its own. No adopted guest pauses for this wait. */
+function publishAdopted({ all, touch }: ControllerContext, g: GuestState, now: Now): void {
+  const running = [...all.values()].filter((each) => each.runs.hasExecuted && ownedClaim(each)?.by === "quorum");
+  const isDueSoon = ({ nextRefreshMs }: GuestState) =>
+    nextRefreshMs > now.bootMs && nextRefreshMs <= now.bootMs + adoptionWaitMs;
+  const waiting = running.filter((each) => each.isVersionPending && isDueSoon(each));
+  const isLast = running.every((each) => claimedVersion(each) !== undefined);
+  publishVersion(
+    g,
+    isLast ? now.bootMs : Math.min(now.bootMs + adoptionWaitMs, ...waiting.map((each) => each.nextRefreshMs)),
+  );
+  for (const each of isLast ? waiting : []) {
+    publishVersion(each, now.bootMs);
+    touch(each);
+  }
 }
 
 export function onRecording(context: ControllerContext, event: Extract<HostEvent, { kind: "recording" }>): void {

@@ -39,6 +39,8 @@ interface Progress {
 export interface PlanRequests {
   /** When (boot time) each host was last seen to claim a guest that was planned for it. */
   readonly tookMs: Map<HostId, number>;
+  /** How much longer a plan stays valid, because slow voters delay the claims of the other hosts too. */
+  claimMs: number;
   /** A guest that had an owner needs a plan immediately. */
   isUrgent: boolean;
   /** The placement keys of never-claimed guests that wait for a plan. */
@@ -103,7 +105,7 @@ function noteProgress(plans: PlanRequests, vacancy: MutableVacancy, owner: HostI
 export function validUntilMs(plans: PlanRequests, { planned, dueMs }: Vacancy): number {
   if (planned === undefined) return 0;
   const tookMs = planned.progress?.tookMs ?? plans.tookMs.get(planned.host ?? "") ?? 0;
-  return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
+  return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs + (planned.host === null ? 0 : plans.claimMs);
 }
 
 export function endVacancy(g: Fields): void {
