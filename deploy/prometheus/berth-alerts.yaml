@@ -155,6 +155,14 @@ groups:
           summary: "Quorum at risk (fleet {{ $labels.fleet }})"
           description: "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_voter"
+      - alert: BerthSlowVoters
+        expr: 'max by (fleet) (berth_finding{code="SLOW_VOTERS",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Slow voters (fleet {{ $labels.fleet }})"
+          description: "Check the load of those hosts and of their state disks. Failovers, starts and migrations continue, but take longer. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#slow_voters"
       - alert: BerthMaintenanceFailed
         expr: 'max by (fleet) (berth_finding{code="MAINTENANCE_FAILED",level!="itself"}) > 0'
         for: 5m

@@ -19,6 +19,7 @@ import * as pools from "./pool-findings.ts";
 import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
 import * as site from "./site-findings.ts";
+import { slowVoters } from "./voter-findings.ts";
 
 export const findingRules = {
   GUEST_TWICE: {
@@ -165,6 +166,14 @@ export const findingRules = {
     whatToDo:
       "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host.",
     find: hosts.noSpareVoter,
+  },
+  SLOW_VOTERS: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Slow voters",
+    whatToDo:
+      "Check the load of those hosts and of their state disks. Failovers, starts and migrations continue, but take longer.",
+    find: slowVoters,
   },
   MAINTENANCE_FAILED: {
     level: "today",

@@ -128,6 +128,8 @@ export interface StatusItem extends SiteStatus {
     readonly voters_needed: number;
     readonly voters_total: number;
     readonly voters?: readonly string[];
+    /** The voters that answer this host's ballots slowly. Absent if there are none, and from older releases. */
+    readonly slow_voters?: readonly { readonly host: string; readonly answer_seconds: number }[];
     readonly config_number: number;
     readonly profile: string;
     /** Seconds after a host becomes unreachable until its guests are certainly paused, or free to start elsewhere. */

@@ -1,6 +1,7 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { shellWord } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
+import { listed, verb } from "../findings/finding.ts";
 import type { GuestItem, Obstacle } from "../items/status-items.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { copyText, knownGuests, unobservedHosts } from "./fleet-guests.ts";
@@ -29,6 +30,7 @@ export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly O
   const reachability = reachabilityByHost(snapshot);
   const known = knownGuests(snapshot).get(guest);
   const hosts = [...reachability.values()].filter((on) => on.isReachable && on.member?.hypervisor !== false);
+  const slowness = slowVotersText(snapshot);
   const reasons = hosts.map((on) => {
     const steps = explainPolicy({ snapshot, guest, known, reachability, on });
     // A failed start is more informative than the host's current eligibility.
@@ -37,13 +39,22 @@ export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly O
       steps.find(({ verdict }) => verdict === "no") ??
       steps.find(({ check }) => check === "ready");
     const here = on.self ? known?.view?.reason : undefined;
-    const why = step?.text ?? here ?? "no obstacle is known";
-    return { host: on.host, why: asOfAnyHost(why, on.host) };
+    const why = step?.text ?? here;
+    if (step === undefined && slowness !== undefined)
+      return { host: on.host, why: why === undefined ? slowness : `${asOfAnyHost(why, on.host)}, but ${slowness}` };
+    return { host: on.host, why: asOfAnyHost(why ?? "no obstacle is known", on.host) };
   });
   return [...Map.groupBy(reasons, ({ why }) => why)].map(([why, group]) => ({
     hosts: group.map(({ host }) => host),
     why,
   }));
+}
+
+/** The claims of all hosts go to the same voters. A slow minority delays none of them. */
+function slowVotersText({ claims: { ballots } }: AgentSnapshot): string | undefined {
+  const names = ballots?.slowVoters.map(({ host }) => host) ?? [];
+  if (names.length === 0 || ballots?.answerMs === 0) return undefined;
+  return `claims wait for the slow ${verb(names, "voter", "voters")} ${listed(names)}`;
 }
 
 /** Replaces the host's name with "this host", so that equal reasons of different hosts have equal text. */

@@ -84,7 +84,11 @@ function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Om
 }
 
 function leaseOf(snapshot: AgentSnapshot): StatusItem["lease"] {
-  const { inc, config, leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
+  const { inc, config, leaseRemainingMs, votersHeard, votersNeeded, ballots } = snapshot.claims;
+  const slow = (ballots?.slowVoters ?? []).map(({ host, answerMs }) => ({
+    host,
+    answer_seconds: Math.round(answerMs / 100) / 10,
+  }));
   return {
     held: leaseRemainingMs > 0,
     remaining_seconds: Math.round(leaseRemainingMs / 100) / 10,
@@ -93,6 +97,7 @@ function leaseOf(snapshot: AgentSnapshot): StatusItem["lease"] {
     voters_needed: votersNeeded,
     voters_total: config.voters.length,
     voters: config.voters.map(({ host }) => host),
+    ...(slow.length > 0 && { slow_voters: slow }),
     config_number: config.number,
     profile: config.profile.name,
     paused_after_seconds: config.profile.fenceMs / 1000,
