@@ -22,6 +22,7 @@ import { berthConverge, cfAgent, type RunContext, virshList, virshStates } from 
 import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
 import { scaleCases } from "./scale-cases.ts";
+import { benchSimulatedBaseline } from "./simulated-baseline.ts";
 import { bySize, type Size } from "./size.ts";
 import { benchSoak } from "./soak.ts";
 import { measureViews } from "./views.ts";
@@ -39,7 +40,7 @@ one machine. Quote the ratios, because absolute times depend on the machine. doc
   --rounds N           for --only host and the cases baseline, definitions, mass-failover, move and move-speed
   --guests N           for the cases converge and mass-failover (default: 50)
   --storage NAME       for the case first-write; may be repeated
-  --checkout DIR       for the case baseline: the other checkout
+  --checkout DIR       for the cases baseline and simulated-baseline: the other checkout
   --rows LIST          for the case availability: events such as link-10, or the groups link, switch, peer, host, agent
                        and adoption, separated by commas
   --on-isolated VALUE  for the case availability (default: run_if_pinned)
@@ -79,6 +80,7 @@ if (
     "move",
     "move-speed",
     "record-window",
+    "simulated-baseline",
     "soak",
   ].includes(values.case.join())
 )
@@ -119,6 +121,8 @@ try {
   if (values.only === "availability" && !(await benchAvailability(values.rows, values["on-isolated"])))
     process.exitCode = 1;
   if (values.only === "baseline") targets.push(...(await benchBaseline(values.checkout, rounds ?? runs)));
+  if (values.only === "simulated-baseline")
+    targets.push(...(await benchSimulatedBaseline(values.checkout, rounds ?? 200)));
   if (values.only === "converge") await benchConverge(guests ?? 0);
   if (values.only === "definitions") await benchDefinitions();
   if (values.only === "record-window") await benchRecordWindow(3 * runs);

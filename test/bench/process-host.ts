@@ -5,7 +5,7 @@
  * real dead-man, to measure its cost, and the others run a fake heartbeat.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
 import { HostDaemons, type Role, roles } from "@berth/sandbox/host-daemons";
 import { type Connection, connect } from "node-libvirt";
@@ -19,6 +19,17 @@ export interface ProcessUsage {
   /** User plus system time since the process started, including its children. */
   readonly cpuSeconds: number;
   readonly memoryMib: number;
+}
+
+/** What an agent has done since it started. */
+export interface HostWork {
+  /** The PREPAREs that it has sent to each other voter, on average. */
+  readonly prepares: number;
+  readonly ballots: number;
+  readonly resent: number;
+  readonly expired: number;
+  /** The commits of its store, each of which takes one sync. */
+  readonly syncs: number;
 }
 
 export interface ProcessHostInit {
@@ -122,13 +133,20 @@ export class ProcessHost {
     return readdirSync(definitionsPath(this.stateDir)).filter((name) => name.endsWith(".definition")).length;
   }
 
-  /** The ballots that this host has begun or repeated. Each sends one PREPARE to every voter. */
-  async ballots(): Promise<number> {
+  async work(): Promise<HostWork> {
     const { self, counters, claims } = await agentClient({
       socketPath: this.socketPath,
       deadlineMs: 60_000,
     }).snapshot();
-    return counters.prepares / claims.config.voters.filter(({ host }) => host !== self).length;
+    const { begun: ballots = 0, resent = 0, expired = 0 } = claims.ballots ?? {};
+    const prepares = counters.prepares / claims.config.voters.filter(({ host }) => host !== self).length;
+    return { prepares, ballots, resent, expired, syncs: this.#commits };
+  }
+
+  get #commits(): number {
+    const runDir = dirname(this.socketPath);
+    const file = readdirSync(runDir).find((name) => name.startsWith("commit-")) ?? "";
+    return Number(readFileSync(join(runDir, file), "utf8"));
   }
 
   get leasesLost(): number {

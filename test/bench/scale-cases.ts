@@ -11,7 +11,7 @@ import { compareDuplicate } from "./fleet-failover.ts";
 import { median } from "./fleet-figures.ts";
 import { measureInstalled } from "./installed.ts";
 import { measureAlternately, pauseMax } from "./move.ts";
-import { hostLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
+import { hostLossCase, lanLossCase, massStartCase, pushCase } from "./scale-fleets.ts";
 import { growthCase, widthCase } from "./scale-growth.ts";
 import { idleComparisonCase } from "./scale-idle.ts";
 import { largePolicyCase } from "./scale-policy.ts";
@@ -26,6 +26,7 @@ export const scaleCases: readonly FleetCase[] = [
   { name: "mass-start", limitSeconds: 600, measure: massStartCase },
   { name: "push", limitSeconds: 900, measure: pushCase },
   { name: "host-loss", limitSeconds: 2700, measure: hostLossCase },
+  { name: "lan-loss", limitSeconds: 1800, measure: lanLossCase },
   { name: "large-policy", limitSeconds: 900, measure: largePolicyCase },
   { name: "duplicate", limitSeconds: 900, measure: duplicateCase },
   { name: "status", limitSeconds: 300, measure: statusCase },

@@ -8,6 +8,7 @@ import { sum } from "./plateau.ts";
 import { ProcessFleet } from "./process-fleet.ts";
 import { bySize } from "./size.ts";
 import { receivedBytes } from "./usage.ts";
+import { WorkLog } from "./work-log.ts";
 
 export async function* massStartCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
   const { hosts, guests } = elevenHosts(size);
@@ -18,7 +19,7 @@ export async function* massStartCase({ directory, size }: CaseInit): AsyncGenera
     const cpuBefore = agentSeconds(fleet);
     const ms = 1000 * (await fleet.promise(guests));
     if (hasRecords) await fleet.untilRecorded(guests);
-    const ballots = sum(await Promise.all(fleet.hosts.map((host) => host.ballots())));
+    const ballots = sum((await Promise.all(fleet.hosts.map((host) => host.work()))).map(({ prepares }) => prepares));
     return { ms, ballots, cpuSeconds: agentSeconds(fleet) - cpuBefore, leasesLost: fleet.leasesLost - lostBefore };
   };
   const [recorded, plain] = [await start(true), await start(false)];
@@ -97,18 +98,35 @@ async function measurePushes(fleet: ProcessFleet, guests: number, size: CaseInit
   return { what: `push of one guest to ${fleet.hosts.length} hosts with ${guests}`, ms, bytes };
 }
 
-export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
-  const [hosts, guests] = [bySize(size, 3, 11, 31), bySize(size, 10, 500, 2000)];
+export function hostLossCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
+  return measureHostLoss({ directory, size }, bySize(size, 3, 11, 31), bySize(size, 10, 500, 2000));
+}
+
+/** The widest fleet whose agents keep the default profile, although they share the CPUs. */
+export function lanLossCase({ directory, size }: CaseInit): AsyncGenerator<CaseResult> {
+  return measureHostLoss({ directory, size }, bySize(size, 3, 16, 16), bySize(size, 10, 320, 1000));
+}
+
+async function* measureHostLoss(
+  { directory, size }: CaseInit,
+  hosts: number,
+  guests: number,
+): AsyncGenerator<CaseResult> {
+  const what = `${hosts} agents and ${guests} guests`;
   // The guests are adopted, because 31 agents that share two cores start only about one guest per second.
   await using fleet = await ProcessFleet.start(directory, hosts - 1, true, guests);
+  const log = new WorkLog(fleet);
   // This process stands in for the dead-man of most hosts, so it needs the same priority.
   if (size !== "tiny") setPriority(-20);
   if (size !== "tiny") await fleet.untilSteady();
   const promisedMs = performance.now();
-  await fleet.adopt(guests);
-  await fleet.untilAllRun(guests, 300_000);
-  const startMs = performance.now() - promisedMs;
-  await fleet.untilRecordsNamed();
+  let startMs = 0;
+  yield* log.during(`${what}, adoption`, async () => {
+    await fleet.adopt(guests);
+    await fleet.untilAllRun(guests, 300_000);
+    startMs = performance.now() - promisedMs;
+    await fleet.untilRecordsNamed();
+  });
   // A saturated fleet also looks steady and settled, but its failover would measure the queue for the CPUs.
   let idleCores = 0;
   const hasSpareCpu = async () => {
@@ -119,12 +137,14 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
   const lostAtStart = fleet.leasesLost;
   // The second host is a voter, which is the harder case.
   const [victim] = fleet.hosts.splice(1, 1);
-  const [lostBefore, orphans, beganMs] = [fleet.leasesLost, await victim?.runningGuests(), performance.now()];
-  const cpuBefore = agentSeconds(fleet);
-  await victim?.stop();
-  await fleet.untilAllRun(guests, 600_000);
-  const ms = performance.now() - beganMs;
-  const what = `${hosts} agents and ${guests} guests`;
+  const [lostBefore, orphans] = [fleet.leasesLost, await victim?.runningGuests()];
+  let [ms, cpuSeconds] = [0, 0];
+  yield* log.during(`${what}, failover`, async () => {
+    const [beganMs, cpuBefore] = [performance.now(), agentSeconds(fleet)];
+    await victim?.stop();
+    await fleet.untilAllRun(guests, 600_000);
+    [ms, cpuSeconds] = [performance.now() - beganMs, agentSeconds(fleet) - cpuBefore];
+  });
   yield {
     figures: [
       { group: "scale", program: `${what}: adoption`, ms: [startMs] },
@@ -132,7 +152,8 @@ export async function* hostLossCase({ directory, size }: CaseInit): AsyncGenerat
     ],
     notes: [
       `${what}: ${lostAtStart} leases were lost while the fleet started and adopted its guests.`,
-      `${what}: the agents together used ${idleCores.toFixed(2)} cores before the host died, and ${(agentSeconds(fleet) - cpuBefore).toFixed(0)} CPU seconds during the failover.`,
+      `${what}: the agents together used ${idleCores.toFixed(2)} cores before the host died, and ${cpuSeconds.toFixed(0)} CPU seconds during the failover.`,
+      ...log.notes,
     ],
     targets: [
       { what: `${what}, a host dies: other leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },

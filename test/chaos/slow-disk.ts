@@ -6,7 +6,7 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
 const settingFile = "/run/state-disk-delay-ms";
 
-const source = `
+const source = (setting: string, stateDirectory: string) => `
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -22,11 +22,11 @@ static void stall(int fd) {
   struct stat file, state;
   for (int waited = 0;; waited += 10) {
     char text[16] = "";
-    int setting = open("${settingFile}", O_RDONLY | O_CLOEXEC);
+    int setting = open("${setting}", O_RDONLY | O_CLOEXEC);
     if (setting < 0) break;
     read(setting, text, sizeof text - 1);
     close(setting);
-    if (waited >= atoi(text) || fstat(fd, &file) || stat("/var/lib/berth", &state) || file.st_dev != state.st_dev) break;
+    if (waited >= atoi(text) || fstat(fd, &file) || stat("${stateDirectory}", &state) || file.st_dev != state.st_dev) break;
     usleep(10000);
   }
   errno = saved;
@@ -39,9 +39,11 @@ WRAP(int, fdatasync, 1, (int fd), fd)
 WRAP(ssize_t, pwrite64, fcntl(fd, F_GETFL) & O_DSYNC, (int fd, const void *data, size_t size, off64_t at), fd, data, size, at)
 `;
 
-export function buildSlowDisk(directory: string): string {
+export function buildSlowDisk(directory: string, setting = settingFile, stateDirectory = "/var/lib/berth"): string {
   const library = join(directory, "slow-disk.so");
-  execFileSync("gcc", ["-shared", "-fPIC", "-w", "-o", library, "-x", "c", "-"], { input: source });
+  execFileSync("gcc", ["-shared", "-fPIC", "-w", "-o", library, "-x", "c", "-"], {
+    input: source(setting, stateDirectory),
+  });
   return library;
 }
 

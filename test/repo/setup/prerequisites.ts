@@ -242,6 +242,7 @@ export const taggedPrerequisites = [
   "dpkg",
   "faketime",
   "fuse",
+  "gcc",
   "shellcheck",
   "strace",
   "systemd",

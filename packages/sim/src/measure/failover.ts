@@ -1,8 +1,9 @@
 import { grantMs, profiles } from "@berth/claims";
+import type { Fault } from "../faults/faults.ts";
 import { Prng } from "../time/prng.ts";
-import type { ProfileName } from "../world/fleet-spec.ts";
+import type { GuestSpec, ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
-import { measuredFleet, measuredHosts, sixGuests } from "./measured-fleet.ts";
+import { type MeasuredGuests, measuredFleet, measuredHosts, sixGuests } from "./measured-fleet.ts";
 import { inSeconds, type Summary, summarize, table } from "./statistics.ts";
 
 /** From a power cut until a guest executes elsewhere, with five hosts, three voters, six guests and starts of 0.4 s. */
@@ -13,20 +14,37 @@ export const failoverTargets: Readonly<
   fast: { p50Ms: 4000, p95Ms: 5500 },
 };
 
+export interface Conditions {
+  /** The share of all messages that are lost from the power cut on. @default 0 */
+  readonly loss?: number;
+  /** @default six guests without state records */
+  readonly guests?: Pick<MeasuredGuests, "count"> & Pick<GuestSpec, "data">;
+  /** Another checkout's simulator, which runs that checkout's protocol. */
+  readonly world?: typeof World;
+}
+
 /** Each seed cuts the power of one host, in rotation, at a random point between two renewals. */
-export function measureFailover(profile: ProfileName, seeds: number): Summary {
+export function measureFailover(profile: ProfileName, seeds: number, conditions: Conditions = {}): Summary {
   const times: number[] = [];
-  for (let seed = 1; seed <= seeds; seed++) times.push(...failoverTimes(profile, seed));
+  for (let seed = 1; seed <= seeds; seed++) times.push(...failoverTimes(profile, seed, conditions));
   return summarize(times);
 }
 
-function failoverTimes(profile: ProfileName, seed: number): number[] {
+function failoverTimes(
+  profile: ProfileName,
+  seed: number,
+  { loss = 0, guests = { count: sixGuests.count }, world: Simulator = World }: Conditions,
+): number[] {
   const leaseMs = grantMs(profiles[profile]);
   const cutMs = leaseMs + 20_000 + Prng.stream(seed, "cut").between(0, 5000);
   const victim = seed % measuredHosts;
-  const spec = measuredFleet(profile, seed, sixGuests);
-  const world = new World(
-    { ...spec, faults: [{ kind: "power-loss", host: victim, forMs: 10 * leaseMs, atMs: cutMs }] },
+  const { count, ...guest } = guests;
+  const spec = measuredFleet(profile, seed, { ...sixGuests, count });
+  const lasting = { atMs: cutMs, forMs: 10 * leaseMs };
+  const faults: Fault[] = [{ ...lasting, kind: "power-loss", host: victim }];
+  if (loss > 0) faults.push({ ...lasting, kind: "weather", loss, duplicate: 0, late: 0, lateMs: 0 });
+  const world = new Simulator(
+    { ...spec, guests: spec.guests.map((each) => ({ ...each, ...guest })), faults },
     { steadyHypervisors: true },
   );
   world.runUntil(cutMs - 1);
