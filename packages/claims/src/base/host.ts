@@ -188,7 +188,7 @@ export interface HostView {
   readonly usesPins?: true;
   /** Absent if there are none. */
   readonly extendedLeases?: readonly ExtendedHost[];
-  /** Absent from the snapshots of releases up to 0.5.0. */
+  /** Absent from the snapshots of releases up to 0.4.0. */
   readonly ballots?: BallotsView;
   readonly votersHeard: number;
   readonly votersNeeded: number;

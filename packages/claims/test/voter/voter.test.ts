@@ -397,3 +397,16 @@ test("the largest replies, with names of 64 and peer ids of 52 characters, stay 
   }
   throw new Error("the snapshot has no end");
 });
+
+test("answers a repeated PREPARE or ACCEPT as before, without writing it again", () => {
+  const voter = new OneVoter();
+  const head = { fleet: "f", cfg: 1, life: 1, ballot: { n: 1, host: "h1", life: 1 } };
+  const value = { owner: "h1", inc: 1, epoch: 1, runId: "r" };
+  const accept = { ...head, kind: "accept", values: [{ guest: "g", value }] } as const;
+  for (const request of [{ ...head, kind: "prepare", guests: ["g"] } as const, accept]) {
+    const first = voter.request("h1", request);
+    expect(first.persisted).toHaveLength(1);
+    expect(voter.request("h1", request)).toEqual({ reply: first.reply, persisted: [] });
+  }
+  expect(voter.request("h1", { ...accept, ballot: { ...head.ballot, n: 2 } }).persisted).toHaveLength(1);
+});
