@@ -11,6 +11,7 @@ test.each([
   ["views", /the status page, .* 3 x node +\d/],
   ["readiness", /readiness checks, 3 guests, 1 blocked/],
   ["fleet --case claim", /berth, a claim\*\* \| \d/],
+  ["scale --case lan-loss", /failover: finished after .* began \d+ ballots.* synced \d+ times/],
   ["scale --case mass-start --case simulated", /violations \| 0 +\| 0.00.*\d PREPAREs per guest/s],
 ])("the part %s of the benchmark runs at a tiny size", { timeout: 300_000 }, async (part, expected) => {
   const { stdout } = await promisify(execFile)(process.execPath, [main, "--tiny", "--only", ...part.split(" ")]);

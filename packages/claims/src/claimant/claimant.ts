@@ -119,8 +119,8 @@ export class Claimant implements Claiming {
   }
 
   /**
-   * Returns when (boot time) the queued proposals get their ballot at the latest. They wait for the ballots in progress,
-   * but no longer than those should take, because a lost message must not delay other guests.
+   * Returns when (boot time) the queued proposals get their ballot at the latest. They wait for the ballots in
+   * progress, but no longer than those should take, because a lost message must not delay other guests.
    */
   #nextBallotMs(now: Now): number {
     if (this.#waiting.some(({ intent }) => isPressing(intent))) return 0;

@@ -1,6 +1,7 @@
 /** Counts the work of failovers and adoptions, with fast and with slow voters. All figures are exact. */
 import type { Message } from "@berth/claims";
 import { type Fault, forEverMs } from "../faults/faults.ts";
+import type { Violation } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import { largeFleet } from "./growth.ts";
@@ -15,7 +16,10 @@ export interface Work {
   readonly ballots: number;
   /** The registers that this voter has written. */
   readonly writes: number;
+  readonly violation?: Violation;
 }
+
+type Count = Exclude<keyof Work, "violation">;
 
 export interface Slowness {
   readonly syncMs?: number;
@@ -75,16 +79,20 @@ function countWork(spec: FleetSpec, fromMs: number, isDone: (world: World) => bo
     world.runUntil(fromMs + ms);
   } while (ms <= limitMs && !isDone(world));
   const [violation] = world.oracle.violations;
-  if (violation !== undefined) throw new Error(`${violation.code}: ${violation.text}`);
   return {
     ms: ms > limitMs ? Number.POSITIVE_INFINITY : ms,
     prepares: ballots.length,
     ballots: new Set(ballots).size,
     writes,
+    ...(violation && { violation }),
   };
 }
 
-const cases: readonly { readonly what: string; readonly run: () => Work; readonly target?: Partial<Work> }[] = [
+const cases: readonly {
+  readonly what: string;
+  readonly run: () => Work;
+  readonly target?: Partial<Record<Count, number>>;
+}[] = [
   { what: "3 hosts, 30 guests", run: () => failoverWork(3, 30, {}) },
   { what: "the same, syncs of 300 ms", run: () => failoverWork(3, 30, { syncMs: 300 }) },
   {
@@ -105,8 +113,10 @@ const cases: readonly { readonly what: string; readonly run: () => Work; readonl
 export function reportBallots(print: (line: string) => void): boolean {
   const rows = cases.map(({ what, run, target = {} }) => {
     const work = run();
-    const limits = Object.entries(target) as [keyof Work, number][];
-    const isMet = Number.isFinite(work.ms) && limits.every(([name, limit]) => work[name] <= limit);
+    const limits = Object.entries(target) as [Count, number][];
+    if (work.violation !== undefined) print(`${what}: ${work.violation.code}: ${work.violation.text}`);
+    const isMet =
+      work.violation === undefined && Number.isFinite(work.ms) && limits.every(([name, limit]) => work[name] <= limit);
     const wanted = `${limits.map(([name, limit]) => `${limit} ${name}`).join(", ") || "-"}${isMet ? "" : " MISSED"}`;
     return {
       isMet,

@@ -51,7 +51,7 @@ export function onRecorded(
   context.touch(g);
 }
 
-/** Records are written more slowly than ballots run, so each would get its own. No adopted guest pauses for this wait. */
+/** Records are written more slowly than ballots run, so each would get its own. No guest pauses for this wait. */
 function publishAdopted({ all, touch }: ControllerContext, g: GuestState, now: Now): void {
   const running = [...all.values()].filter((each) => each.runs.hasExecuted && ownedClaim(each)?.by === "quorum");
   const isDueSoon = ({ nextRefreshMs }: GuestState) =>
