@@ -21,6 +21,7 @@ const additions = {
   guestJobs: "guest commands whose jobs meet the other faults, and damaged files of jobs",
   mixed: "each seed's own choice of the options above",
   names: "a deleted guest whose name is used again, and a host that is reinstalled with a new key",
+  slow: "voters that stay slow while the last host fails",
   site: "a shutdown of the whole site, and hosts that compete for the maintenance slot",
 };
 
