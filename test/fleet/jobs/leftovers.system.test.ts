@@ -58,7 +58,7 @@ test("a restarted agent leaves a job's pause alone, and the job ends it", { time
   trace.runTo(undefined);
   await expect.poll(async () => (await lastJob())?.state, soon).toBe("undone");
   expect((await site.locate("g1")).state).toBe("running");
-  expect(await site.berth("events")).not.toMatch(/GUEST_RESUMED|suspended manually/);
+  expect(await site.berth("events")).not.toMatch(/warning +GUEST_(RESUMED|PAUSED)/);
 });
 
 test("the standby kills a crashed agent's tool, and the job passes on", { timeout: timeoutMs }, async () => {
