@@ -68,7 +68,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     fleet-pass#guests fleet.lock former-firmware#cleared freed-disks#guests freed-disks#pending
     guest-controller#awaitingDeadMan guest-networks#askingAgent guest-networks#awaitingAgent guest-networks#reading
     guest-networks#tracked history-keeper#migrating history-keeper#unrestored home-recorder#due
-    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools late-accepts#groups
+    home-recorder#removed home-recorder#unmarked home-recorder#watches host-guests#frozen job-tools
+    job-voter#failed job-voter#pending job-voter#sources late-accepts#groups
     local-states#defined local-states#due move-requests#requests own-starts own-starts#guests readiness#active
     readiness#changedMs readiness#checking readiness#guests readiness#obstacles readiness#requested
     readiness#storeObstacles readiness#unchecked rebuild-check#overlaid record-exchange#promised recorder#due

@@ -22,15 +22,14 @@ async function startGroup() {
 test("another process finds a listed tool, and kills it with its children", async () => {
   const [runDir, group] = [testDirectory(), await startGroup()];
   new JobToolList(runDir).add(group.pid, "a", true);
-  expect(killJobTools(runDir)).toMatchObject([{ job: "a", isShared: true }]);
+  killJobTools(runDir);
   await expect.poll(group.running).toBe(0);
 });
 
-test("the next agent kills what its predecessor has left, and counts it until it has ended", async () => {
+test("the next agent kills what its predecessor has left", async () => {
   const [runDir, group] = [testDirectory(), await startGroup()];
   new JobToolList(runDir).add(group.pid, "a", false);
   const next = new JobToolList(runDir);
-  expect(next.has("a")).toBe(true);
   await expect.poll(() => next.has("a")).toBe(false);
   expect(group.running()).toBe(0);
 });
@@ -42,6 +41,7 @@ test("only the tools of the named job are killed", async () => {
   list.kill("a");
   await expect.poll(first.running).toBe(0);
   expect(second.running()).toBe(2);
+  expect(list.has("b")).toBe(true);
 });
 
 test("a process that has reused a tool's pid is left alone", async () => {

@@ -3,6 +3,7 @@
  * once it has copied every job version that an earlier one may have chosen. The change of voters does not wait for that.
  */
 import { type Configuration, type DurableRecord, type Host, type HostId, type JobRules, majority } from "@berth/claims";
+import { Refusal } from "../refusal.ts";
 import { attempt, run, type Task } from "../task.ts";
 import { isFinished, type Job, type JobBallot } from "./job.ts";
 import type { CaughtUp, CountedVote, JobListing, JobPeers } from "./job-peers.ts";
@@ -117,7 +118,7 @@ export class JobVoter<J extends Job> {
       yield* this.#copyJobs(host, yield* peers.unfinished(host));
       return config.previous;
     }
-    if (first.config < config.number) throw new Error(`${host} still votes in an earlier configuration`);
+    if (first.config < config.number) throw new Refusal(`${host} still votes in an earlier configuration`);
     for (let page: JobListing | undefined = first; page !== undefined; ) {
       yield* this.#copyJobs(host, page.ids);
       page = page.hasMore ? yield* peers.list(host, page.ids.at(-1) ?? "") : undefined;

@@ -18,8 +18,8 @@ import type {
 import type { StoredRecord } from "@berth/records/state-record";
 import type { GuestData } from "../data/guest-data.ts";
 import type { Notice, StoresNotice } from "../data/notice.ts";
+import type { JobObserver } from "../jobs/job-observer.ts";
 import type { ToolProcesses } from "../jobs/tool-processes.ts";
-import type { JobOracle } from "../oracle/jobs.ts";
 import type { Mirror } from "../replicas/mirror.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -98,7 +98,7 @@ export interface HostPorts {
   readonly data: ReadonlyMap<string, GuestData>;
   readonly mirrors: ReadonlyMap<string, Mirror>;
   /** Undefined if the fleet gets no jobs. */
-  readonly jobs: (() => JobOracle) | undefined;
+  readonly jobs: (() => JobObserver) | undefined;
   /** Reports that an agent has created or received a state record, before the record is durable. */
   offered(node: number, record: StoredRecord): void;
   /** The host has warned that it starts the guest without a word from its home. */

@@ -1,5 +1,7 @@
 /** Calls between simulated agents about jobs. Like the agent's, a call ends with its connection or after a timeout. */
+
 import { call, type Outcome, run, type Task, type Timers } from "@berth/records/task";
+import { PortError } from "../data/port-error.ts";
 
 export type JobNotice<Server = never> =
   | { readonly kind: "job-call"; readonly id: number; serve(server: Server): Task<unknown> }
@@ -53,5 +55,5 @@ export class JobCalls<Server> {
 }
 
 function unreachable(host: string): Outcome<never> {
-  return { ok: false, error: new Error(`${host} is not responding`) };
+  return { ok: false, error: new PortError(`${host} is not responding`) };
 }

@@ -10,10 +10,10 @@ import { Refusal } from "@berth/records/refusal";
 import { attempt, immediately, run, type Task } from "@berth/records/task";
 import { PortCalls } from "../data/port-calls.ts";
 import type { HostPorts } from "../host/host-ports.ts";
-import type { JobOracle } from "../oracle/jobs.ts";
 import type { SimulatedJob } from "./commands.ts";
 import { JobCalls, type JobNotice } from "./job-calls.ts";
 import { jobFiles, jobKey, voterKey } from "./job-files.ts";
+import type { JobObserver } from "./job-observer.ts";
 import { JobSteps, type StepAgent } from "./job-steps.ts";
 
 const tickMs = 1_000;
@@ -23,14 +23,14 @@ export class JobDriver {
   readonly replica: JobReplica<SimulatedJob>;
   readonly #agent: StepAgent;
   readonly #ports: HostPorts;
-  readonly #oracle: JobOracle;
+  readonly #oracle: JobObserver;
   readonly #timers: PortCalls["timers"];
   readonly #calls: JobCalls<JobDriver>;
   readonly #peers: JobPeers<SimulatedJob>;
   readonly #voter: JobVoter<SimulatedJob>;
   readonly #engine: JobEngine<SimulatedJob>;
 
-  constructor(agent: StepAgent, ports: HostPorts, oracle: JobOracle) {
+  constructor(agent: StepAgent, ports: HostPorts, oracle: JobObserver) {
     const { machine, core } = agent;
     const { identity: self, node, disk, tools } = machine;
     const portCalls = new PortCalls(agent, ports);

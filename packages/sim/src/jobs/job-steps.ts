@@ -2,16 +2,18 @@
  * Models what the steps of jobs do, and reports it to the oracle. A step works through a tool, through a block job in
  * the guest's process, or while the guest is paused. The steps' own order of changes has its tests in `records`.
  */
+
 import type { Host, HostEvent } from "@berth/claims";
 import { currentStep, isExclusive, type StepKind, stepTraits } from "@berth/records/jobs/job";
 import type { Recovery } from "@berth/records/jobs/job-run";
 import type { JobTurn, StepPorts } from "@berth/records/jobs/job-turn";
 import { sleep, type Task } from "@berth/records/task";
 import type { PortAgent, PortCalls } from "../data/port-calls.ts";
+import { PortError } from "../data/port-error.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { CallResult } from "../host/hypervisor.ts";
-import type { JobOracle } from "../oracle/jobs.ts";
 import type { SimulatedJob } from "./commands.ts";
+import type { JobObserver } from "./job-observer.ts";
 
 export interface StepAgent extends PortAgent {
   readonly core: Host;
@@ -34,9 +36,9 @@ export class JobSteps implements StepPorts {
   readonly #turn: JobTurn<SimulatedJob>;
   readonly #agent: StepAgent;
   readonly #calls: PortCalls;
-  readonly #oracle: JobOracle;
+  readonly #oracle: JobObserver;
 
-  constructor(turn: JobTurn<SimulatedJob>, agent: StepAgent, calls: PortCalls, oracle: JobOracle) {
+  constructor(turn: JobTurn<SimulatedJob>, agent: StepAgent, calls: PortCalls, oracle: JobObserver) {
     this.#turn = turn;
     this.#agent = agent;
     this.#calls = calls;
@@ -47,7 +49,7 @@ export class JobSteps implements StepPorts {
     const kind = currentStep(this.#turn.job) as StepKind;
     const { copies, pauses } = onProcess[kind] ?? {};
     const process = this.#ownProcess();
-    if ((copies || pauses) && process === undefined) throw new Error("the guest is not running here");
+    if ((copies || pauses) && process === undefined) throw new PortError("the guest is not running here");
     yield* this.#turn.begin({}, false);
     const { job } = this.#turn;
     if (!isExclusive(kind)) return yield* sleep(this.#calls.timers, pollMs);
@@ -66,7 +68,7 @@ export class JobSteps implements StepPorts {
     const kind = currentStep(job) as StepKind;
     const isElsewhere = (this.#agent.core.guest(this.#guest)?.claim?.owner ?? this.#self) !== this.#self;
     if (isElsewhere && onProcess[kind] !== undefined && !stepTraits[kind].runsAnywhere)
-      throw new Error("it continues on the guest's host");
+      throw new PortError("it continues on the guest's host");
     // Deletions can only go forward.
     const isDone = kind === "delete-disks" || this.#oracle.effectOf(job, job.at) === "complete";
     yield* this.#tool(cleanUpMs, () => this.#oracle.setEffect(job, job.at, isDone ? "complete" : "none"));
@@ -103,7 +105,7 @@ export class JobSteps implements StepPorts {
 
   *#until(problem: string, isMet: () => boolean): Task {
     for (let leftMs = waitLimitMs; !isMet(); leftMs -= pollMs) {
-      if (leftMs <= 0) throw new Error(problem);
+      if (leftMs <= 0) throw new PortError(problem);
       yield* this.#poll();
     }
   }
@@ -120,7 +122,7 @@ export class JobSteps implements StepPorts {
         respond(hasCompleted);
       }),
     );
-    if (!isComplete) throw new Error("its tool was killed");
+    if (!isComplete) throw new PortError("its tool was killed");
   }
 
   *#pause(): Task {
@@ -141,7 +143,7 @@ export class JobSteps implements StepPorts {
         respond(answer);
       }),
     );
-    if (result !== "done") throw new Error("the guest could not be paused");
+    if (result !== "done") throw new PortError("the guest could not be paused");
   }
 
   /** Ends the block job and the pause, if the process is on this host. */

@@ -4,17 +4,15 @@
  */
 import { compareJobs, isExclusive, isFinished, type Job } from "@berth/records/jobs/job";
 import type { GuestProcess } from "../host/guest-process.ts";
-import type { ProcessHost } from "../host/host-ports.ts";
 import type { Machine } from "../host/machine.ts";
 import { jobFiles } from "../jobs/job-files.ts";
+import type { Effect, JobObserver, WorkingHost } from "../jobs/job-observer.ts";
 import { entryOf } from "../time/map-entry.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 
-type Effect = "none" | "partial" | "complete";
-
 /** A running tool, or a block job in `process`. */
 interface Work {
-  readonly machine: ProcessHost;
+  readonly machine: WorkingHost;
   readonly job: Job;
   readonly process?: GuestProcess;
   /** Another host has worked on the guest while this one slept. */
@@ -27,7 +25,7 @@ interface Pause {
   isInForce: boolean;
 }
 
-export class JobOracle {
+export class JobOracle implements JobObserver {
   readonly #fleet: ObservedFleet;
   readonly #work = new Set<Work>();
   readonly #effects = new Map<string, Effect[]>();
@@ -54,14 +52,13 @@ export class JobOracle {
     this.setEffect(job, job.at, "partial");
   }
 
-  /** Returns a function to call at the tool's exit. That says whether its effect counts. */
-  toolBegan(machine: ProcessHost, job: Job): (hasCompleted: boolean) => boolean {
+  toolBegan(machine: WorkingHost, job: Job): (hasCompleted: boolean) => boolean {
     const work = this.#begin({ machine, job });
     return (hasCompleted) => this.#work.delete(work) && hasCompleted && work.isOvertaken !== true;
   }
 
   /** A block job counts until the job ends it, or its guest first stops executing. Gossip mode excludes nothing. */
-  blockJobBegan(machine: ProcessHost, job: Job, process: GuestProcess): void {
+  blockJobBegan(machine: WorkingHost, job: Job, process: GuestProcess): void {
     const { mode, changesMode } = this.#fleet.spec.guests.find(({ name }) => name === process.guest) ?? {};
     if (mode === "quorum" && !changesMode && machine.hypervisor.isExecuting(process))
       this.#begin({ machine, job, process });
@@ -76,7 +73,6 @@ export class JobOracle {
     if (pause !== undefined) pause.isInForce = process.paused;
   }
 
-  /** Returns whether the job has paused the process. */
   released(job: Job, process: GuestProcess): boolean {
     this.#endBlockJobs(process);
     if (this.#pauses.get(process)?.job.id !== job.id) return false;
