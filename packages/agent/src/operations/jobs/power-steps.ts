@@ -18,6 +18,17 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
     await fleet.operate({ command: { kind, guest, operator: `${mark} of ${job.operator}`.slice(0, 256) } });
   };
   const lift = (turn: JobTurn) => order("start", turn).catch(asPassing);
+  /** An agent that has stalled may order the stop after its successor has undone the step, so it lifts that itself. */
+  const stop = async (turn: JobTurn) => {
+    turn.check();
+    await order("stop", turn);
+    try {
+      turn.check();
+    } catch (error) {
+      await lift(turn);
+      throw error;
+    }
+  };
   const whyNotOff = async (guest: string) => {
     const copies = (await fleet.guests()).filter(({ name }) => name === guest);
     if (copies.some(({ stopped }) => stopped === undefined))
@@ -29,7 +40,7 @@ export function powerSteps(fleet: FleetAccess): Record<"stop" | "start", StepHan
     stop: {
       async perform(turn) {
         await turn.begin();
-        await order("stop", turn);
+        await stop(turn);
         await turn.until(shutdownLimitMs, () => whyNotOff(turn.guest));
         turn.log(`${turn.guest} is off.`);
       },
