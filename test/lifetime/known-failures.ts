@@ -2,7 +2,6 @@
 const knownFailures: Readonly<Record<string, RegExp>> = {
   "The API accepts a disk that is smaller than its image.": /: lost data: vda .* lacks the writes 8191$/,
   "Status does not report the drain of another host that has no guests.": /: status: .* does not mention the drain/,
-  "Status expects a pinned guest to fail over.": /: status: .* needs no action, but it is pinned/,
   "A further disk of a guest in a directory pool does not count as a volume.":
     /\(spare volume\): refusal: .*has created no volume/,
 };

@@ -1,4 +1,5 @@
 import { DiskFencing } from "@berth/agent/storage/fencing/disk-fencing";
+import type { RunReason } from "@berth/claims";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { parseConfigFile } from "@berth/runtime/config/config-file";
 
@@ -10,7 +11,13 @@ export function agentConfigOf(settings: object) {
 
 /** The disk fencing of host h2 without the rest of the agent. The returned `state` is the fake protocol state. */
 export function fencingOwner(settings: object, disks: readonly string[] = [], powerOnDelayMs?: number) {
-  const state = { owns: true, leaseRemainingMs: 1_000, inc: 1, peer: { inc: 3, leased: true, isUp: false } };
+  const state = {
+    owns: true,
+    leaseRemainingMs: 1_000,
+    inc: 1,
+    peer: { inc: 3 },
+    mayRun: undefined as RunReason | undefined,
+  };
   const notices: unknown[] = [];
   const codes: string[] = [];
   const diskXml = (path: string) =>
@@ -22,12 +29,12 @@ export function fencingOwner(settings: object, disks: readonly string[] = [], po
     home: { self: "h2", hypervisor: true },
     network: {
       broadcastNotice: (notice: unknown) => notices.push(notice),
-      members: () => [{ member: { hostId: "h1" }, state: state.peer.isUp ? "up" : "down" }],
     },
     eventLog: { write: ({ code }: { code: string }) => codes.push(code) },
     policy: { promises: new Map() },
     ownership: {
       owns: () => state.owns,
+      mayRunGuests: () => state.mayRun,
       standing: () => state,
       gossip: () => [{ entry: { origin: "h1", body: { kind: "host", ...state.peer } } }],
     },

@@ -18,6 +18,14 @@ export class Ownership {
     return this.#machine.owns(guest);
   }
 
+  mayRunOn(guest: GuestId) {
+    return this.#machine.mayRunOn(guest, this.#clock.now());
+  }
+
+  mayRunGuests(host: HostId, inc: number) {
+    return this.#machine.mayRunGuests(host, inc, this.#clock.now());
+  }
+
   /** Cheaper than `view` because it omits the guests. */
   standing() {
     return this.#machine.summary(this.#clock.now());

@@ -59,6 +59,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     storedOrders: services.operations.storedOrders.waiting,
     recordOf: (guest) => services.startCheck.recordOf(guest),
     protectionOf: (guest) => services.fencing.describe(guest),
+    needsConfirmation: (guest, from) => services.fencing.needsOperator(guest, from),
     books: () => ownership.placement(),
     ...(space && { stateDisk: space }),
   };

@@ -2,13 +2,13 @@ import { describe, expect, it } from "vitest";
 import { buildSnapshot, oneHost } from "../../../../test/support/snapshot-builder.ts";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
 import { type PageInput, pageFacts } from "../../src/api/page/page-facts.ts";
-import { survivalOf } from "../../src/api/page/survival.ts";
 import { policyCauses } from "../../src/status/findings/policy-causes.ts";
 import { incidentItem, isIncident } from "../../src/status/incidents/incidents.ts";
 import { outages, type TimelineEntry } from "../../src/status/incidents/outages.ts";
 import type { GuestItem } from "../../src/status/items/status-items.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
+import { survivalOf } from "../../src/status/views/survival.ts";
 
 const entry = (by: string, seconds: number, code: string, about: Partial<TimelineEntry> = {}): TimelineEntry => ({
   by,

@@ -21,10 +21,11 @@ export function fleetPlanView({ voters }: FleetPlan, without: readonly string[])
   };
 }
 
-export function fleetPlanNotes({ guests, voters }: FleetPlan, without: readonly string[]): readonly string[] {
+export function fleetPlanNotes({ guests, voters, hasPins }: FleetPlan, without: readonly string[]): readonly string[] {
   const stranded = guests
-    .filter(({ next, isStopped }) => next === null && isStopped !== true)
+    .filter(({ next, isStopped, awaitsConfirmation }) => next === null && !isStopped && !awaitsConfirmation)
     .map(({ guest }) => guest);
+  const pinned = guests.filter(({ awaitsConfirmation }) => awaitsConfirmation).map(({ guest }) => guest);
   const { left, needed, total } = voters;
   const isStopped = left < needed;
   return [
@@ -34,9 +35,12 @@ export function fleetPlanNotes({ guests, voters }: FleetPlan, without: readonly 
     ...(stranded.length > 0
       ? [`${formatCount(stranded.length, "guest")} that no other host could run: ${some(stranded)}.`]
       : []),
+    ...(pinned.length > 0
+      ? [`${formatCount(pinned.length, "pinned guest")} would not fail over: ${some(pinned)}.`]
+      : []),
     ...(isStopped
       ? [
-          `${left} of ${formatCount(total, "voter")} would be left and ${needed} are needed: every guest would be paused, and none would fail over.`,
+          `${left} of ${formatCount(total, "voter")} would be left and ${needed} are needed: every ${hasPins ? "unpinned " : ""}guest would be paused, and none would fail over.`,
         ]
       : []),
   ];

@@ -6,7 +6,7 @@ import type { TimelineEntry } from "../../status/incidents/outages.ts";
 import type { JobItem } from "../../status/items/job-items.ts";
 import type { EventItem, ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
-import { type Survival, survivalOf } from "./survival.ts";
+import { type Survival, survivalOf } from "../../status/views/survival.ts";
 
 export interface PageInput {
   readonly status: StatusWithFindings;

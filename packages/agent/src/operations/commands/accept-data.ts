@@ -13,11 +13,13 @@ export const acceptData = operation({
     refuseDuringJob(guest, snapshot, ({ step }) => step === "revert-snapshot");
     const obstacle = obstacleOn(host, guest, snapshot, "accept-data");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
-    const reachable = new Set([
+    // The last advert of a silent host counts while that host demonstrably keeps its lease.
+    const alive = new Set([
       host,
+      ...(view?.mayRunOn?.reason === "extension" ? [view.mayRunOn.host] : []),
       ...snapshot.peers.flatMap(({ state, member }) => (state === "up" ? [member.hostId] : [])),
     ]);
-    const active = adverts.find(({ origin, advert }) => advert.state !== "off" && reachable.has(origin));
+    const active = adverts.find(({ origin, advert }) => advert.state !== "off" && alive.has(origin));
     if (active !== undefined && active.origin === claim?.claim.owner)
       throw refusal(`${guest} is ${active.advert.state} on ${active.origin}, with the data it last wrote`);
     const acceptsData = { guest, overlay };

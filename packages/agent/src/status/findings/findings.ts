@@ -7,6 +7,7 @@
  */
 
 import type { FindingItem } from "../items/status-items.ts";
+import { mayRunNowhere, runsNowhere } from "./failover-findings.ts";
 import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
@@ -62,7 +63,7 @@ export const findingRules = {
     alert: { of: "fleet", after: "2m" },
     title: "Guests not running on any host",
     whatToDo: "Run `berth explain guest/NAME` to see why each host does not start the guest.",
-    find: guests.runsNowhere,
+    find: runsNowhere,
   },
   AGENT_DOWN: {
     level: "now",
@@ -78,7 +79,7 @@ export const findingRules = {
     title: "Guests in an unknown state",
     whatToDo:
       "Bring the unreachable host back, or check the guests on it. `berth explain guest/NAME` shows what failover is waiting for.",
-    find: guests.mayRunNowhere,
+    find: mayRunNowhere,
   },
   GUEST_STATE_UNKNOWN: {
     level: "now",

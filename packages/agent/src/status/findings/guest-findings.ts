@@ -1,10 +1,7 @@
-import { formatCount, operands, shellWord } from "@berth/model";
-import { legacyIsNowhere } from "../../core/legacy-text.ts";
+import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../items/status-items.ts";
 import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
-import { awaitingHold } from "./hold-findings.ts";
-import { restoreConnection } from "./host-findings.ts";
 
 export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
   const names = status.guests.duplicates;
@@ -107,119 +104,8 @@ function conditionFinding(
   };
 }
 
-function unexplained(input: FindingInput): readonly NotRunning[] {
-  if (input.status.shutdown?.fleet === true) return [];
-  const explained = new Set([
-    ...awaitingHold(input).keys(),
-    ...input.guests.filter(({ condition }) => condition).map(({ name }) => name),
-  ]);
-  return input.status.guests.not_running.filter(({ name }) => !explained.has(name));
-}
-
-/** Seconds after a host becomes unreachable during which its guests count as failing over. */
-const failoverSeconds = ({ status: { lease } }: FindingInput): number => (lease.free_after_seconds ?? 5) + 15;
-
-/** Whether a host became unreachable so recently that its guests are still expected to fail over automatically. */
-function isFailoverDue(input: FindingInput): boolean {
-  if (input.status.lease.voters_heard < input.status.lease.voters_needed) return false;
-  if (input.status.hosts.some(({ self, lease_extended }) => self && lease_extended)) return false;
-  const unreachable = input.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
-  return unreachable.some(
-    ({ age_seconds: age, lease_extended }) => !lease_extended && age !== null && age < failoverSeconds(input),
-  );
-}
-
 export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
   return state === "off" && host !== null && host === owner && (condition ?? held_until) === undefined;
-}
-
-/** Finds guests that should run, but that every eligible host has reported as not running. */
-export function runsNowhere(input: FindingInput): FindingResult | undefined {
-  const { guests } = input;
-  const stuck = unexplained(input).filter(isNowhere);
-  if (stuck.length === 0) return undefined;
-  const names = stuck.map(({ name }) => name);
-  const starting = new Set(guests.filter(isStarting).map(({ name }) => name));
-  const isInProgress = isFailoverDue(input) && names.every((name) => starting.has(name));
-  return {
-    headline: `${listed(names)} ${verb(names, "runs", "run")} on no host`,
-    lines: atMost(stuck.map(notRunningText)),
-    guests: names,
-    ...(isInProgress
-      ? {
-          level: "itself" as const,
-          headline: `${listed(names)} ${verb(names, "starts", "start")} on another host`,
-          what_to_do: "No action needed: the guests of the unreachable host are failing over.",
-        }
-      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
-  };
-}
-
-/** Finds guests that should run and whose state is unknown, because a host that may run them is unreachable. */
-export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
-  const unsure = unexplained(input).filter((guest) => !isNowhere(guest));
-  if (unsure.length === 0) return undefined;
-  const names = unsure.map(({ name }) => name);
-  const waiting = awaitsFirstReport(input, unsure);
-  if (waiting !== undefined) return waiting;
-  const { free_after_seconds: freeS = 5 } = input.status.lease;
-  const staysOff = input.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
-  const leased = new Set(input.status.hosts.flatMap((host) => (host.lease_extended && !host.self ? host.name : [])));
-  const owners = new Map(input.guests.map(({ name, owner }) => [name, owner ?? ""]));
-  const staying = names.filter((name) => leased.has(owners.get(name) ?? ""));
-  const onStandby = new Set(input.status.hosts.flatMap((host) => (host.on_standby ? host.name : [])));
-  // AGENT_DOWN explains these guests.
-  if (names.every((name) => onStandby.has(owners.get(name) ?? ""))) return undefined;
-  if (staying.length === names.length)
-    return {
-      headline: `${listed(names)} ${verb(names, "stays on a host that keeps its lease, but has", "stay on hosts that keep their leases, but have")} no peer connection`,
-      lines: atMost(unsure.map(notRunningText)),
-      guests: names,
-      what_to_do: restoreConnection,
-    };
-  return {
-    headline: `${formatCount(names.length, "guest")} of unreachable hosts may be down`,
-    lines: atMost(unsure.map(notRunningText)),
-    guests: names,
-    ...(isFailoverDue(input) && !staysOff && staying.length === 0
-      ? {
-          level: "itself" as const,
-          headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,
-          what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(freeS)} s after it became unreachable.`,
-        }
-      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
-  };
-}
-
-/** A guest that was never claimed does not fail over, because no lease stops it on the silent host. */
-function awaitsFirstReport({ status, guests }: FindingInput, unsure: readonly NotRunning[]): FindingResult | undefined {
-  const awaited = new Map(guests.map(({ name, here }) => [name, here?.awaited_host]));
-  const host = unsure.map(({ name }) => awaited.get(name)).find((each) => each !== undefined);
-  if (host === undefined) return undefined;
-  const names = unsure.flatMap(({ name }) => (awaited.get(name) === host ? name : []));
-  const isAlive = status.hosts.some((each) => each.name === host && (each.state === "up" || each.lease_extended));
-  return {
-    headline: `${listed(names)} ${verb(names, "is", "are")} not started, because ${host} may be running ${verb(names, "it", "them")}`,
-    lines: atMost(unsure.map(notRunningText)),
-    guests: unsure.map(({ name }) => name),
-    ...(isAlive
-      ? { what_to_do: `Check why ${host} cannot report its domains.`, on: host, command: "berth doctor" }
-      : {
-          what_to_do: `Start the agent of ${host}, or restore its network. Only if ${host} is powered off, confirm that.`,
-          command: `berth confirm-dead ${host} --i-have-fenced ${host}`,
-        }),
-  };
-}
-
-type NotRunning = FindingInput["status"]["guests"]["not_running"][number];
-
-/** An agent of an older release lacks `is_nowhere`, so fall back to the state text. */
-function isNowhere({ is_nowhere: reported, state }: NotRunning): boolean {
-  return reported ?? legacyIsNowhere(state);
-}
-
-function notRunningText({ name, state, reason }: NotRunning): string {
-  return `${name}: ${state}${reason === "" ? "" : `; here: ${reason}`}`;
 }
 
 /** Finds guests that stay outside their host class because no other host can take them. They have no failover. */

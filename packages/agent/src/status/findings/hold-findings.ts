@@ -30,12 +30,13 @@ export function endsWhileUnreachable({ status }: FindingInput): FindingResult | 
     (host) => host.hypervisor && isUnreachable(host) && Date.parse(host.held_until ?? "") <= soonMs,
   );
   if (due.length === 0) return undefined;
+  const hasPins = (name: string) => status.guests.pinned?.some(({ host }) => host === name);
   return {
     headline: `The hold ends soon, and ${listed(due.map(({ name }) => name))} ${verb(due, "is", "are")} unreachable`,
     lines: atMost(
       due.map(
         ({ name, held_until: until = "" }) =>
-          `at ${timeOfDay(until)} the guests of ${name} pause and fail over to hosts that have quorum`,
+          `at ${timeOfDay(until)} the guests of ${name} pause and fail over to hosts that have quorum${hasPins(name) ? ", except the pinned ones" : ""}`,
       ),
     ),
   };
@@ -49,6 +50,8 @@ export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<stri
   if (away.length === 0) return new Map();
   const hosts = new Map(away.map((host) => [host.name, host]));
   const missed = new Set(status.guests.not_running.map(({ name }) => name));
+  // The end of the hold does not free a pinned guest.
+  for (const { name } of status.guests.pinned ?? []) missed.delete(name);
   return new Map(
     guests.flatMap(({ name, owner }) => {
       const host = hosts.get(owner ?? "");

@@ -82,7 +82,7 @@ function oneVoter({ status }: FindingInput): FindingResult | undefined {
 
 const isUnreachable = ({ state }: HostItem): boolean => state !== "up";
 /** Other hosts still reach the host, and enough time has passed for their reports to be current. */
-const isLinkBroken = (host: HostItem): boolean =>
+export const isLinkBroken = (host: HostItem): boolean =>
   isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
 
 export function missingAgents({ status }: FindingInput): FindingResult | undefined {

@@ -81,7 +81,7 @@ export class HealthMonitor implements Service {
   #removedText(): string {
     const { fleet, number } = this.#deps.membership.members;
     return (
-      `${this.#deps.home.self} was removed from fleet ${fleet} (member list ${number}): its guests pause when its lease expires, and then fail over; ` +
+      `${this.#deps.home.self} was removed from fleet ${fleet} (member list ${number}): its guests pause when its lease expires, and then fail over, except pinned ones; ` +
       "to rejoin, stop the agent and run `berth fleet leave` here, then `berth fleet join TOKEN`"
     );
   }

@@ -15,6 +15,8 @@ export interface GuestItem {
   readonly state: ShownState;
   /** Why the state is unknown, such as `h3 unreachable 42s`. */
   readonly state_reason?: string;
+  /** While the state is unknown: the host on which the guest may still run, and why. Absent if there is none. */
+  readonly may_run_on?: { readonly host: string; readonly reason: string };
   /** The health condition that the guest's host reports, regardless of the current state. */
   readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost" | "state-unknown";
   readonly condition_reason?: string;

@@ -167,6 +167,12 @@ export interface StatusItem extends SiteStatus {
       readonly reason: string;
       /** Whether every eligible host has reported that the guest does not run there. */
       readonly is_nowhere?: boolean;
+      /** Its host is unreachable, and no other host has enough memory. */
+      readonly lacks_memory?: true;
+      /** Its host is unreachable, and `disk_fence` makes its next start wait for `confirm-dead`. */
+      readonly needs_confirmation?: true;
+      /** Its owner reports that the start has failed, or waits for an operator. */
+      readonly is_start_blocked?: true;
     }[];
     /** Guests that `berth stop` keeps off. Absent if there are none. */
     readonly stopped?: readonly (Stopped & { readonly name: string })[];

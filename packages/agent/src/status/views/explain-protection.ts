@@ -1,5 +1,6 @@
 /** Explanation steps for whether a host has the right to run a guest, and whether it does. */
 
+import type { HostId, RunReason } from "@berth/claims";
 import { formatDuration } from "@berth/model";
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
@@ -90,11 +91,10 @@ function fenceStep({ on, known, snapshot, reachability }: ExplainContext): Expla
   const owner = claim?.owner ?? null;
   const otherOwner = owner === null || owner === on.host ? undefined : reachability.get(owner);
   if (otherOwner !== undefined && !otherOwner.isReachable && claim !== undefined) {
-    return {
-      check,
-      verdict: "no",
-      text: `incarnation ${claim.inc} of ${owner} must be fenced first, which the voters do only after its lease has expired`,
-    };
+    const { view } = known ?? {};
+    if (view?.claim?.epoch === claim.epoch && view.mayRunOn === undefined)
+      return { check, verdict: "yes", text: `${owner} no longer runs it: that host is fenced or confirmed dead` };
+    return { check, verdict: "no", text: mayRunText(view?.mayRunOn?.reason ?? "grant", otherOwner.host, claim.inc) };
   }
   const past = known?.adverts.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
   if (
@@ -120,6 +120,22 @@ function fenceStep({ on, known, snapshot, reachability }: ExplainContext): Expla
     };
   }
   return { check, verdict: "yes", text: `${on.host} is at incarnation ${inc}` };
+}
+
+function mayRunText(reason: RunReason, host: HostId, inc: number): string {
+  switch (reason) {
+    case "pin":
+      return `${host} may still run it: no fence stops a pinned guest`;
+    case "unconfined":
+      return `${host} may still run it: no fence stops a guest in gossip mode`;
+    case "hold":
+      return `${host} may still run it: a hold or a planned restart has extended its lease`;
+    case "extension":
+      return `${host} may still run it: that host keeps its lease without a peer connection`;
+    case "grant":
+    case "unfenced":
+      return `incarnation ${inc} of ${host} must be fenced first, which the voters do only after its lease has expired`;
+  }
 }
 
 function deadManStep({ on, snapshot }: ExplainContext): ExplainStep {

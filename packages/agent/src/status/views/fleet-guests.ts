@@ -332,6 +332,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   result.addresses = network?.addresses ?? [];
   if (network?.deadUplink !== undefined) result.dead_uplink = network.deadUplink;
   if (copy.reason !== undefined) result.state_reason = copy.reason;
+  if (copy.state === "unknown" && view?.mayRunOn !== undefined) result.may_run_on = view.mayRunOn;
   if (isManaged) result.place = places?.get(promise.type) ?? promise.type;
   const failover = failoverOf(known, snapshot);
   if (failover !== undefined) result.failover = failover;

@@ -2,13 +2,23 @@
  * Runs the hosts' own planner for guests that run nowhere and those of lost hosts. The CLI does this, so that no agent
  * spends time on simulating the loss of every host.
  */
-import { type GuestId, type HostId, majority, type PlacementSnapshot, type Plan, plan, planLoss } from "@berth/claims";
+import {
+  type GuestId,
+  type HostId,
+  majority,
+  type Placement,
+  type PlacementSnapshot,
+  type Plan,
+  plan,
+} from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
 import { stoppedText } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
+import { hostItems } from "./fleet-hosts.ts";
 import { reachabilityByHost } from "./reachability.ts";
+import { type Survival, survivalJudge } from "./survival.ts";
 
 export interface PlannedGuest {
   readonly guest: GuestId;
@@ -21,11 +31,14 @@ export interface PlannedGuest {
   readonly why: string;
   /** Set if `berth stop` keeps the guest off, so that it needs no host. */
   readonly isStopped?: boolean;
+  /** Set if another host could take the guest, but only after `confirm-dead` has ended its pin. */
+  readonly awaitsConfirmation?: boolean;
 }
 
 export interface FleetPlan {
   readonly guests: readonly PlannedGuest[];
-  /** The remaining, required and total numbers of voters. With fewer than `needed`, every guest is paused. */
+  readonly hasPins: boolean;
+  /** The remaining, required and total numbers of voters. With fewer than `needed`, every unpinned guest is paused. */
   readonly voters: { readonly left: number; readonly needed: number; readonly total: number };
 }
 
@@ -35,33 +48,58 @@ export function fleetPlan(
   placement: PlacementSnapshot,
   without: readonly HostId[] = [],
 ): FleetPlan {
-  const placements = without.length > 0 ? withUnplaced(placement, without) : eachLoss(placement);
+  const pinned = snapshot.claims.guests.flatMap(({ guest: name, pinnedTo: host }) => (host ? { name, host } : []));
+  const staying = new Set(pinned.map(({ name }) => name));
+  // A pinned guest takes no memory on another host, unless an operator ends its pin.
+  const placements = placeAll(placement, without, staying);
+  const unpinned = staying.size > 0 ? placeAll(placement, without, new Set()) : placements;
+  const voters = votersLeft(snapshot, new Set(without));
+  const lease = { voters: snapshot.claims.config.voters.map(({ host }) => host), voters_needed: voters.needed };
+  const judge = survivalJudge({ hosts: hostItems(snapshot), lease, guests: { pinned } });
   const unknown = { host: null, why: `the policy of ${snapshot.self} does not say where it may run` };
   const guests = [...guestItemsByName(snapshot)].flatMap(([guest, items]): PlannedGuest[] => {
     const host = hostOf(items);
     if (!wantsToRun(items) || (without.length > 0 && host !== null && !without.includes(host))) return [];
-    const { host: next, why } = placements.get(guest) ?? unknown;
-    const hold = guestHold(snapshot.claims, guest) ?? (host === null ? undefined : hostHold(snapshot.claims, host));
     const now = [...new Set(items.map(copyText))].join("; ");
     const stopped = items[0]?.stopped;
     if (stopped !== undefined) return [{ guest, now, host, next: null, why: stoppedText(stopped), isStopped: true }];
-    return [{ guest, now, host, next, why: hold === undefined ? why : `${why}; but ${heldText(hold)}` }];
+    const copy = host === null ? undefined : (items.find((each) => each.host === host) ?? items[0]);
+    const placed = (staying.has(guest) ? unpinned : placements).get(guest) ?? unknown;
+    const { why, ...outcome } = copy ? outcomeOf(placed, copy, judge(copy)) : { next: placed.host, why: placed.why };
+    const hold = guestHold(snapshot.claims, guest) ?? (host === null ? undefined : hostHold(snapshot.claims, host));
+    return [{ guest, now, host, ...outcome, why: hold === undefined ? why : `${why}; but ${heldText(hold)}` }];
   });
-  return { guests, voters: votersLeft(snapshot, new Set(without)) };
+  return { guests, voters, hasPins: staying.size > 0 };
 }
 
-/** Unplaced guests are planned together with those of the lost hosts, since they compete for the same capacity. */
-function withUnplaced({ hosts, guests }: PlacementSnapshot, lost: readonly HostId[]): Plan {
-  const left = hosts.filter(({ host }) => !lost.includes(host));
-  return plan(
-    { hosts: left, guests },
-    guests.filter(({ host }) => host === null || lost.includes(host)),
-  );
+/**
+ * Corrects a placement by what the planner does not consider. A hold and a lost quorum only delay a failover, so they
+ * are shown beside the planned host.
+ */
+function outcomeOf(
+  { host: next, why }: Placement,
+  { owner, failover }: GuestItem,
+  { cause, reason }: Survival,
+): Pick<PlannedGuest, "next" | "why" | "awaitsConfirmation"> {
+  if (cause === "pin" && next === null) return { next, why: `it is pinned to ${owner}; ${why}` };
+  if (cause === "pin") {
+    const remedy = `if that host is off, \`berth confirm-dead ${owner}\` lets it start on ${next}`;
+    return { next: null, why: `it is pinned to ${owner}; ${remedy}`, awaitsConfirmation: true };
+  }
+  const isRefused = cause === "hosts" && failover?.obstacles.some(({ host }) => host === next);
+  return isRefused ? { next: null, why: reason } : { next, why };
 }
 
-function eachLoss(placement: PlacementSnapshot): Plan {
-  const owners = new Set(placement.guests.flatMap(({ host }) => host ?? []));
-  return new Map([...withUnplaced(placement, []), ...[...owners].flatMap((host) => [...planLoss(placement, [host])])]);
+/** Plans all guests but those that are `staying`. */
+function placeAll(placement: PlacementSnapshot, without: readonly HostId[], staying: ReadonlySet<GuestId>): Plan {
+  const place = (lost: readonly (HostId | null)[]) =>
+    plan(
+      { ...placement, hosts: placement.hosts.filter(({ host }) => !lost.includes(host)) },
+      placement.guests.filter(({ guest, host }) => lost.includes(host) && !staying.has(guest)),
+    );
+  // Unplaced guests are planned together with those of the lost hosts, since they compete for the same capacity.
+  if (without.length > 0) return place([null, ...without]);
+  return new Map([...new Set(placement.guests.map(({ host }) => host))].flatMap((host) => [...place([host])]));
 }
 
 function wantsToRun(items: readonly GuestItem[]): boolean {

@@ -11,6 +11,7 @@ import { copyText, guestItems, guestItemsByName } from "./fleet-guests.ts";
 import { hostItems } from "./fleet-hosts.ts";
 import { holdItems } from "./holds.ts";
 import { passAgeSeconds } from "./host-views.ts";
+import { failoverObstacles } from "./lost-guests.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
@@ -160,11 +161,24 @@ function counts(values: readonly string[]): Record<string, number> {
 
 function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"] {
   const missing = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
+  const obstacles = failoverObstacles(
+    snapshot,
+    missing.map(([name]) => name),
+  );
   return missing.map(([name, items], index) => {
     const isNowhere = runsNowhere(items, snapshot);
     const isExplained = isNowhere && index < explainedMax;
     const reason = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : (items[0]?.here?.reason ?? "");
-    return { name, state: items.map(copyText).join("; "), reason, is_nowhere: isNowhere };
+    const isBlocked =
+      isNowhere && snapshot.troubles?.get(items[0]?.owner ?? "")?.guests.some(({ guest }) => guest === name);
+    return {
+      name,
+      state: items.map(copyText).join("; "),
+      reason,
+      is_nowhere: isNowhere,
+      ...obstacles.get(name),
+      ...(isBlocked && { is_start_blocked: true }),
+    };
   });
 }
 

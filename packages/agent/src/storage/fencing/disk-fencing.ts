@@ -70,12 +70,11 @@ export class DiskFencing implements Service {
     await this.#unfencing.verify(coverage.gates(disks, this.#deps.home.self));
   }
 
-  /** Whether a failover from this host would wait for `confirm-dead`, which is refused while the host is alive. */
-  needsOperator(guest: GuestId): boolean {
-    const { agent, home } = this.#deps;
-    if (diskFenceOf(agent.diskFence) !== "confirmed") return false;
+  /** Whether a failover from a host would wait for `confirm-dead`, which is refused while that host is alive. */
+  needsOperator(guest: GuestId, from = this.#deps.home.self): boolean {
+    if (diskFenceOf(this.#deps.agent.diskFence) !== "confirmed") return false;
     const { coverage, disks } = this.#storageOf(guest);
-    return (disks.length > 0 ? disks : [undefined]).some((disk) => coverage.levels(disk, home.self).length === 0);
+    return (disks.length > 0 ? disks : [undefined]).some((disk) => coverage.levels(disk, from).length === 0);
   }
 
   describe(guest: GuestId): readonly string[] {
@@ -155,7 +154,7 @@ export class DiskFencing implements Service {
   }
 
   #isNeeded({ host, inc }: FenceTarget, guest: GuestId, level: FenceLevel): boolean {
-    const { ownership, network } = this.#deps;
+    const { ownership } = this.#deps;
     if (!ownership.owns(guest) || ownership.standing().leaseRemainingMs <= 0)
       throw new AgentError("ABORTED", "this host no longer has the guest's claim and a lease");
     const advert = ownership.gossip().find(({ entry }) => entry.origin === host && entry.body?.kind === "host");
@@ -163,12 +162,10 @@ export class DiskFencing implements Service {
     if (hostAdvert !== undefined && hostAdvert.inc > inc) return false;
     const isOff = (this.#poweredOff.get(host) ?? -1) >= inc;
     if (!level.some(({ cuts }) => cuts === "nfs-locks")) return !isOff;
-    // NFS locks survive a power-off. But a live host that gave up only this guest still needs its other locks.
-    return (
-      isOff ||
-      hostAdvert?.leased !== true ||
-      !network.members().some((peer) => peer.member.hostId === host && peer.state === "up")
-    );
+    // NFS locks survive a power-off. But a host that gave up only this guest needs its other locks for as long as it
+    // has a lease, even if it is silent. Pinned guests do not count, or each would delay every failover from its host.
+    const reason = ownership.mayRunGuests(host, inc);
+    return isOff || reason === undefined || reason === "unfenced";
   }
 
   #storageOf(guest: GuestId) {

@@ -59,7 +59,7 @@ test("fences each incarnation of a host once for all its guests, whether concurr
 
 test("does not fence a host that has returned as a new incarnation", async () => {
   const { fencing, state } = fencingOwner({ ...config(["bmc", "nfs"]), disk_fence: path("command") }, ["/nfs4/d"]);
-  state.peer = { inc: 4, leased: false, isUp: false };
+  state.peer = { inc: 4 };
   await fencing.fence(lost, "a");
   expect(calls()).toEqual([]);
 });
@@ -140,11 +140,21 @@ test("releases NFS locks only after the power-off, and tolerates a failed releas
   expect(codes).toEqual(["DISK_FENCE_FAILED"]);
 });
 
-test("leaves the NFS locks of a host that still has its lease, since its other guests need them", async () => {
+test.each(["grant", "extension", "hold"] as const)(
+  "leaves the NFS locks of a silent host that has a lease (%s)",
+  async (reason) => {
+    const { fencing, state } = fencingOwner(config(["nfs"]), ["/nfs4/d"]);
+    state.mayRun = reason;
+    expect(await fencing.fence(lost, "a")).toBe("no fence device stops writes of h1 to the disks of a");
+    expect(calls()).toEqual([]);
+  },
+);
+
+test("releases the NFS locks of a host whose lease has expired, although this host has not fenced it", async () => {
   const { fencing, state } = fencingOwner(config(["nfs"]), ["/nfs4/d"]);
-  state.peer = { inc: 3, leased: true, isUp: true };
-  expect(await fencing.fence(lost, "a")).toBe("no fence device stops writes of h1 to the disks of a");
-  expect(calls()).toEqual([]);
+  state.mayRun = "unfenced";
+  await fencing.fence(lost, "a");
+  expect(calls()).toEqual(["nfs off h1"]);
 });
 
 test("unfences this host at a SAN fence only with a lease, once per incarnation and again after preemption", async () => {
