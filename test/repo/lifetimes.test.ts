@@ -54,7 +54,7 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     merged-state#unpaged owned-guests record:adopting record:owned record:released record:voter-page
     record:voter-register state#registers`,
   pins: `
-    context#pinned pinned-writes#sampling pinned-writes#watches pinned-writes.json pins#confirmed`,
+    context#pinned pinned-writes#sampling pinned-writes#watches pinned-writes.json pins#confirmed record:ended-pins`,
   "disk ownership": `acquired-disks acquired-disks#byGuest disk-clients#byGuest moves taken-disks#byGuest`,
   history: `
     events.jsonl jobs migration-list#items notified.json promise-locks.json pushed-policy replaced`,

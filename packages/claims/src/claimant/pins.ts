@@ -1,5 +1,7 @@
 import type { HostInit } from "../base/host.ts";
+import type { Outbox } from "../base/outbox.ts";
 import type { HostId } from "../base/types.ts";
+import type { DurableRecord } from "../formats/records.ts";
 import type { RegisterValue } from "../formats/registers.ts";
 import { pinOf } from "../formats/run-id.ts";
 import type { Rules } from "../rules/rules.ts";
@@ -10,13 +12,21 @@ export class Pins {
   readonly own: string;
   readonly #self: HostId;
   readonly #rules: Rules["pins"];
-  /** For each host, the newest incarnation that `confirm-dead` has covered. */
-  readonly #confirmed = new Map<HostId, number>();
+  readonly #outbox: Outbox;
+  /** For each host, the newest incarnation that `confirm-dead` has covered. Stored: a pin stays in its register. */
+  readonly #confirmed: Map<HostId, number>;
 
-  constructor({ pins }: Rules, { host, machine = "" }: Pick<HostInit, "host" | "machine">) {
+  constructor(
+    { rules, outbox }: { readonly rules: Rules; readonly outbox: Outbox },
+    { host, machine = "" }: Pick<HostInit, "host" | "machine">,
+    durable: readonly DurableRecord[],
+  ) {
+    const stored = durable.find((record) => record.kind === "ended-pins")?.value;
     this.own = pinOf(machine);
     this.#self = host;
-    this.#rules = pins;
+    this.#rules = rules.pins;
+    this.#outbox = outbox;
+    this.#confirmed = new Map(stored?.version === 1 ? stored.hosts : []);
   }
 
   isOwn(value: RegisterValue | undefined): boolean {
@@ -30,11 +40,17 @@ export class Pins {
   }
 
   onConfirmedDead(host: HostId, inc: number): void {
-    this.#confirmed.set(host, Math.max(inc, this.#confirmed.get(host) ?? 0));
+    if (inc <= (this.#confirmed.get(host) ?? 0)) return;
+    this.#confirmed.set(host, inc);
+    this.#persist();
   }
 
   /** An incarnation that is alive may still run the pinned guests of earlier ones, so the whole confirmation ends. */
   onAlive(host: HostId, inc: number): void {
-    if ((this.#confirmed.get(host) ?? 0) >= inc) this.#confirmed.delete(host);
+    if ((this.#confirmed.get(host) ?? 0) >= inc && this.#confirmed.delete(host)) this.#persist();
+  }
+
+  #persist(): void {
+    this.#outbox.persist({ kind: "ended-pins", value: { version: 1, hosts: [...this.#confirmed] } });
   }
 }

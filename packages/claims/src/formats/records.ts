@@ -127,6 +127,11 @@ export type DurableRecord =
         readonly unmanaged?: readonly StoredUnmanagedCopy[];
       };
     }
+  /** The newest incarnation of each host whose pins `confirm-dead` has ended. Earlier releases ignore this record. */
+  | {
+      readonly kind: "ended-pins";
+      readonly value: { readonly version: 1; readonly hosts: readonly (readonly [host: HostId, inc: number])[] };
+    }
   /** `evicted`: the highest serial of an ended hold that no longer fits. Releases up to 0.2.0+e1c7737 ignore it. */
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[]; readonly evicted?: number }
   /** Releases up to 0.2.0+500fbbe ignore this record, and those up to 0.2.0+e1c7737 ignore `olderLifts`. */

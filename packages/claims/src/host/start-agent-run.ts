@@ -74,7 +74,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     now,
   );
   const resourcesOf: ClaimantDependencies["resourcesOf"] = (guest, intent) => guests.resourcesOf(guest, intent);
-  const pins = new Pins(rules, init);
+  const pins = new Pins({ rules, outbox }, init, durable);
   const claimant = new Claimant({
     pins,
     onInheritedOwners: (guest, hosts) => inheritOwners(guests.context, guest, hosts),

@@ -51,6 +51,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "own" | "host" 
   "voter-host": "host",
   owned: "none",
   deletions: "none",
+  "ended-pins": "none",
   released: "none",
   adopting: "none",
   promised: "none",

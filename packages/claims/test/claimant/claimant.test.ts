@@ -23,7 +23,7 @@ function newClaimant() {
   const startupBarrier = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
   const random = new Random(1);
   const claimant = new Claimant({
-    pins: new Pins(rules, { host: "h1" }),
+    pins: new Pins({ rules, outbox }, { host: "h1" }, []),
     onInheritedOwners: () => {},
     onPinnedHolder: () => {},
     rules,
