@@ -56,6 +56,11 @@ export function isExposed({ requests }: WriteHistory): boolean {
   return requests.some((each) => each.isExposed);
 }
 
+/** Whether requests have failed since a fence or a suspected one, and none has succeeded afterward. */
+export function isFailing({ requests }: WriteHistory): boolean {
+  return requests.some(({ failures, stoppedMs }) => failures !== undefined || stoppedMs !== undefined);
+}
+
 export function afterSample(earlier: WriteHistory, sample: WriteSample): WriteHistory {
   const { nowMs, inc, isLeased, reachesStorage, counts } = sample;
   const { fencedMs, sampledMs, requests } = inc > earlier.inc ? afterFence(earlier, nowMs) : earlier;

@@ -255,14 +255,15 @@ function withGuests(base: ReturnType<typeof withFleet>) {
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {
+  const pinnedWrites = new PinnedWrites(base);
   const monitors = {
     deadMan: new DeadManMonitor(base.link),
     lag: new LagMonitor(base),
     leaseChannel: new LeaseChannelMonitor(base),
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
-    guestHealth: new GuestHealth(base, base.guests),
+    guestHealth: new GuestHealth({ ...base, pinnedWrites }, base.guests),
     guestNetworks: new GuestNetworks(base),
-    pinnedWrites: new PinnedWrites(base),
+    pinnedWrites,
     agentWatch: new AgentWatch(base),
     replication: new ReplicationMonitor(base),
     formerGuests: new FormerGuests(base),

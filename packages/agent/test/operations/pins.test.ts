@@ -42,6 +42,7 @@ it("lists pinned guests in the status", () => {
 it.each<[Partial<GuestView>, string]>([
   [{ pinAwaits: "setting" }, "on_isolated=run_if_pinned would keep it running"],
   [{ pinAwaits: ["h3"] }, "its pin waits for h3"],
+  [{ pinOpponents: ["h2"] }, "no pin until every other host reports that it lacks that disk: h2 has not reported"],
   [{ pinnedTo: "h9" }, "`berth confirm-dead h9` ends the pin"],
 ])("explains %j", (view, text) => {
   const snapshot = withGuest(view);

@@ -287,6 +287,8 @@ export interface StartObstacle {
    * `unchecked`: the first check is in progress. @default something else is missing
    */
   readonly kind?: "local-data" | "unknown" | "unchecked";
+  /** Only without a `kind`: the guest's local data is among the things that the host lacks. */
+  readonly lacksLocalData?: true;
 }
 
 export interface LockedDisk {

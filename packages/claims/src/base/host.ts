@@ -150,6 +150,12 @@ export interface GuestView {
   readonly isPinnedToPredecessor?: true;
   /** No other host could run this owned guest, but it has no pin: it lacks the setting, or waits for these members. */
   readonly pinAwaits?: "setting" | readonly HostId[];
+  /** This owned guest has a local disk and wants a pin, but these hosts have not reported that they lack its data. */
+  readonly pinOpponents?: readonly HostId[];
+  /** The last run of this owned guest that ended unplanned was stopped because a storage fence had broken its writes. */
+  readonly wasRestartedAfterFence?: true;
+  /** Why the start of an owned guest waits for `confirm-dead`, as `disk_fence` requires. */
+  readonly diskFenceWait?: string;
   readonly isInGossipMode?: true;
   readonly stoppedBy?: string;
   /** The guests that start before this one. */

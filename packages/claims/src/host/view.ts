@@ -9,11 +9,11 @@ import { shutdownMsOf } from "../guests/actions.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { lossText } from "../guests/leaving/lost-store.ts";
 import { isSwitchedOff } from "../guests/orders/held-guests.ts";
-import { formerOwners } from "../guests/running/disk-fence.ts";
-import { needsNoLease, pinAwaits } from "../guests/running/pinning.ts";
+import { awaitsConfirmation, formerOwners } from "../guests/running/disk-fence.ts";
+import { needsNoLease, pinAwaits, pinOpponents } from "../guests/running/pinning.ts";
 import { problemOf } from "../guests/running/problem.ts";
 import { remoteProcess } from "../guests/running/remote-process.ts";
-import { awaitsText } from "../guests/running/runs.ts";
+import { awaitsText, wasRestartedAfterFence } from "../guests/running/runs.ts";
 import { claimedVersion, needsRecord } from "../guests/running/state-record.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 import type { AgentRun } from "./agent-run.ts";
@@ -49,6 +49,8 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     ...(stoppedBy !== undefined && { stoppedBy }),
     ...(g.promise?.after !== undefined && { after: g.promise.after }),
     ...(claim.is === "owned" && g.awaits !== undefined && { startAwaits: awaitsText(g, g.awaits) }),
+    ...(startProblem !== undefined && awaitsConfirmation(g) && { diskFenceWait: startProblem }),
+    ...(claim.is === "owned" && wasRestartedAfterFence(g) && { wasRestartedAfterFence: true as const }),
     ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
     ...(former.length > 0 && {
       formerOwners: [...new Set(former.map(({ host }) => host))],
@@ -67,6 +69,8 @@ function pinView(context: ControllerContext, g: GuestState): Partial<GuestView> 
   const owner = g.known?.owner;
   if (needsNoLease(context, g)) return { pinnedTo: self };
   if (owner && pins.isElsewhere(g.known)) return owner === self ? { isPinnedToPredecessor: true } : { pinnedTo: owner };
+  const opponents = pinOpponents(context, g);
+  if (opponents.length > 0) return { pinOpponents: opponents };
   const awaited = pinAwaits(context, g);
   return awaited === undefined || awaited.length === 0 ? {} : { pinAwaits: awaited };
 }

@@ -79,6 +79,7 @@ test("a guest that waits for confirm-dead starts once the operator runs it on an
   const next = ownerOf(fleet) ?? "";
   expect(fleet.running("g")).toEqual([]);
   expect(fleet.machine(next).agent?.guest("g")?.reason).toContain(`berth confirm-dead ${owner}`);
+  expect(fleet.machine(next).agent?.guest("g")?.diskFenceWait).toContain(`berth confirm-dead ${owner}`);
   expect(notes(fleet, "DISK_FENCE_WAITS")).toHaveLength(1);
   const other = hosts.find((host) => host !== owner && host !== next) ?? "";
   fleet.deliver(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });

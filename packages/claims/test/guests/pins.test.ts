@@ -148,6 +148,31 @@ test("removing a dead host does not end its pin, but confirm-dead does", () => {
   fleet.advanceUntil(() => fleet.running("g").includes("h2"), 10_000);
 });
 
+test("a pin stays ended when the agents restart before any host may run the guest", () => {
+  const { fleet, policy, run, view } = site();
+  fleet.powerOff("h1");
+  fleet.advance(30_000);
+  run("h3", { kind: "confirm-dead", host: "h1", operator: "ann" });
+  fleet.advance(5_000);
+  for (const host of hosts.slice(1)) fleet.startAgent(host);
+  policy("h2");
+  fleet.advance(60_000);
+  expect(fleet.running("g")).toEqual(["h2"]);
+  expect(view("h3")?.pinnedTo).not.toBe("h1");
+});
+
+test("a confirmation that the host has disproved does not return with an agent's restart", () => {
+  const { fleet, policy, run, partition } = site();
+  run("h3", { kind: "confirm-dead", host: "h1", operator: "ann" });
+  fleet.drop = (from, _to, { kind }) => from === "h1" && kind === "accept";
+  fleet.advance(3_000);
+  partition();
+  for (const host of hosts.slice(1)) fleet.startAgent(host);
+  policy("h2", {}, hosts.slice(1));
+  fleet.advance(60_000);
+  expect(fleet.running("g")).toEqual(["h1"]);
+});
+
 test("confirm-dead does not end a pin from after the host's next boot", () => {
   const copies = (weakened: Weakened) => {
     const { fleet, policy, run, partition } = site(weakened);
@@ -304,6 +329,16 @@ describe("a guest that any host may run", () => {
     expect(withDisk(isLocal, found).view()?.pinnedTo).toBeUndefined();
   });
 
+  test("is pinned if the peers lack its local disk and something else", () => {
+    expect(withDisk(true, { lacksLocalData: true }).view()?.pinnedTo).toBe("h1");
+  });
+
+  test("names the peers that may have its local disk", () => {
+    const { fleet, view } = withDisk(true, {});
+    report(fleet, "h3", { kind: "local-data" });
+    expect(view()?.pinOpponents).toEqual(["h2", "h4"]);
+  });
+
   test("is pinned while the peers lack its local disk, until one of them is ready", () => {
     const { fleet, view } = withDisk(true, { kind: "local-data" });
     report(fleet, "h2", { kind: "unchecked" });
@@ -329,7 +364,9 @@ test("a pinned guest with broken writes is paused without a lease, and restarted
   expect(fleet.state("h1", "g")).toBe("paused");
   heal();
   expect(actions()).toEqual(["suspend g", "resume g"]);
+  expect(view()?.wasRestartedAfterFence).toBeUndefined();
   report("writes-fenced");
+  expect(view()?.wasRestartedAfterFence).toBe(true);
   expect(actions().slice(2)).toEqual(["destroy g", "start-paused g", "resume g"]);
   expect(view()?.pinnedTo).toBe("h1");
 });

@@ -50,6 +50,7 @@ const obstacle = z.strictObject({
   guest: guestId,
   why: text,
   kind: z.enum(["local-data", "unknown", "unchecked"]).exactOptional(),
+  lacksLocalData: z.literal(true).exactOptional(),
 });
 const storeReport = z.strictObject({
   store: text,

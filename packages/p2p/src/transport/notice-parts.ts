@@ -123,6 +123,8 @@ export function featureOfNotice(notice: AgentNotice): string {
 /** Removes the fields that a peer would reject. Returns the same object if the peer knows them all. */
 export function noticeFor(peer: { can(feature: string): boolean }, notice: AgentNotice): AgentNotice {
   if (notice.kind === "stores" && !peer.can("store-stamps")) return without(notice, "stamp");
+  if (notice.kind === "readiness" && !peer.can("local-data-obstacles"))
+    return { ...notice, obstacles: notice.obstacles.map((obstacle) => without(obstacle, "lacksLocalData")) };
   if (peer.can("condition-codes")) return notice;
   if (notice.kind === "troubles") return without(notice, "hostCodes");
   if (notice.kind === "move-answer") return without(notice, "condition");

@@ -58,6 +58,8 @@ const listedFeatures: readonly string[] = [
   // Accepts `hostCodes` in `troubles`, `isSuspended` in `replication`, and `condition` in `move-answer`.
   "condition-codes",
   "jobs",
+  // Accepts the field `lacksLocalData` in the notice `readiness`.
+  "local-data-obstacles",
 ];
 
 export const protocolFeatures: readonly string[] = [

@@ -62,3 +62,11 @@ it.each<[AgentNotice, AgentNotice]>([
   const sent = noticeFor({ can: (name) => name !== "condition-codes" }, notice);
   expect(JSON.stringify(sent)).toBe(JSON.stringify(releasedForm));
 });
+
+it("tells only a peer that accepts it that an obstacle includes local data", () => {
+  const obstacle = { guest: "db", why: "no bridge br0" };
+  const notice = { kind: "readiness", obstacles: [{ ...obstacle, lacksLocalData: true }] } as const;
+  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
+  const sent = noticeFor({ can: (name) => name !== "local-data-obstacles" }, notice);
+  expect(sent).toStrictEqual({ kind: "readiness", obstacles: [obstacle] });
+});

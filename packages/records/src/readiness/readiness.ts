@@ -213,7 +213,8 @@ export class Readiness {
     for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;
       const before = this.#obstacles.get(guest);
-      if (before?.why === obstacle?.why && before?.kind === obstacle?.kind) continue;
+      const isSameKind = before?.kind === obstacle?.kind && before?.lacksLocalData === obstacle?.lacksLocalData;
+      if (before?.why === obstacle?.why && isSameKind) continue;
       hasChanged = true;
       hasFinding ||= obstacle !== undefined || before?.kind !== "unchecked";
       this.#changedMs.set(guest, this.#ports.nowMs());

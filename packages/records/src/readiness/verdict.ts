@@ -38,7 +38,11 @@ export function obstacleOf({ guest, record, data, shortfalls }: Findings): Start
   const isCopyable =
     (data === undefined || (hasLocalData && !data.isShare)) &&
     shortfalls.every((each) => isCopied(each) && !each.lacksPool);
-  return isCopyable ? { guest, why, kind: "local-data" } : { guest, why };
+  if (isCopyable) return { guest, why, kind: "local-data" };
+  const lacksLocalData =
+    (data !== undefined && !data.isUnknown && !data.isShare && hasLocalData) ||
+    (hasLocalData && shortfalls.some((each) => isCopied(each) && !each.isUnknown));
+  return lacksLocalData ? { guest, why, lacksLocalData } : { guest, why };
 }
 
 function oneLine(reasons: readonly string[]): string {

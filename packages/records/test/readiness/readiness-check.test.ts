@@ -50,7 +50,9 @@ it("combines missing data with shortfalls, and lets a stale replica replace both
   const why = "its disk /vm/db is missing; the data is on h1";
   expect(reportsOf("db1")).toEqual([[["db1"], { db1: { guest: "db1", why, kind: "local-data" } }]]);
   shortfalls.set("db1", [{ why: "no bridge" }]);
-  expect(reportsOf("db1")).toEqual([[["db1"], { db1: { guest: "db1", why: `${why}; no bridge` } }]]);
+  expect(reportsOf("db1")).toEqual([
+    [["db1"], { db1: { guest: "db1", lacksLocalData: true, why: `${why}; no bridge` } }],
+  ]);
   replicas.set("db1", "out of date");
   expect(reportsOf("db1")).toEqual([[["db1"], { db1: { guest: "db1", why: "out of date" } }]]);
 });

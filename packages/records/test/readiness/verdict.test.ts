@@ -22,7 +22,17 @@ it("distinguishes missing local data, which a live migration copies, from other 
   const noPool = missing("tank/a", { disk: "vda", lacksPool: true });
   expect(obstacleOf({ ...found, shortfalls: [noPool] })).not.toHaveProperty("kind");
   const shortfalls = [...found.shortfalls, missing("/a.iso")];
-  expect(obstacleOf({ ...found, shortfalls })).toEqual({ guest: "db1", why: `${data}; /a.iso is missing` });
+  expect(obstacleOf({ ...found, shortfalls })).toEqual({
+    guest: "db1",
+    why: `${data}; /a.iso is missing`,
+    lacksLocalData: true,
+  });
+  const onlyMedium = obstacleOf({ ...found, data: undefined, shortfalls: [missing("/a.iso")] });
+  expect(onlyMedium).not.toHaveProperty("lacksLocalData");
+  const unanswered = { why: "no answer", isUnknown: true };
+  expect(obstacleOf({ ...found, data: unanswered, shortfalls: [missing("/a.iso")] })).not.toHaveProperty(
+    "lacksLocalData",
+  );
 });
 
 it("reports unresponsive storage as unknown, and limits the length of the reason", () => {

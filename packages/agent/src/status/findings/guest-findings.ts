@@ -69,9 +69,16 @@ export function crashes({ guests }: FindingInput): FindingResult | undefined {
 }
 
 export function lacksDisk({ guests }: FindingInput): FindingResult | undefined {
-  return conditionFinding(
-    guests.filter(({ condition }) => condition === "io-error"),
-    ["is paused by an I/O error", "are paused by I/O errors"],
+  const copies = guests.filter(({ condition }) => condition === "io-error");
+  if (copies.every(({ state }) => state !== "running"))
+    return conditionFinding(copies, ["is paused by an I/O error", "are paused by I/O errors"]);
+  const found = conditionFinding(copies, ["cannot write to its disk", "cannot write to their disks"]);
+  return (
+    found && {
+      ...found,
+      title: "Guests whose writes fail",
+      what_to_do: "Check that the host has access to the storage. Each line says what happens to the guest.",
+    }
   );
 }
 

@@ -3,6 +3,7 @@ import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
 import type { HostContext } from "../../core/host-context.ts";
 import type { HostGuests } from "../../guests/host-guests.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
+import type { PinnedWrites } from "../../storage/fencing/pinned-writes.ts";
 
 type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
 
@@ -17,6 +18,7 @@ const conditionsMax = 100;
 
 type Context = Pick<HostContext, "home" | "domains" | "ownership"> & {
   readonly diskAccess: Pick<DiskAccess, "warnings">;
+  readonly pinnedWrites: Pick<PinnedWrites, "problemOf">;
 };
 
 /** Computes what only the owner knows: which guests are unhealthy, and which would fit on no other host. */
@@ -24,6 +26,7 @@ export class GuestHealth {
   latest: Report = {};
   readonly #context: Context;
   readonly #guests: Pick<HostGuests, "details" | "startFailures">;
+  #diskFenceWaits: readonly (readonly [GuestId, string])[] = [];
   #activeUntilMs = 0;
   #pauseUntilMs = 0;
 
@@ -32,8 +35,9 @@ export class GuestHealth {
     this.#guests = guests;
   }
 
+  /** Includes the starts that wait for `confirm-dead`, so that every host's status names that command. */
   get startFailures(): ReadonlyMap<GuestId, string> {
-    return this.#guests.startFailures;
+    return new Map([...this.#guests.startFailures, ...this.#diskFenceWaits]);
   }
 
   onActivity(): void {
@@ -44,7 +48,9 @@ export class GuestHealth {
     const { ownership, home } = this.#context;
     const beganMs = performance.now();
     if (!home.hypervisor || beganMs < this.#pauseUntilMs + (beganMs < this.#activeUntilMs ? 0 : idleMs)) return;
-    const ailing = ownership.view("owned").guests.flatMap((view) => this.#conditionOf(view) ?? []);
+    const { guests } = ownership.view("owned");
+    const ailing = guests.flatMap((view) => this.#conditionOf(view) ?? []);
+    this.#diskFenceWaits = guests.flatMap(({ guest, diskFenceWait: why }) => (why ? [[guest, why] as const] : []));
     this.latest = {
       ...(ailing.length > 0 && { ailing: ailing.slice(0, conditionsMax) }),
       ...memoryOutlook(ownership.placement(), home.self),
@@ -53,6 +59,8 @@ export class GuestHealth {
   }
 
   #conditionOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): HealthCondition | undefined {
+    const fenced = this.#context.pinnedWrites.problemOf(guest);
+    if (fenced !== undefined) return { guest, condition: "io-error", why: fenced };
     const domain = this.#context.domains.byName.get(guest);
     if (domain?.cause === "io-error") {
       const disks = this.#guests.details.of(domain)?.failedDisks?.join(", ") || "a disk";

@@ -6,6 +6,7 @@ import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
+import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { failedStep, votersText } from "./host-obstacles.ts";
 import { ownerState } from "./owner-state.ts";
@@ -25,8 +26,9 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
   ];
 }
 
-function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
-  const { pinnedTo, pinAwaits, isPinnedToPredecessor, reason = "" } = known?.view ?? {};
+function pinSteps(context: ExplainContext): ExplainStep[] {
+  const { known, on, reachability } = context;
+  const { pinnedTo, pinAwaits, pinOpponents, isPinnedToPredecessor, reason = "" } = known?.view ?? {};
   const step = (verdict: ExplainStep["verdict"], text: string) => [{ check: "pin", verdict, text }];
   if (isPinnedToPredecessor) return step("no", `it is ${reason}`);
   if (pinnedTo === on.host) return step("yes", `it is pinned to ${pinnedTo}, and keeps running there without a lease`);
@@ -36,6 +38,13 @@ function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
       : `; if that host is off, \`berth confirm-dead ${pinnedTo}\` ends the pin`;
     return step("no", `it is pinned to ${pinnedTo}${remedy}`);
   }
+  if (pinOpponents !== undefined) {
+    const reasons = pinOpponents.map((host) => opponentText(context, host)).join("; ");
+    return step(
+      "yes",
+      `it has a local disk, but no pin until every other host reports that it lacks that disk: ${reasons}`,
+    );
+  }
   if (pinAwaits === undefined) return [];
   const help =
     pinAwaits === "setting"
@@ -44,12 +53,22 @@ function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
   return step("yes", `it cannot fail over, but still pauses with its host's lease; ${help}`);
 }
 
+function opponentText({ snapshot, guest, reachability }: ExplainContext, host: HostId): string {
+  const status = reachability.get(host);
+  if (status?.isReachable === false) return status.silence;
+  if (!reportsReadiness(snapshot, host)) return `${host} has not reported whether it could start it`;
+  const obstacle = startObstacle(snapshot, host, guest);
+  return obstacle === undefined ? `${host} reports no obstacle` : `${host} reports only this: ${obstacle.why}`;
+}
+
 /** Describes what does and does not protect the guest's disks in a failover. Neither keeps the guest from running. */
 function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
   const own = about.filter((diagnostic) => diagnostic.guest === guest);
   const isGossip = known?.adverts.some(({ advert }) => advert.mode === "gossip") === true;
   const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
+  if (known?.view?.wasRestartedAfterFence)
+    texts.push(`it was restarted on ${snapshot.self}, because a storage fence had broken its writes`);
   return texts.map((text) => ({ check: "storage", verdict: "yes", text }));
 }
 

@@ -3,7 +3,14 @@
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
 import { isActive } from "@berth/model";
-import { afterFence, afterSample, isExposed, remedyOf, type WriteHistory } from "@berth/records/fenced-writes";
+import {
+  afterFence,
+  afterSample,
+  isExposed,
+  isFailing,
+  remedyOf,
+  type WriteHistory,
+} from "@berth/records/fenced-writes";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { z } from "zod";
@@ -58,6 +65,11 @@ const alarms = {
   restart: "have failed since this host was fenced from its storage; restarting it to reopen its disks",
 };
 
+const problems = {
+  leased: "its writes have failed since its host was fenced from the storage; it is restarted unless they recover",
+  unleased: "its writes fail while its host has no lease, as after a storage fence; a restart needs the lease",
+};
+
 export class PinnedWrites implements Service {
   readonly tickMs = 2_000;
   readonly #deps: Dependencies;
@@ -80,6 +92,13 @@ export class PinnedWrites implements Service {
     if (guests.length === 0) return;
     for (const watch of this.#watches.values())
       watch.history = afterFence(watch.history, this.#deps.clock.now().bootMs);
+  }
+
+  /** Says why the writes of a guest fail, and what will happen to it. Undefined unless a fence may be the cause. */
+  problemOf(guest: GuestId): string | undefined {
+    const watch = this.#watches.get(guest);
+    if (watch === undefined || watch.process !== this.#processOf(guest) || !isFailing(watch.history)) return undefined;
+    return this.#deps.ownership.standing().leaseRemainingMs > 0 ? problems.leased : problems.unleased;
   }
 
   tick(): void {

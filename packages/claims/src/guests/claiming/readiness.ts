@@ -24,7 +24,8 @@ export function onReadiness(
   else context.here.obstacles.set(host, after);
   for (const guest of new Set([...before.keys(), ...after.keys()])) {
     const [was, is] = [before.get(guest), after.get(guest)];
-    const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : context.all.get(guest);
+    const isSame = was?.why === is?.why && was?.kind === is?.kind && was?.lacksLocalData === is?.lacksLocalData;
+    const g = isSame ? undefined : context.all.get(guest);
     if (g === undefined) continue;
     // Another host's obstacle matters only for a guest that needs a host, or that this host may hand over.
     if (host !== context.self && g.vacancy === undefined && g.claim.is === "free") continue;

@@ -42,6 +42,12 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   return true;
 }
 
+/** Whether the start of an owned guest waits for an operator to confirm that a former owner is off. */
+export function awaitsConfirmation(g: GuestState): boolean {
+  const isUnfenced = (ownedClaim(g)?.run ?? noRun).unfenced.length > 0;
+  return isUnfenced && g.phase === "starting" && g.promise?.diskFence === "confirmed";
+}
+
 /** Removes the former owners that are cut off from the claim, and returns the others. */
 export function unfencedOwners(
   context: ControllerContext,

@@ -90,9 +90,18 @@ export function pinAwaits(context: ControllerContext, g: GuestState): GuestView[
   const { promise } = g;
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || claim.run.pin !== undefined || promise === undefined) return undefined;
-  if (!isOnlyHost(context, promise) && !isOnlyHostWithData(context, promise)) return undefined;
+  if (!isOnlyHost(context, promise) && hostsWithData(context, promise)?.length !== 0) return undefined;
   if (!runsIfPinned(promise)) return promise.onIsolated.kind === "pause" ? "setting" : undefined;
   return context.startupBarrier.writers.filter((host) => context.gossip.store.reportOf(host)?.pins === undefined);
+}
+
+/** For a guest that wants a pin and has a local disk: the hosts that keep it from getting one. */
+export function pinOpponents(context: ControllerContext, g: GuestState): readonly HostId[] {
+  const { promise } = g;
+  const claim = ownedClaim(g);
+  if (claim?.by !== "quorum" || claim.run.pin !== undefined || promise === undefined || !runsIfPinned(promise))
+    return [];
+  return isOnlyHost(context, promise) ? [] : (hostsWithData(context, promise) ?? []);
 }
 
 function shouldPin(context: ControllerContext, g: GuestState): boolean {
@@ -131,16 +140,16 @@ function isOnlyHost({ self, startupBarrier }: ControllerContext, { placementKey 
 }
 
 /**
- * Shared storage can look local, as on its server. So every other host of the class must report that it lacks the data.
+ * Returns the other hosts of the class that may have the guest's local disk; undefined if it has none. Shared storage
+ * can look local, as on its server, so each host must report that it lacks the data.
  */
-function isOnlyHostWithData(context: ControllerContext, { guest, placementKey }: PromisedGuest): boolean {
+function hostsWithData(context: ControllerContext, { guest, placementKey }: PromisedGuest): HostId[] | undefined {
   const { here, startupBarrier, gossip } = context;
-  return (
-    here.localGuests.has(guest) &&
-    startupBarrier.others.every(({ host }) => {
-      const report = gossip.store.reportOf(host);
-      const lacksClass = report?.policy === here.policy && report.hypervisor && !report.matches.has(placementKey);
-      return lacksClass || obstacleOn(context, host, guest)?.kind === "local-data";
-    })
-  );
+  if (!here.localGuests.has(guest)) return undefined;
+  return startupBarrier.others.flatMap(({ host }) => {
+    const report = gossip.store.reportOf(host);
+    const lacksClass = report?.policy === here.policy && report.hypervisor && !report.matches.has(placementKey);
+    const obstacle = obstacleOn(context, host, guest);
+    return lacksClass || obstacle?.kind === "local-data" || obstacle?.lacksLocalData ? [] : host;
+  });
 }

@@ -123,6 +123,10 @@ export function retry(context: ControllerContext, g: GuestState, now: Now): void
   if (isKept) force(context, g, "destroy", "it was preserved after a crash; retrying", now);
 }
 
+export function wasRestartedAfterFence({ runs }: GuestState): boolean {
+  return runs.ended === endings.fenced;
+}
+
 export function runsText({ runs }: GuestState): string {
   return runs.short > 1 ? `it ${runs.ended} soon after each of its last ${runs.short} starts` : "";
 }
