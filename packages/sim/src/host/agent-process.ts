@@ -18,6 +18,7 @@ import { RecordDriver } from "../data/record-driver.ts";
 import { isRecordKey, storedRecord } from "../data/record-files.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import { type StoresListener, startProbing } from "../storage/store-probing.ts";
+import { startSampling } from "../storage/write-sampling.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActionExecutor } from "./action-executor.ts";
 import { createOldHost } from "./builds.ts";
@@ -134,6 +135,7 @@ export class AgentProcess {
     this.records?.start();
     if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined)
       this.onStores = startProbing(this, this.#ports);
+    if (machine.isHypervisor && this.#ports.fenceExpiresLocks) startSampling(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
     this.#scheduleAlignedWake();

@@ -111,6 +111,7 @@ export interface HostPorts {
   startBegan(node: number, guest: string): void;
   resetHost(node: number): void;
   fenceDisk(host: string, guest: string): void;
+  readonly fenceExpiresLocks: boolean;
   move(
     from: number,
     action: Extract<Action, { kind: "move" }>,

@@ -117,6 +117,11 @@ const exceptions: Causes = {
   },
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
+  "fenced from its disk": (disruption) => {
+    const { kind, machine, process, oracle } = disruption;
+    if (oracle.fleet.spec.fenceExpiresLocks !== true || !machine.storage.isRevoked(process)) return false;
+    return kind === "end" || (kind === "pause" && hasNoQuorum(disruption));
+  },
   "cannot be frozen": (disruption) => {
     const { request: order, machine, process } = disruption;
     const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;

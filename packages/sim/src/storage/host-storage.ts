@@ -159,11 +159,18 @@ export class HostStorage implements StorageContact {
       this.#orphans = this.#orphans.filter(({ process, disk }) => !process.hasCrashed || disk.client !== "process");
   }
 
-  /** The storage rejects this host's requests to the disk, even those in flight or under another guest name. */
-  fence(guest: string): void {
+  /**
+   * The storage rejects this host's requests to the disk, even those in flight or under another guest name.
+   * @param expiresLocks whether it also rejects those to every other disk with locks, as an NFS server does
+   */
+  fence(guest: string, expiresLocks = false): void {
     const disk = this.#diskOf(guest);
     for (const connection of [...this.#orphans, ...this.#connections.values()])
-      if (connection.disk === disk) connection.revoked = true;
+      if (connection.disk === disk || (expiresLocks && connection.disk.kind === "locks")) connection.revoked = true;
+  }
+
+  isRevoked(process: GuestProcess): boolean {
+    return this.#connections.get(process)?.revoked === true;
   }
 
   usesKernelClient(guest: string): boolean {

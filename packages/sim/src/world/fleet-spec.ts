@@ -8,6 +8,8 @@ import type { DiskSpec } from "../storage/guest-disk.ts";
 export interface FleetSpec {
   /** Whether firewalls admit only TCP, so that lease threads reach no peer. @default false */
   readonly blocksDatagrams?: boolean;
+  /** Whether a disk fence also expires all other locks of its host, as the NFS fence does. @default false */
+  readonly fenceExpiresLocks?: boolean;
   /** Whether no fault can excuse a pause or an unclean shutdown during a power-off. @default false */
   readonly isOrderly?: boolean;
   /** Node numbers of the machines with `standby: false`, which behave as earlier releases do. @default none */

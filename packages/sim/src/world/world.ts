@@ -354,8 +354,10 @@ export class World implements Fleet {
         this.queue.after(bootMs, (target: Machine) => target.addOffReason(-1), machine);
       },
       fenceDisk: (host, guest) => {
-        for (const machine of this.machines) if (machine.identity === host) machine.storage.fence(guest);
+        for (const machine of this.machines)
+          if (machine.identity === host) machine.storage.fence(guest, spec.fenceExpiresLocks);
       },
+      fenceExpiresLocks: spec.fenceExpiresLocks === true,
       settings: spec.settings ?? {},
       move: (from, action, ended) => new Migration(this, this.random, this.machineAt(from), action, ended),
       coreThrew: (host, error) => {
