@@ -36,7 +36,7 @@ describeFailover(ceph, {
       (await client.list("hosts")).items.some(({ stores }) => stores?.[0]?.state === "hangs"),
     );
     await nextWrite(bed, owner, performance.now() + (storageFailoverAfter + 20) * 1_000);
-    expect((await client.list("guests")).items.map(({ condition }) => condition)).toEqual([undefined]);
+    expect((await client.list("guests")).items.filter(({ condition }) => condition)).toEqual([]);
     await bed.heal();
     expect(await settle(bed)).toBe(owner);
   },

@@ -94,7 +94,8 @@ async function drain(bed: Testbed): Promise<void> {
   const owner = await settle(bed);
   const firstWriteOfBoot = async (host: Host) => (await bed.readDisk(host)).readUInt32LE(8);
   const before = await firstWriteOfBoot(owner);
-  await berth(bed, owner, "drain", "--yes");
+  // The host's pinned guest has nowhere to go, and is off until the drain ends.
+  await berth(bed, owner, "drain", "--anyway", "--yes");
   await nextWrite(bed, otherThan(owner));
   await berth(bed, owner, "undrain");
   await settleRedundant(bed);

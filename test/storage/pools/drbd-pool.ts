@@ -38,5 +38,5 @@ export const drbdPool = (volumes: number): PoolKind => ({
   broken: () => ["drbd:other --hosts h1,h2", /On h2: .*"other" not found/],
   withVolume: (name, work) =>
     `drbdadm primary ${name}; ${work(`/dev/drbd/by-res/${name}/0`)}; udevadm settle; drbdadm secondary ${name}`,
-  start: () => startLabTestbed(setUp(volumes), profiles.standard),
+  start: () => startLabTestbed(setUp(volumes), { profile: profiles.standard }),
 });

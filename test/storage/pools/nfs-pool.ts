@@ -16,21 +16,24 @@ export const nfsPool: PoolKind = {
   broken: () => ["dir:/var/lib", /On h2: no shared storage is mounted/],
   withVolume: (name, work) => `setpriv --reuid=libvirt-qemu ${work(`/mnt/guests/${name}.qcow2`)}`,
   start: () =>
-    startLabTestbed(async (lab, hosts) => {
-      const nas = await lab.boot("nas");
-      await startNfsServer(nas, { leaseSeconds: 20, squash: "root_squash" });
-      await nas.run(`install -d -o libvirt-qemu ${nfsExport}/guests`);
-      await Promise.all(hosts.map(mount));
-      return {
-        disk: await localDisk(hosts[0]),
-        attach: mount,
-        cutPath: (host) => lab.cut(host, "nas"),
-        async read() {
-          await nas.run(
-            `cp ${nfsExport}/guests/*-moved.qcow2 /run/db.qcow2; qemu-img convert /run/db.qcow2 /run/db.raw`,
-          );
-          return readSectors(nas, "/run/db.raw");
-        },
-      };
-    }, profiles.standard),
+    startLabTestbed(
+      async (lab, hosts) => {
+        const nas = await lab.boot("nas");
+        await startNfsServer(nas, { leaseSeconds: 20, squash: "root_squash" });
+        await nas.run(`install -d -o libvirt-qemu ${nfsExport}/guests`);
+        await Promise.all(hosts.map(mount));
+        return {
+          disk: await localDisk(hosts[0]),
+          attach: mount,
+          cutPath: (host) => lab.cut(host, "nas"),
+          async read() {
+            await nas.run(
+              `cp ${nfsExport}/guests/*-moved.qcow2 /run/db.qcow2; qemu-img convert /run/db.qcow2 /run/db.raw`,
+            );
+            return readSectors(nas, "/run/db.raw");
+          },
+        };
+      },
+      { profile: profiles.standard },
+    ),
 };

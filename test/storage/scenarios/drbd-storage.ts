@@ -56,12 +56,12 @@ const setUp: LabStorageSetUp = async (lab, hosts, berth) => {
 export const drbd: Storage = {
   name: "drbd",
   onPathLoss: "continues",
-  async start() {
+  async start(options) {
     let machines: Record<Host, Machine> | undefined;
     const bed = await startLabTestbed((lab, hosts, berth) => {
       machines = { h1: hosts[0], h2: hosts[1] };
       return setUp(lab, hosts, berth);
-    });
+    }, options);
     if (machines !== undefined) machinesOf.set(bed, machines);
     return bed;
   },

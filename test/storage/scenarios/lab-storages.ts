@@ -89,13 +89,28 @@ const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   };
 };
 
-export const labDirectory: Storage = { name: "directory", start: () => startLabTestbed(directorySetUp) };
-export const nfs3: Storage = { name: "nfs3", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(3)) };
-export const nfs4: Storage = { name: "nfs4", onPathLoss: "moves", start: () => startLabTestbed(nfsSetUp(4)) };
+export const labDirectory: Storage = {
+  name: "directory",
+  start: (options) => startLabTestbed(directorySetUp, options),
+};
+export const nfs3: Storage = {
+  name: "nfs3",
+  onPathLoss: "waits",
+  start: (options) => startLabTestbed(nfsSetUp(3), options),
+};
+export const nfs4: Storage = {
+  name: "nfs4",
+  onPathLoss: "moves",
+  start: (options) => startLabTestbed(nfsSetUp(4), options),
+};
 export const nfs4Fenced: Storage = {
   name: "nfs4-fence",
   onPathLoss: "moves",
-  start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
+  start: (options) => startLabTestbed(nfsSetUp(4, { fenced: true }), options),
 };
-export const lvm: Storage = { name: "lvm", onPathLoss: "moves", start: () => startLabTestbed(lvmSetUp) };
-export const lvmPool: Storage = { name: "lvm-pool", start: () => startLabTestbed(lvmPoolSetUp) };
+export const lvm: Storage = {
+  name: "lvm",
+  onPathLoss: "moves",
+  start: (options) => startLabTestbed(lvmSetUp, options),
+};
+export const lvmPool: Storage = { name: "lvm-pool", start: (options) => startLabTestbed(lvmPoolSetUp, options) };

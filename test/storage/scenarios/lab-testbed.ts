@@ -1,11 +1,11 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { profiles } from "@berth/claims";
+import { type Profile, profiles } from "@berth/claims";
 import type { Installation } from "../lab/hypervisor.ts";
 import { Lab } from "../lab/lab.ts";
 import { LabFleet, witness } from "../lab/lab-fleet.ts";
 import type { Machine } from "../lab/machine.ts";
-import { commonConfig, type Testbed } from "./testbed.ts";
+import { configOf, type Testbed, type TestbedOptions } from "./testbed.ts";
 import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 
 export interface LabStorage {
@@ -37,7 +37,10 @@ export async function readSectors(machine: Machine, path: string, ddOptions = ""
   return readFileSync(copy);
 }
 
-export async function startLabTestbed(setUp: LabStorageSetUp, profile = profiles.lan): Promise<Testbed> {
+export async function startLabTestbed(
+  setUp: LabStorageSetUp,
+  { profile = profiles.lan, ...options }: TestbedOptions & { readonly profile?: Profile } = {},
+): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(await Lab.start());
   const fleet = stack.use(new LabFleet(lab));
@@ -46,10 +49,11 @@ export async function startLabTestbed(setUp: LabStorageSetUp, profile = profiles
   const machines = { h1, h2 };
   await Promise.all([fleet.startLibvirt(h1), fleet.startLibvirt(h2)]);
   const storage = await setUp(lab, [h1, h2], fleet.berth);
-  const config = [...commonConfig, ...(storage.config ?? [])];
+  const config = [...configOf(options), ...(storage.config ?? [])];
+  const policy = guest.policy(storage.disk, options.hasPins ? () => undefined : undefined);
   const startBerth = async (host: Host) => {
     await machines[host].run(`ln -s ${guest.directoryOf(host)} ${guestDirectory}`);
-    await fleet.startBerth(machines[host], { policy: guest.policy(storage.disk), config, dropIn: storage.dropIn });
+    await fleet.startBerth(machines[host], { policy, config, dropIn: storage.dropIn });
   };
   await Promise.all([startBerth("h1"), startBerth("h2")]);
 
@@ -57,6 +61,7 @@ export async function startLabTestbed(setUp: LabStorageSetUp, profile = profiles
   return {
     guest,
     profile,
+    ...(options.hasPins && { pinned: "idles" }),
     command: fleet.berth.command,
     socketOf: (host) => fleet.socketOf(host),
     sh: (host, script) => machines[host].run(script, { timeoutMs: 300_000 }),

@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../../support/fleet/fleet-host.ts";
 import { tinyGuestType } from "../../support/tiny-guest.ts";
-import { commonConfig, type Testbed } from "./testbed.ts";
-import { guestDirectory, type Host, hostNames, WritingGuest } from "./writing-guest.ts";
+import { configOf, type Testbed, type TestbedOptions } from "./testbed.ts";
+import { guestDirectory, type Host, hostNames, type PinnedDisks, WritingGuest } from "./writing-guest.ts";
 
 export interface NativeStorage {
   readonly disk: string;
+  readonly pinnedDisks?: PinnedDisks;
   /** The storage server, which is not a member of the fleet. */
   readonly server?: FleetHost;
   read(): Promise<Buffer>;
@@ -17,15 +18,17 @@ export interface NativeStorage {
 /** `setUp` is called once libvirtd runs on every host, before Berth starts. */
 export async function startNativeTestbed(
   setUp: (fleet: Fleet, stack: AsyncDisposableStack) => Promise<NativeStorage>,
+  options: TestbedOptions = {},
 ): Promise<Testbed> {
   await using stack = new AsyncDisposableStack();
-  const fleet = stack.use(await Fleet.start({ profile: "lan", guests: [], config: commonConfig, berth: false }));
+  const fleet = stack.use(await Fleet.start({ profile: "lan", guests: [], config: configOf(options), berth: false }));
   const guest = stack.use(new WritingGuest(join(fleet.folder, "guest"), tinyGuestType()));
   const storage = await setUp(fleet, stack);
   const linkGuest = (host: Host) =>
     symlinkSync(guest.directoryOf(host), fleet.host(host).libvirtd.outsidePath(guestDirectory));
   for (const host of hostNames) linkGuest(host);
-  for (const host of fleet.hosts) host.writePolicy(guest.policy(storage.disk));
+  const { disk, pinnedDisks = () => undefined } = storage;
+  for (const host of fleet.hosts) host.writePolicy(guest.policy(disk, options.hasPins ? pinnedDisks : undefined));
   await fleet.startBerth();
 
   const resources = stack.move();
@@ -33,6 +36,7 @@ export async function startNativeTestbed(
     guest,
     fleet,
     profile: fleet.profile,
+    ...(options.hasPins && { pinned: storage.pinnedDisks ? "writes" : "idles" }),
     command: launcher,
     socketOf: (host) => fleet.host(host).socketPath,
     sh: async (host, script) =>

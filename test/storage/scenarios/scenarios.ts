@@ -5,7 +5,7 @@ import { inspect, promisify } from "node:util";
 import { agentClient } from "@berth/agent/api/client";
 import { until as pollUntil } from "../../support/until.ts";
 import { type Storage, storageFailoverAfter, type Testbed } from "./testbed.ts";
-import { type Acknowledgement, dataFaults, guestName, type Host, hostNames } from "./writing-guest.ts";
+import { type Acknowledgement, dataFaults, guestName, type Host, hostNames, pinnedName } from "./writing-guest.ts";
 
 export const otherThan = (host: Host): Host => (host === "h1" ? "h2" : "h1");
 
@@ -50,6 +50,7 @@ export async function settle(bed: Testbed): Promise<Host> {
     return ready.every(Boolean) && (await bed.isStorageWhole()) && last.host;
   });
   await checkData(bed, owner);
+  for (const host of hostNames) await pinnedGuestWrites(bed, host);
   return owner;
 }
 
@@ -58,10 +59,23 @@ async function isReady(bed: Testbed, host: Host, owner: Host): Promise<boolean> 
   const { claims, peers } = await client.snapshot();
   const votes = claims.leaseRemainingMs > 0 && claims.votersHeard >= 3 && (claims.voter?.quarantineMs ?? 1) <= 0;
   if (!votes || peers.some(({ state, member }) => member.hostId !== host && state !== "up")) return false;
-  const { items } = await client.list("guests");
+  const own = claims.guests.find(({ guest }) => guest === pinnedName(host));
+  if (bed.pinned && (own?.pinnedTo !== host || own.phase !== "running")) return false;
+  const items = (await client.list("guests")).items.filter(({ name }) => name === guestName);
   const isProtected = ({ host, state, failover }: (typeof items)[number]) =>
     host === owner && state === "running" && failover?.ready.includes(otherThan(owner));
   return items.length === 1 && items.every(isProtected);
+}
+
+async function pinnedGuestWrites(bed: Testbed, host: Host): Promise<void> {
+  if (bed.pinned !== "writes") return;
+  const before = bed.guest.pinnedProgress(host);
+  await until(`the pinned guest of ${host} writes`, () => bed.guest.pinnedProgress(host) > before, { everyMs: 100 });
+}
+
+/** Returns the state and the domain id of a host's pinned guest. The id changes with a restart. */
+async function pinnedRun(bed: Testbed, host: Host): Promise<string | undefined> {
+  return bed.pinned && bed.sh(host, `virsh -q domstate ${pinnedName(host)}; virsh -q domid ${pinnedName(host)}`);
 }
 
 /** Checks that no acknowledged write was lost, no write landed late, and no two copies wrote concurrently. */
@@ -106,11 +120,18 @@ export async function partition(bed: Testbed): Promise<void> {
 }
 
 async function failOverFromIsolated(bed: Testbed, owner: Host): Promise<void> {
+  const before = await pinnedRun(bed, owner);
+  const checkPinned = async () => {
+    const now = await pinnedRun(bed, owner);
+    if (now !== before) throw new Error(`the pinned guest of ${owner} was interrupted: ${before}, and then ${now}`);
+  };
   await bed.isolate(owner);
   await nextWrite(bed, otherThan(owner));
   await checkData(bed, otherThan(owner));
+  await checkPinned();
   await bed.heal();
   await settleOn(bed, otherThan(owner));
+  await checkPinned();
 }
 
 /** The host loses its peers and its storage while a write is in flight, and may resend that write when they return. */

@@ -26,7 +26,7 @@ export function describeFailover(storage: Storage, more: Readonly<Record<string,
     afterAll(stop);
 
     it.each(Object.entries(scenarios))("%s", async (_title, scenario) => {
-      bed ??= await storage.start();
+      bed ??= await storage.start({ hasPins: true });
       try {
         await scenario(bed);
       } catch (error) {

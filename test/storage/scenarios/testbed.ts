@@ -7,6 +7,8 @@ import type { Host, WritingGuest } from "./writing-guest.ts";
 export interface Testbed extends AsyncDisposable {
   readonly guest: WritingGuest;
   readonly profile: Profile;
+  /** Present if each host also has a pinned guest. It writes if the storage has a disk for it. */
+  readonly pinned?: "writes" | "idles";
   readonly command: string;
   socketOf(host: Host): string;
   /** Runs a script on the host, and returns its output. */
@@ -34,10 +36,19 @@ export interface Storage {
   readonly name: string;
   /** What happens to a guest whose host loses only its storage path. Absent if the storage has no such path. */
   readonly onPathLoss?: "moves" | "waits" | "continues";
-  start(): Promise<Testbed>;
+  start(options?: TestbedOptions): Promise<Testbed>;
+}
+
+export interface TestbedOptions {
+  /** Sets `run_if_pinned`, as the production checklist does, and gives each host a pinned guest. @default false */
+  readonly hasPins?: boolean;
 }
 
 /** Seconds after which a guest fails over from a host that has lost its storage. */
 export const storageFailoverAfter = 5;
 
 export const commonConfig: readonly string[] = [`storage_failover_after: ${storageFailoverAfter}`];
+
+export function configOf({ hasPins }: TestbedOptions): readonly string[] {
+  return hasPins ? [...commonConfig, "guest_defaults: { on_isolated: run_if_pinned }"] : commonConfig;
+}

@@ -1,4 +1,4 @@
-import { chmodSync, type FSWatcher, mkdirSync, readFileSync, watch, writeFileSync } from "node:fs";
+import { chmodSync, type FSWatcher, mkdirSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskRecordOf } from "../../support/fleet/disk-record.ts";
 import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";
@@ -10,6 +10,14 @@ export const guestDirectory = "/run/writing-guest";
 
 export const hostNames = ["h1", "h2"] as const;
 export type Host = (typeof hostNames)[number];
+
+/** The guest that policy confines to a host. */
+export const pinnedName = (host: Host) => `pinned-${host}`;
+
+/** Returns the `<disk>` of a host's pinned guest. Without one, that guest is idle. */
+export type PinnedDisks = (host: Host) => string | undefined;
+
+const haltInstruction = 0xf4;
 
 export interface Acknowledgement {
   readonly host: Host;
@@ -37,6 +45,8 @@ export class WritingGuest implements Disposable {
       mkdirSync(this.directoryOf(host), { recursive: true });
       chmodSync(directory, 0o755);
       writeFileSync(join(this.directoryOf(host), "rom"), acknowledgingRom(type, index + 1));
+      writeFileSync(join(this.directoryOf(host), "idle-rom"), Buffer.alloc(1 << 16, haltInstruction));
+      writeFileSync(join(this.directoryOf(host), "pinned-serial"), "");
       return this.#follow(host);
     });
   }
@@ -45,14 +55,28 @@ export class WritingGuest implements Disposable {
     return join(this.#directory, host);
   }
 
-  policy(disk: string): string {
-    const serial = `<serial type='file'><source path='${guestDirectory}/serial' append='on'/></serial>`;
-    const edit = (xml: string) =>
+  /** @param pinnedDisks adds a pinned guest to each host */
+  policy(disk: string, pinnedDisks?: PinnedDisks): string {
+    const pinned = (pinnedDisks ? hostNames : []).map((host) => {
+      const devices = pinnedDisks?.(host) ?? "";
+      return { name: pinnedName(host), host, devices, edit: this.#edit(devices ? "rom" : "idle-rom", "pinned-serial") };
+    });
+    const movable = { name: guestName, host: hostNames.join("|"), devices: disk, edit: this.#edit("rom", "serial") };
+    return fleetPolicy([movable, ...pinned]);
+  }
+
+  /** Grows with each acknowledged write of the host's pinned guest. */
+  pinnedProgress(host: Host): number {
+    return statSync(join(this.directoryOf(host), "pinned-serial")).size;
+  }
+
+  #edit(rom: string, serialFile: string): (xml: string) => string {
+    const serial = `<serial type='file'><source path='${guestDirectory}/${serialFile}' append='on'/></serial>`;
+    return (xml) =>
       xml
         .replace(/(?<=<domain type=')\w+/, this.#type)
-        .replace(/(?<=type='rom'>)[^<]*/, `${guestDirectory}/rom`)
+        .replace(/(?<=type='rom'>)[^<]*/, `${guestDirectory}/${rom}`)
         .replace(/<serial .*<\/serial>/, serial);
-    return fleetPolicy([{ name: guestName, host: hostNames.join("|"), devices: disk, edit }]);
   }
 
   [Symbol.dispose](): void {
