@@ -20,6 +20,9 @@ import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
 import { type Outage, outagesOf } from "./outages.ts";
 import type { WatchdogResets } from "./watchdog-resets.ts";
 
+/** Policy confines this guest to h1, so it needs no lease. */
+export const pinnedGuest = "pinned";
+
 export interface EpisodeReport {
   readonly number: number;
   readonly plan: string;
@@ -57,6 +60,7 @@ export async function runEpisode(
   const planned = plan.map(describePlanned);
   if (data !== undefined)
     await collectError(problems, async () => planned.unshift(await data.begin(init, plan[0]?.host)));
+  const pinned = (await collectError(problems, () => awaitPin(fleet, boundMs))) ? [pinnedGuest] : [];
   const strayBefore = fleet.diskFaults();
   const sinceMs = nowMs();
   const note = (text: string) => notes.push(`${(nowMs() - sinceMs).toFixed(0)} ms ${text}`);
@@ -102,7 +106,15 @@ export async function runEpisode(
   const record = await fleet.recorder.look(sinceMs);
   const figures = figuresOf({ record, powerCuts, manualActions, stopMs: fleet.profile.stopMs, sinceMs });
   const expired = conditions.expiredHosts();
-  const outages = outagesOf({ record, sinceMs, profile: fleet.profile, conditions: conditions.end(), fenced, expired });
+  const outages = outagesOf({
+    record,
+    sinceMs,
+    profile: fleet.profile,
+    conditions: conditions.end(),
+    fenced,
+    expired,
+    pinned,
+  });
   problems.push(
     ...figures.overlaps.map((o) => `OVERLAP ${o.guest} on ${o.hosts.join(" and ")}: ${o.ms.toFixed(1)} ms`),
   );
@@ -126,6 +138,14 @@ export async function runEpisode(
   if (settled && isSteady && !isEach)
     problems.push(`not on exactly one host although the fleet is steady:\n${fleet.describe(record)}`);
   return { number, plan: planned.join(" + "), sinceMs, settledMs, ...figures, outages, problems, notes };
+}
+
+async function awaitPin(fleet: Fleet, withinMs: number): Promise<void> {
+  const isPinned = async () => {
+    const { guests } = (await fleet.host("h1").snapshot()).claims;
+    return guests.some(({ guest, pinnedTo }) => guest === pinnedGuest && pinnedTo === "h1");
+  };
+  await fleet.until(`${pinnedGuest} has its pin`, isPinned, { withinMs, sinceMs: nowMs(), everyMs: 250 });
 }
 
 async function busiestFirst(fleet: Fleet): Promise<readonly FleetHost[]> {

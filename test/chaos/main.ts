@@ -20,7 +20,7 @@ import { withBallast } from "../support/fleet/moving-guests.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { controlOf, startControl } from "./control-guests.ts";
 import { DataChanges, makeMedium, withData } from "./data-changes.ts";
-import { type EpisodeReport, runEpisode } from "./episode.ts";
+import { type EpisodeReport, pinnedGuest, runEpisode } from "./episode.ts";
 import { profileNames, recoveryMs } from "./profiles.ts";
 import { missingForResourceFaults, preparePolicyMount } from "./resource-faults.ts";
 import { buildSlowDisk } from "./slow-disk.ts";
@@ -35,7 +35,7 @@ Injects random faults into private hosts with real guests, and exits with 1 if a
   --from N           the first episode; --seed 7 --from 12 --episodes 1 repeats one
   --fleets N         split the episodes between this many fleets
   --hosts N          the hosts of a fleet (default: 3)
-  --guests N         its guests (default: 4)
+  --guests N         its guests (default: 4). A further one is pinned to h1
   --profile NAME     fast (the default), lan, lan-watchdog, standard or wan. Faults and deadlines scale with it. The last
                      three give each host a named pipe as its watchdog device, which reboots the host when it expires
   --moves            migrate guests during the faults
@@ -76,6 +76,9 @@ const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
   disk: index % 2 === 0 ? ("locked" as const) : ("unlocked" as const),
   ...(values.moves && { edit: withBallast }),
 })).map((guest) => (values.data ? withData(guest) : guest));
+const pinned = { name: pinnedGuest, host: "h1", disk: "unlocked" } as const;
+const promises = [...guests, values.data ? withData(pinned) : pinned];
+const config = ["guest_defaults: { on_isolated: run_if_pinned }"];
 
 const reports: EpisodeReport[] = [];
 const windowsMs: number[] = [];
@@ -86,7 +89,7 @@ let lagMaxMs = 0;
 let isInterrupted = false;
 process.on("SIGINT", interrupt);
 console.log(
-  `chaos: seed ${seed}, ${hosts} hosts, ${guests.length} guests, profile ${profile} (D_A ${grantMs(profiles[profile])} ms)`,
+  `chaos: seed ${seed}, ${hosts} hosts, ${guests.length} guests and a pinned one, profile ${profile} (D_A ${grantMs(profiles[profile])} ms)`,
 );
 for (const path of missingForResourceFaults()) console.log(`${path} is missing: faults that need it are skipped`);
 await Promise.all(Array.from({ length: Number(values.fleets) }, runFleets));
@@ -114,7 +117,7 @@ function hasMore(): boolean {
 async function runFleets(): Promise<void> {
   while (hasMore()) {
     const later = Array.from({ length: hosts }, (_, index) => controlOf(`h${index + 1}`));
-    await using fleet = await Fleet.start({ hosts, profile, guests, later, prepare, berth: false });
+    await using fleet = await Fleet.start({ hosts, profile, guests: promises, config, later, prepare, berth: false });
     running.add(fleet);
     const resets = new WatchdogResets(fleet);
     const library = buildSlowDisk(fleet.folder);
@@ -168,7 +171,7 @@ function prepare(all: Fleet["hosts"]): void {
   for (const host of all) {
     host.setClass("web", true);
     preparePolicyMount(host);
-    if (values.data) for (const { name } of guests) makeMedium(host, name);
+    if (values.data) for (const { name } of promises) makeMedium(host, name);
   }
 }
 

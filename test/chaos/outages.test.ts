@@ -18,6 +18,7 @@ interface Scenario {
   /** When the control guest's process ended. */
   readonly controlEndMs?: number;
   readonly expired?: readonly string[];
+  readonly pinned?: readonly string[];
 }
 
 function causes({
@@ -30,6 +31,7 @@ function causes({
   profile = profiles.lan,
   controlEndMs,
   expired = [],
+  pinned = [],
 }: Scenario) {
   const spansOf = (guest: string, each: Scenario["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
@@ -48,7 +50,7 @@ function causes({
     .map((atMs) => {
       return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
     });
-  const outages = outagesOf({ record, conditions, sinceMs: 0, profile, fenced: [], expired });
+  const outages = outagesOf({ record, conditions, sinceMs: 0, profile, fenced: [], expired, pinned });
   return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
 }
 
@@ -65,6 +67,11 @@ test("excuses a pause only by a quorum loss that was long enough to expire the l
   expect(causes({ ...pausedUntil(17_000), condition: partitioned(10_000, 16_000) })).toEqual(["pause: no quorum"]);
   expect(causes({ ...pausedUntil(17_000), condition: partitioned(10_000, 10_500) })).toEqual(["pause: none"]);
   expect(causes({ ...pausedUntil(17_000), condition: () => ({ faults: ["state disk"] }) })).toEqual(["pause: none"]);
+});
+
+test("excuses no pause of a pinned guest by a quorum loss", () => {
+  const scenario = { ...pausedUntil(17_000), condition: partitioned(10_000, 16_000), pinned: ["g1"] };
+  expect(causes(scenario)).toEqual(["pause: none"]);
 });
 
 test("neither hides nor invents a quorum loss when samples are missing", () => {

@@ -26,6 +26,8 @@ export interface OutageInput {
   readonly fenced: readonly string[];
   /** Hosts whose dead-man saw its deadline pass during the episode, and may therefore have frozen a guest. */
   readonly expired: readonly string[];
+  /** Guests that had a pin when the episode began. Neither a lost lease nor a fence may stop that process. */
+  readonly pinned: readonly string[];
 }
 
 export interface Outage {
@@ -87,6 +89,13 @@ function causeOfPause(input: OutageInput, span: Span, untilMs: number): string |
     if (ended !== undefined && had("mount", untilMs)) return causeOfEnd(input, ended, untilMs);
   }
   if (ranElsewhere(record, span, span.fromMs, toMs) && toMs - span.fromMs < reactionMs) return "another host has it";
+  if (
+    isPinned(
+      input,
+      record.processes.find((each) => isSpanOf(span, each)),
+    )
+  )
+    return undefined;
   if (!mayHaveLostLease(input, host, toMs, Math.max(toMs, controlMs))) return undefined;
   const isHindered = (c: HostCondition) => !c.hasQuorum || c.faults.length > 0;
   // The time from the return of the quorum until a guest resumes, allowing for one failed attempt.
@@ -113,6 +122,7 @@ function causeOfEnd(input: OutageInput, lifetime: ProcessLife, closeMs: number):
   if (lastMs === undefined) return causeOfUnusedCopy(input, lifetime, closeMs);
   if (hasMigrated(record, lifetime, closeMs)) return "migration";
   if (ranElsewhere(record, lifetime, lastMs - toleranceMs, closeMs)) return "another host has it";
+  if (isPinned(input, lifetime)) return undefined;
   // libvirt resumes a guest if the last round of its migration is canceled, which a source without a lease must not
   // allow.
   if (last !== undefined && isMigrating(record, last) && mayHaveLostLease(input, host, lastMs, closeMs))
@@ -121,6 +131,10 @@ function causeOfEnd(input: OutageInput, lifetime: ProcessLife, closeMs: number):
   if (hadNoQuorum && input.fenced.includes(host) && closeMs - lastMs >= grantMs(profile) - profile.fenceMs)
     return "fenced host";
   return hadNoQuorum ? causeOfKill(input, host, lastMs, closeMs) : undefined;
+}
+
+function isPinned({ pinned, sinceMs }: OutageInput, lifetime: ProcessLife | undefined): boolean {
+  return lifetime !== undefined && pinned.includes(lifetime.guest) && lifetime.openMs <= sinceMs;
 }
 
 /** Finds the cause of a kill, which is the fallback when a suspend does not return in time. */
