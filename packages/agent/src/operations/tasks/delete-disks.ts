@@ -84,8 +84,20 @@ export async function presenceOf(deps: TaskDependencies, guest: GuestId, hosts: 
     [...promises, ...guarded].some(({ kind, name, state }) => kind === "guest" && name === guest && state !== "delete")
   )
     return `the policy still promises ${guest}`;
+  const unasked = hosts.length === 0 ? undefined : unaskedHost(deps, guest, hosts);
+  if (unasked !== undefined)
+    return `${unasked} may still run ${guest}; if that machine is off, run \`berth confirm-dead ${unasked}\``;
   for (const host of hosts)
     if ((await deps.moves.rpc.call(host, "guestDetails", { guests: [guest], fresh: true })).items.length > 0)
       return `${host} still has a guest named ${guest}`;
   return undefined;
+}
+
+/** Returns a machine that may run the guest and is not among `asked`, because it is silent, removed or replaced. */
+function unaskedHost(deps: TaskDependencies, guest: GuestId, asked: readonly HostId[]): HostId | undefined {
+  const { host, reason } = deps.ownership.mayRunOn(guest) ?? {};
+  if (host === undefined || (host !== deps.home.self && asked.includes(host))) return undefined;
+  // A removed host cannot renew an expired lease. Without a pin, `confirm-dead` would not accept its name either.
+  const isOver = !guestHosts(deps).includes(host) && (reason === "unfenced" || reason === "unconfined");
+  return isOver ? undefined : host;
 }
