@@ -23,6 +23,7 @@ import { JobDriver } from "../jobs/job-driver.ts";
 import { isJobKey } from "../jobs/job-files.ts";
 import { runsOldRelease } from "../replicas/mirror.ts";
 import { type StoresListener, startProbing } from "../storage/store-probing.ts";
+import { startSampling } from "../storage/write-sampling.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActionExecutor } from "./action-executor.ts";
 import { createOldHost } from "./builds.ts";
@@ -147,6 +148,7 @@ export class AgentProcess {
     this.jobs?.start();
     if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined)
       this.onStores = startProbing(this, this.#ports);
+    if (machine.isHypervisor && this.#ports.fenceExpiresLocks) startSampling(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
     this.#scheduleAlignedWake();

@@ -1,10 +1,12 @@
 /** Explanation steps for whether a host has the right to run a guest, and whether it does. */
 
+import type { HostId, RunReason } from "@berth/claims";
 import { formatDuration } from "@berth/model";
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
+import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { failedStep, votersText } from "./host-obstacles.ts";
 import { ownerState } from "./owner-state.ts";
@@ -24,8 +26,9 @@ export function explainProtection(context: ExplainContext): ExplainStep[] {
   ];
 }
 
-function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
-  const { pinnedTo, pinAwaits, isPinnedToPredecessor, reason = "" } = known?.view ?? {};
+function pinSteps(context: ExplainContext): ExplainStep[] {
+  const { known, on, reachability } = context;
+  const { pinnedTo, pinAwaits, pinOpponents, isPinnedToPredecessor, reason = "" } = known?.view ?? {};
   const step = (verdict: ExplainStep["verdict"], text: string) => [{ check: "pin", verdict, text }];
   if (isPinnedToPredecessor) return step("no", `it is ${reason}`);
   if (pinnedTo === on.host) return step("yes", `it is pinned to ${pinnedTo}, and keeps running there without a lease`);
@@ -35,6 +38,13 @@ function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
       : `; if that host is off, \`berth confirm-dead ${pinnedTo}\` ends the pin`;
     return step("no", `it is pinned to ${pinnedTo}${remedy}`);
   }
+  if (pinOpponents !== undefined) {
+    const reasons = pinOpponents.map((host) => opponentText(context, host)).join("; ");
+    return step(
+      "yes",
+      `it has a local disk, but no pin until every other host reports that it lacks that disk: ${reasons}`,
+    );
+  }
   if (pinAwaits === undefined) return [];
   const help =
     pinAwaits === "setting"
@@ -43,12 +53,22 @@ function pinSteps({ known, on, reachability }: ExplainContext): ExplainStep[] {
   return step("yes", `it cannot fail over, but still pauses with its host's lease; ${help}`);
 }
 
+function opponentText({ snapshot, guest, reachability }: ExplainContext, host: HostId): string {
+  const status = reachability.get(host);
+  if (status?.isReachable === false) return status.silence;
+  if (!reportsReadiness(snapshot, host)) return `${host} has not reported whether it could start it`;
+  const obstacle = startObstacle(snapshot, host, guest);
+  return obstacle === undefined ? `${host} reports no obstacle` : `${host} reports only this: ${obstacle.why}`;
+}
+
 /** Describes what does and does not protect the guest's disks in a failover. Neither keeps the guest from running. */
 function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
   const own = about.filter((diagnostic) => diagnostic.guest === guest);
   const isGossip = known?.adverts.some(({ advert }) => advert.mode === "gossip") === true;
   const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
+  if (known?.view?.wasRestartedAfterFence)
+    texts.push(`it was restarted on ${snapshot.self}, because a storage fence had broken its writes`);
   return texts.map((text) => ({ check: "storage", verdict: "yes", text }));
 }
 
@@ -90,11 +110,10 @@ function fenceStep({ on, known, snapshot, reachability }: ExplainContext): Expla
   const owner = claim?.owner ?? null;
   const otherOwner = owner === null || owner === on.host ? undefined : reachability.get(owner);
   if (otherOwner !== undefined && !otherOwner.isReachable && claim !== undefined) {
-    return {
-      check,
-      verdict: "no",
-      text: `incarnation ${claim.inc} of ${owner} must be fenced first, which the voters do only after its lease has expired`,
-    };
+    const { view } = known ?? {};
+    if (view?.claim?.epoch === claim.epoch && view.mayRunOn === undefined)
+      return { check, verdict: "yes", text: `${owner} no longer runs it: that host is fenced or confirmed dead` };
+    return { check, verdict: "no", text: mayRunText(view?.mayRunOn?.reason ?? "grant", otherOwner.host, claim.inc) };
   }
   const past = known?.adverts.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
   if (
@@ -120,6 +139,22 @@ function fenceStep({ on, known, snapshot, reachability }: ExplainContext): Expla
     };
   }
   return { check, verdict: "yes", text: `${on.host} is at incarnation ${inc}` };
+}
+
+function mayRunText(reason: RunReason, host: HostId, inc: number): string {
+  switch (reason) {
+    case "pin":
+      return `${host} may still run it: no fence stops a pinned guest`;
+    case "unconfined":
+      return `${host} may still run it: no fence stops a guest in gossip mode`;
+    case "hold":
+      return `${host} may still run it: a hold or a planned restart has extended its lease`;
+    case "extension":
+      return `${host} may still run it: that host keeps its lease without a peer connection`;
+    case "grant":
+    case "unfenced":
+      return `incarnation ${inc} of ${host} must be fenced first, which the voters do only after its lease has expired`;
+  }
 }
 
 function deadManStep({ on, snapshot }: ExplainContext): ExplainStep {
