@@ -70,6 +70,8 @@ const table = {
       mtools: "/usr/bin/mformat",
       fdisk: "/usr/sbin/sfdisk",
       e2fsprogs: "/usr/sbin/mkfs.ext4",
+      gcc: "/usr/bin/gcc",
+      "libc6-dev": "/usr/include/elf.h",
       "openssh-client": "/usr/bin/ssh",
       xorriso: "/usr/bin/xorriso",
     },

@@ -158,7 +158,14 @@ export class Machine {
       ...["setpriv", "--pdeathsig=KILL", "unshare", "--pid", "--fork", "--kill-child"],
       // Each system call is a context switch between two processes, which is much faster on a single CPU.
       ...["taskset", "-c", String(hostNumbers[this.name] % availableParallelism())],
-      ...["tini", "--", join(labPackages, "usr/bin/linux.uml"), ...parameters],
+      ...[
+        "tini",
+        "--",
+        "env",
+        `LD_PRELOAD=${labPackages}/xstate.so`,
+        join(labPackages, "usr/bin/linux.uml"),
+        ...parameters,
+      ],
     ];
   }
 }

@@ -1,7 +1,7 @@
 /** The lab's packages are only unpacked, because installing them would start storage servers on the test machine. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 
 const packages = [
@@ -20,7 +20,9 @@ const recipe = `
   for name in bin sbin lib; do mkdir -p usr/$name; ln -s usr/$name $name; done
   for deb in *.deb; do dpkg-deb --fsys-tarfile "$deb" | tar -x --keep-directory-symlink; rm "$deb"; done
   ln -s uml/modules usr/lib/modules
-  (exec -a depmod usr/bin/kmod --basedir "$PWD" "$(ls usr/lib/modules)")`;
+  (exec -a depmod usr/bin/kmod --basedir "$PWD" "$(ls usr/lib/modules)")
+  gcc -O2 -shared -fPIC -Wl,-z,now -o xstate.so -x c - <<'END'
+${readFileSync(`${import.meta.dirname}/xstate.c`, "utf8")}END`;
 
 /** The directory is shared by all checkouts, so its name is a hash of the recipe. PrivateTmp would hide /var/tmp. */
 export const labPackages = `/var/local/berth-lab/${createHash("sha256").update(recipe).digest("hex").slice(0, 12)}`;
