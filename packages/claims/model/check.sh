@@ -48,6 +48,9 @@ breaks "the quarantine begins before the agent is on duty" -DEARLY
 breaks "the standby looks for the agent before the request arrives" -DCACHED
 breaks "the standby reads the charter before it looks for the agent" -DCHARTERFIRST
 breaks "the voter does not learn of a grant in its quarantine" -DUNREPORTED
+breaks "a voter resumes the grant of a fenced incarnation" -DUNFENCES
+breaks "the fence is checked when the request arrives, not when the grant is resumed" -DCHECKEDEARLY
+breaks "only the lease thread knows of a resumed grant" -DUNRECORDED
 model=$here/hold.pml
 holds "a hold, its end and a second hold" -DASKS=3
 breaks "long leases are not persisted" -DFORGETS

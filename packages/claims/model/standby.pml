@@ -1,7 +1,8 @@
 /*
  * The standby of one voter (docs/protocol.md, step 24). lease.pml rests on one property of a voter: once it has
  * acknowledged a fence, no lease that it granted is still running. This model checks that property while the voter's
- * agent crashes and restarts any number of times, and its standby is preempted between any two steps.
+ * agent crashes and restarts any number of times, and its standby is preempted between any two steps. The host may be
+ * under a standby too, so the voter also resumes a grant that has expired.
  *
  * Times count down, and D is D_A. A seal or a newer incarnation ends grants in the same way as the fence.
  */
@@ -12,6 +13,8 @@
 byte lease;              /* how long the host may still execute on this voter's grants */
 byte request;            /* the same for the request that the standby is handling */
 byte grant, quarantine;  /* in the agent's memory */
+byte extendable;         /* the lease thread's copy of a resumed grant */
+bool lapsed;             /* the lease thread has reported a request that found no valid grant */
 bool onDuty = true;      /* the duty file names a running agent */
 bool listed = true;      /* the charter lists the incarnation */
 bool fenced;             /* on disk */
@@ -19,7 +22,7 @@ bool acknowledged;
 
 active proctype clock() {
   do
-  :: d_step { DOWN(lease); DOWN(request); DOWN(grant); DOWN(quarantine) }
+  :: d_step { DOWN(lease); DOWN(request); DOWN(grant); DOWN(quarantine); DOWN(extendable) }
   :: assert(!acknowledged || lease == 0)
   od
 }
@@ -34,6 +37,28 @@ serving:
        grant = D
 #endif
      }
+  :: d_step { /* the report may wait while the main thread fences the host */
+#ifdef CHECKEDEARLY
+       !fenced &&
+#endif
+       extendable == 0 -> lapsed = true
+     }
+  :: d_step { /* the main thread resumes the grant */
+       lapsed -> lapsed = false;
+       if
+#if defined(UNFENCES) || defined(CHECKEDEARLY)
+       :: true ->
+#else
+       :: fenced
+       :: !fenced ->
+#endif
+#ifndef UNRECORDED
+          grant = D;
+#endif
+          extendable = D
+       fi
+     }
+  :: d_step { extendable > 0 -> lease = D; grant = D; extendable = D } /* step 17 */
   :: grant == 0 && quarantine == 0 ->
 #ifndef STALE
      listed = false;
@@ -43,7 +68,7 @@ serving:
   :: goto crashed
   od;
 crashed:
-  atomic { onDuty = false; grant = 0 };
+  atomic { onDuty = false; grant = 0; extendable = 0; lapsed = false };
 #ifdef EARLY
   quarantine = D;
   onDuty = true;
