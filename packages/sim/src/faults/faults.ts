@@ -24,6 +24,11 @@ interface Command {
   readonly isUnchecked?: boolean;
 }
 
+interface Forced {
+  /** The change is made even if it restarts the guests of a standby. @default false */
+  readonly isForced?: boolean;
+}
+
 export interface FaultShapes {
   /** The hosts in `side` reach only each other. */
   readonly partition: Lasting & { readonly side: readonly number[] };
@@ -95,8 +100,8 @@ export interface FaultShapes {
   /** Changes the set of hosts that match the guest's class. */
   readonly class: { readonly guest: number; readonly hosts: readonly number[] };
   readonly "add-host": OnHost;
-  readonly "replace-voter": Command & { readonly out: number; readonly by: number };
-  readonly "change-profile": { readonly profile: keyof typeof profiles };
+  readonly "replace-voter": Command & Forced & { readonly out: number; readonly by: number };
+  readonly "change-profile": Forced & { readonly profile: keyof typeof profiles };
   readonly drain: OnHost;
   readonly undrain: OnHost;
   readonly release: { readonly guest: number; readonly to: number };
@@ -115,8 +120,11 @@ export interface FaultShapes {
   readonly bulk: OnHost & { readonly command: "stop" | "start" | "hold" };
   /** The host shuts down cleanly, as under a hold, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
-  /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. */
-  readonly "planned-restart": OnHostLasting & { readonly graceMs: number };
+  /**
+   * SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. Meanwhile its
+   * unit is stopped, or with `fails` it restarts an agent that cannot start.
+   */
+  readonly "planned-restart": OnHostLasting & { readonly graceMs: number; readonly fails?: boolean };
   /** `systemctl poweroff`: the host leaves as its unit does, and has booted again `forMs` after the command. */
   readonly "power-off": OnHostLasting;
   /** `berth fleet shutdown`. After `forMs` the hosts that have powered off boot, or else an operator cancels it. */

@@ -252,7 +252,7 @@ const maintenance = {
       undefined,
     );
   },
-  "planned-restart": ({ host, forMs, graceMs }, { fleet, operator }) => {
+  "planned-restart": ({ host, forMs, graceMs, fails }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
     const { agent } = machine;
     const untilMs = fleet.queue.nowMs + stopWaitMs;
@@ -260,7 +260,10 @@ const maintenance = {
     const exit = (): void => {
       if (machine.agent === agent && agent?.preparesRestart === true && fleet.queue.nowMs < untilMs)
         fleet.queue.after(20, exit, undefined);
-      else during(fleet, forMs, "", (by) => machine.addPlannedStop(by));
+      else
+        during(fleet, forMs, "", (by) =>
+          fails === true ? machine.addAgentDownReason(by) : machine.addPlannedStop(by),
+        );
     };
     exit();
   },

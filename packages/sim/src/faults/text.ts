@@ -78,7 +78,7 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   uncordon: (f, n) => `an operator ends the cordon of ${n.host(f.host)}`,
   bulk: (f, n) => `a script on ${n.host(f.host)} ${f.command}s every idle guest`,
   "planned-restart": (f, n) =>
-    `the agent of ${n.host(f.host)} stops for a planned restart and starts again after ${seconds(f.forMs)}`,
+    `the agent of ${n.host(f.host)} stops for a planned restart and ${f.fails === true ? "fails to start for" : "starts again after"} ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} shuts down cleanly; it is up again after ${seconds(f.forMs)}`,
   "power-off": (f, n) => `an operator powers ${n.host(f.host)} off, for ${seconds(f.forMs)}`,
   "fleet-shutdown": (f, n) =>

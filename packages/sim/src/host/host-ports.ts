@@ -108,6 +108,7 @@ export interface HostPorts {
   joined(node: number): void;
   delivered(node: number, event: HostEvent): void;
   agentStarted(node: number): void;
+  standbyGaveUp(node: number): void;
   startBegan(node: number, guest: string): void;
   resetHost(node: number): void;
   fenceDisk(host: string, guest: string): void;

@@ -225,7 +225,7 @@ export class Machine implements ProcessHost {
     this.#reconcileAgent();
   }
 
-  /** An agent that is stopped on purpose leaves no charter. */
+  /** No standby acts while the unit of the agent is stopped. */
   addPlannedStop(by: 1 | -1): void {
     if (by > 0) this.charter = undefined;
     this.addAgentDownReason(by);

@@ -35,7 +35,10 @@ export class StandbyProcess {
       probe: (hosts) => {
         for (const host of hosts) if (ports.answersProbe(machine.node, host)) this.#core.onProbed(host);
       },
-      log: ({ text }) => ports.log(machine.name, `standby: ${text}`),
+      log: ({ code, text }) => {
+        if (code === "STANDBY_GIVES_UP") ports.standbyGaveUp(machine.node);
+        ports.log(machine.name, `standby: ${text}`);
+      },
     });
     queue.after(0, () => this.#observe(), undefined);
   }

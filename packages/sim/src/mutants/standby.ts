@@ -36,6 +36,15 @@ export const standbyMutants: readonly Mutant[] = [
     },
     { loop: { keepsCharterVotes: true } },
   ),
+  withRules(
+    {
+      name: "standby-disabled",
+      weakens: "a standby extends no lease, and does not say so",
+      seeds: 0,
+      directed: [directedFleet([anyHost, ownerCrashes])],
+    },
+    weakened({ acts: () => false }),
+  ),
   scenarioMutant(
     "quarantine-extends-nothing",
     "a restarted voter does not extend the lease of a host whose agent is still down",

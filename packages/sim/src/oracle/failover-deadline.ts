@@ -5,6 +5,7 @@ import type { GuestSpec } from "../world/fleet-spec.ts";
 import {
   aliasOf,
   awaitsLostHost,
+  hasMemoryFor,
   hasQuorum,
   isLockedByManualCopy,
   isPausedManually,
@@ -71,7 +72,7 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (stops.mayBeStopped(guest.name) || awaitsLostHost(fleet, guest.name)) return undefined;
   const eligible = good
     .filter(({ node }) => desired.eligible.includes(node) && !fleet.draining.has(node))
-    .filter((machine) => !cordons.keepsFrom(machine, guest.name));
+    .filter((machine) => !cordons.keepsFrom(machine, guest.name) && hasMemoryFor(fleet, machine, guest));
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, good));
   if (able.length === 0) return undefined;
   const alias = aliasOf(fleet.spec.guests, index);
@@ -79,6 +80,10 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonl
   if (alias !== undefined && isLockedByManualCopy(fleet, [guest, alias])) return undefined;
   const mayKeep = (machine: Machine): boolean => good.includes(machine) || keepsLeaseOverUdp(fleet, machine);
   if (fleet.machines.some((machine) => isPausedManually(machine, guest.name) && mayKeep(machine))) return undefined;
+  // `standby-failovers.ts` checks whether a standby may keep a guest that has stopped.
+  const owner = fleet.machineNamed(fleet.oracle.claims.owner(guest.name)?.value.owner ?? "");
+  const isKept = owner !== undefined && owner.agent === undefined && keepsLeaseOverUdp(fleet, owner);
+  if (isKept && fleet.oracle.executions.copiesOf(guest.name).length === 0) return undefined;
   const stuck = fleet.machines.some(({ hypervisor }) =>
     [guest, alias ?? guest].some(({ name }) => hypervisor.processes.get(name)?.unkillable === true),
   );

@@ -3,6 +3,7 @@ import { pinOf } from "@berth/claims/testing";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
+import { memoryLeftKib } from "./host-memory.ts";
 import { voterOf } from "./stored-identity.ts";
 
 /** The limit in a healthy fleet. A voter change is requested every ten seconds, from a different agent each time. */
@@ -76,6 +77,8 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
   if (data?.isInWindow === true && executing.length === 1 && !stuck && holders.every((each) => isHealthy(fleet, each)))
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
+  if (holders.length === 0 && able.length > 0 && !able.some((machine) => hasMemoryFor(fleet, machine, guest)))
+    return undefined;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && desired.mode === "gossip") return undefined;
@@ -89,6 +92,10 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
     return `${guest.name} ${where}${names === "" ? "" : ` (exists on ${names})`}; ${could} could run it`;
   }
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
+}
+
+export function hasMemoryFor(fleet: Fleet, machine: Machine, { name, memoryMib }: GuestSpec): boolean {
+  return memoryLeftKib(fleet, machine, name) >= memoryMib * 1024;
 }
 
 /** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */

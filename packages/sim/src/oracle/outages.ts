@@ -7,6 +7,7 @@
  */
 
 import { grantMs, type HostEvent, type Message, type Profile } from "@berth/claims";
+import type { Fault } from "../faults/faults.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
@@ -19,6 +20,7 @@ import { causeOf, type Disruption, isShutdownRequired } from "./outage-causes.ts
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { QuorumReach } from "./quorum-reach.ts";
 import type { SiteOracle } from "./site.ts";
+import { StandbyFailoverOracle } from "./standby-failovers.ts";
 import type { StopOracle } from "./stops.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
@@ -42,9 +44,11 @@ export class OutageOracle implements OutageEvidence {
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
   readonly #stores: LostStoreOracle;
+  readonly #standbys = new StandbyFailoverOracle(this);
   #faultMs = never;
   readonly #onSample = (): void => {
     this.sample();
+    this.#standbys.sample();
     this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
   };
 
@@ -133,14 +137,21 @@ export class OutageOracle implements OutageEvidence {
    * Samples at the start of a fault, which may be over before the next regular sample. The fault may also keep a
    * stopping agent from taking its long lease.
    */
-  faultBegan(): void {
+  faultBegan(fault?: Fault): void {
     const { nowMs } = this.fleet.queue;
+    if (fault !== undefined) this.#standbys.faultBegan(fault);
     for (const host of this.#hosts.values()) {
       const fromMs = host.restart?.fromMs ?? never;
       if (nowMs > fromMs && nowMs < fromMs + this.profile.renewMs + decisionMs) host.restart = undefined;
     }
     this.#faultMs = nowMs;
     this.sample();
+  }
+
+  /** The standby lets its lease expire on purpose, which must lead to a failover. */
+  standbyGaveUp(machine: Machine): void {
+    this.reach.standbys.gaveUp(machine);
+    this.#standbys.gaveUp(machine);
   }
 
   /** Whether the machine has been able to take the guest for so long that `peer` must know it. */

@@ -5,6 +5,7 @@
 import type { Configuration, Profile, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
+import { StandbyReach } from "./standby-reach.ts";
 import { identityOf, knownHost, refusedIncarnation, storedConfigNumber, voterOf } from "./stored-identity.ts";
 
 /** Time for a round trip, including the syncs of a healthy disk at both ends. */
@@ -46,6 +47,7 @@ export interface Reach {
 }
 
 export class QuorumReach {
+  readonly standbys: StandbyReach;
   readonly #fleet: ObservedFleet;
   /** By node number. */
   readonly #reaches: (Reach | undefined)[] = [];
@@ -59,6 +61,7 @@ export class QuorumReach {
 
   constructor(fleet: ObservedFleet) {
     this.#fleet = fleet;
+    this.standbys = new StandbyReach(fleet, this);
   }
 
   of(machine: Machine): Reach {
@@ -140,6 +143,11 @@ export class QuorumReach {
         const extendedMs = renewedMs - profile.renewMs / 2 + fenceMs * (1 - 2 * profile.rho);
         reach.leaseDueMs = Math.max(reach.leaseDueMs, extendedMs);
       }
+      const settled = isChanging || latest !== this.#config ? undefined : latest;
+      const hasRenewed = reach.sinceMs <= renewedMs && this.#former.untilMs < renewedMs && stored === undefined;
+      if (settled !== undefined && hasRenewed && storedConfigNumber(machine) === settled.number)
+        this.standbys.renewed(machine, settled);
+      reach.leaseDueMs = Math.max(reach.leaseDueMs, this.standbys.sample(machine, settled));
     }
     this.#config = latest;
   }
@@ -172,7 +180,7 @@ export class QuorumReach {
       if (reachedMs === undefined) continue;
       const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
       const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
-      if (!areUp || !isClear || !this.#admits(peer, machine) || isOver(reachedMs)) extenders.delete(peer);
+      if (!areUp || !isClear || !this.admits(peer, machine) || isOver(reachedMs)) extenders.delete(peer);
     }
     return extenders.size > config.voters.length / 2;
   }
@@ -188,7 +196,7 @@ export class QuorumReach {
       if (peer === undefined) continue;
       const isReachable = this.of(peer).voter === voter && this.isLinked(machine, peer);
       const mayGrant =
-        !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && this.#admits(peer, machine));
+        !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && this.admits(peer, machine));
       if (!isReachable || !mayGrant) voters.delete(peer);
       else {
         const knownMs = voters.get(peer);
@@ -207,7 +215,7 @@ export class QuorumReach {
   }
 
   /** Whether the voter's disk has this machine's incarnation, and the voter has not fenced it. */
-  #admits(voter: Machine, host: Machine): boolean {
+  admits(voter: Machine, host: Machine): boolean {
     const known = knownHost(voter, host.identity);
     const { nonce, inc } = this.of(host);
     return known !== undefined && known.nonce === nonce && refusedIncarnation(voter, host.identity) < inc;

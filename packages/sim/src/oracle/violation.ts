@@ -38,6 +38,10 @@ export type ViolationCode =
   | "ENDED_WITHOUT_CAUSE"
   /** Berth paused a guest, or left it paused, although its host can reach a quorum. */
   | "PAUSED_WITHOUT_CAUSE"
+  /** A standby gave up its lease, and no other host took a guest that this paused, or any guest that had stopped. */
+  | "GAVE_UP_IN_VAIN"
+  /** A standby keeps its lease although a guest has stopped, and another host could take all of its guests. */
+  | "OUTAGE_HIDDEN"
   /** Berth started a guest although an operator's stop was confirmed, and neither lifted nor over. */
   | "STOP_IGNORED"
   /** A hold came back into force on a host that had seen it end. */

@@ -289,6 +289,7 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
     host: w.node(),
     forMs: w.forMs(),
     graceMs: w.take("grace") ? w.timeMs() : 60_000,
+    fails: w.take("fails"),
   }),
   "mistaken-fence": (w) => {
     const host = w.node();

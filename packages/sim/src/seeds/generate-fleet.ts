@@ -17,6 +17,7 @@ import { withOfflineChanges, withRecordFaults } from "../faults/records.ts";
 import { withReplicas } from "../faults/replicas.ts";
 import { withReusedNames } from "../faults/reused-names.ts";
 import { withSiteShutdown } from "../faults/site.ts";
+import { withLastingStandby, withScarceMemory } from "../faults/standbys.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -96,7 +97,9 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
   const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
-  const fleet = { ...reusing, faults: withoutCollisions(reusing.faults) };
+  const unattended = options.standbys === true ? withLastingStandby(reusing, window) : reusing;
+  const sized = options.memory === true ? withScarceMemory(unattended) : unattended;
+  const fleet = { ...sized, faults: withoutCollisions(sized.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   return options.site === true ? withSiteShutdown(whole, window) : whole;
 }
@@ -115,6 +118,8 @@ function randomOptions(seed: number): GeneratorOptions {
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
     crashes: Prng.stream(seed, "mix crashes").chance(0.3),
+    standbys: Prng.stream(seed, "mix standbys").chance(0.25),
+    memory: Prng.stream(seed, "mix memory").chance(0.15),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     adoption: Prng.stream(seed, "mix adoption").chance(0.15),
     stores: Prng.stream(seed, "mix stores").chance(0.1),

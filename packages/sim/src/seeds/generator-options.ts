@@ -15,6 +15,8 @@ const additions = {
   former: "guests that leave policy and return after their registers were deleted",
   blocked: "firewalls that block TCP or UDP alone, and a mistaken confirm-dead",
   crashes: "agents that crash together or repeatedly, and a switch that reboots",
+  standbys: "an agent that stays down through several other faults, and a disk that passes to another guest",
+  memory: "hosts that lack the memory for some failovers",
   commands: "stops, cordons, mistaken fences, and sometimes hundreds of stops or holds",
   stores: "hosts that lose only their storage",
   replicas: "replicated disks, whose links and disks fail",

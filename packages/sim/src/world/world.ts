@@ -143,7 +143,7 @@ export class World implements Fleet {
   plan(faults: readonly Fault[]): void {
     const inject = (fault: Fault): void => {
       injectFault(this, this.operator, fault);
-      this.oracle.outages.faultBegan();
+      this.oracle.outages.faultBegan(fault);
     };
     for (const fault of faults) this.queue.at(fault.atMs, inject, fault);
   }
@@ -346,6 +346,7 @@ export class World implements Fleet {
         const machine = this.machineAt(node);
         for (const peer of this.members()) this.connect(machine, peer);
       },
+      standbyGaveUp: (node) => this.oracle.outages.standbyGaveUp(this.machineAt(node)),
       startBegan: (node, guest) => this.oracle.outages.startBegan(this.machineAt(node), guest),
       resetHost: (node) => {
         const machine = this.machineAt(node);

@@ -90,7 +90,7 @@ test.each([
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold for mixed seed %i (regression: %s)", (seed) => {
   // These seeds were found before commands were drawn, which would change their course.
-  expectNoViolation(seed, { mixed: true, commands: false });
+  expectNoViolation(seed, { mixed: true, commands: false, standbys: false, memory: false });
 });
 
 test("a claim made in gossip mode is not mistaken for the voters' claim, which would cause a livelock", () => {
@@ -147,5 +147,5 @@ test.each([
   [474503172, "after a partition, a host destroyed a guest for a host whose outdated advert still matched its class"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
-  expectNoViolation(seed, { mixed: true, ...forced[seed] });
+  expectNoViolation(seed, { mixed: true, standbys: false, memory: false, ...forced[seed] });
 });
