@@ -6,7 +6,7 @@
 import type { Claimant } from "../claimant/claimant.ts";
 import type { LocalState } from "./context.ts";
 import { counterNames, recount } from "./state/counters.ts";
-import { effectivePromise, type GuestState, isActive } from "./state.ts";
+import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 
 export class LoadCounter {
   readonly #claimant: Pick<Claimant, "isProposing">;
@@ -21,7 +21,9 @@ export class LoadCounter {
 
   count(g: GuestState): void {
     const claiming = (g.phase === "claiming" || g.claim.is === "adopting") && this.#claimant.isProposing(g.guest);
-    const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
+    // An adoption stays on disk if a reboot ends its copy. That guest must not compete with itself for memory.
+    const isAdopting = g.claim.is === "adopting" && (isActive(g) || isUnknown(g) || !this.#here.observedOnce);
+    const load = g.claim.is === "owned" || isAdopting || claiming || g.arrival !== undefined ? 1 : 0;
     const waits = load === 1 && !isActive(g);
     const memoryPromisedKib = load === 1 ? (effectivePromise(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;

@@ -74,6 +74,7 @@ function* reuseSteps({ guest, restoredOn }: FaultShapes["reuse-name"], fleet: Fl
   push("no longer names", { promised: false });
   yield everywhere((machine) => promiseOn(machine) === undefined);
   fleet.oracle.stops.deleted(name);
+  fleet.oracle.cordons.deleted(name);
   const home = restoredOn === undefined ? undefined : fleet.machineAt(restoredOn);
   if (home !== undefined && fleet.restore(home, name)) {
     yield everywhere(({ agent }) => agent?.core.advertsOf(name).get(home.identity)?.state === "running");

@@ -43,6 +43,11 @@ export class CordonOracle {
     if (owner !== null && owner !== this.#lastRanOn.get(guest)?.machine.identity) this.#lastRanOn.delete(guest);
   }
 
+  /** The next guest of this name is a new one, which no host has run. */
+  deleted(guest: string): void {
+    this.#lastRanOn.delete(guest);
+  }
+
   keepsFrom(machine: Machine, guest: string): boolean {
     const run = this.#lastRanOn.get(guest);
     const isRemembered = run?.machine === machine && run.atMs > machine.wipedAtMs;
