@@ -88,6 +88,7 @@ export const eventMeanings: Readonly<Record<string, Readonly<Record<string, stri
     VOTERS_SLOW: "The voters answer so slowly that a change of voters could pause guests.",
     VOTER_ACTIVATED: "This voter joined a new configuration.",
     VOTER_COUNT: "A change was refused, because it did not name 1, 3, 5 or 7 different voters.",
+    HOST_AWAITED: "This host leaves a peer its guests, because the peer is not back from an outage.",
     VOTER_HELD_DOWN: "This voter delays fences, because most hosts were unreachable.",
     VOTER_SEALED: "This voter's configuration is being replaced.",
   },

@@ -34,7 +34,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     context#confirmedOff disk-fencing#powerOns disk-fencing#poweredOff extended-leases#announced
     extended-leases#disputed fences#fenced former-incarnation.json lease-extender#granted lease-extender#grants
     long-grants#grants membership#sealedBy record:returned-lease record:voter-holds record:voter-host
-    standby#answered standby#answers standby#downSinceMs state#awaited state#contested state#extensions
+    failover-poll#answers failover-poll#replies failover-poll#verdicts outage-grace#aliveMs outage-grace#awaited
+    standby#downSinceMs state#awaited state#contested state#extensions
     state#hosts state#lastRenewalAt state#leases state#replaced state#syncedOrders state#waiting`,
   revocations: `
     farewells.json fleet-key-copies.json member-list#byHost member-list#paths members.json tokens.json`,
@@ -79,8 +80,8 @@ const stores: Partial<Record<NamedState | "under no name", string>> = {
     start-check#reverting state-recorder#aboutToCommit stop-commands#pending store-prober#guests vacancy#tookMs
     work-queue#dirty`,
   "under no name": `
-    image-digests network.key record:config record:voter-active record:voter-next record:voter-quarantine-served
-    record:voter-sealed`,
+    dead-man-settings image-digests network.key record:config record:voter-active record:voter-next
+    record:voter-quarantine-served record:voter-sealed`,
 };
 
 const keyedField =

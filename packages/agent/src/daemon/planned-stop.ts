@@ -13,6 +13,10 @@ function finalStopPath(runDir: string): string {
   return join(runDir, "final-stop");
 }
 
+export function isFinalStop({ agent, ownership }: Services): boolean {
+  return existsSync(finalStopPath(agent.runDir)) || ownership.standing().shutdown?.isPoweringOff === true;
+}
+
 export function forgetFinalStop(runDir: string): void {
   rmSync(finalStopPath(runDir), { force: true });
 }

@@ -14,6 +14,8 @@ export interface AgentOnDuty extends ProcessIdentity {
   readonly unit?: string | undefined;
   /** The agent has failed and votes no more, although its process is still shutting down. */
   readonly hasEnded?: true;
+  /** The agent was told to stop. Only its unit shows whether that is a restart. */
+  readonly wasStopped?: true;
 }
 
 export function standbyPath(runDir: string, name: string): string {

@@ -16,7 +16,7 @@ process.getBuiltinModule("node:child_process")
   .on("exit", (code) => process.exit(code ?? 1));
 `;
 
-/** Starts the standby whenever an agent has ended without a planned stop (protocol, step 24). */
+/** Starts the standby whenever an agent has ended and has not dismissed it (protocol, step 24). */
 export function superviseStandby(settings: { readonly runDir: string }, onFailure: (why: string) => void): void {
   const file = import.meta.url.endsWith(".ts") ? "../standby/main.ts" : "./standby.mjs";
   const workerData = [...process.execArgv, fileURLToPath(new URL(file, import.meta.url)), JSON.stringify(settings)];

@@ -42,6 +42,8 @@ export interface MembershipManagerDependencies {
   readonly operate: (command: OperatorCommand) => void;
   /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
+  /** The hosts whose guests a change of voters would restart. @default none */
+  readonly standbys?: () => readonly HostId[];
   /** Whether the fleet has or wants pinned claims. No older release may join meanwhile. @default never */
   readonly usesPins?: () => boolean;
   /** Called once the peer network has a new list, and thus accepts nothing more from former keys. */
@@ -103,6 +105,7 @@ export class MembershipManager implements Service {
       config,
       operate,
       up: () => this.#up(),
+      standbys: deps.standbys,
       onChange: (text) => log.info("VOTERS_CHANGE", text),
     });
   }

@@ -11,6 +11,8 @@ export interface VoterManagerDependencies {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;
   readonly up: () => ReadonlySet<HostId>;
+  /** The hosts whose guests a change would restart. It waits for their agents. @default none */
+  readonly standbys?: (() => readonly HostId[]) | undefined;
   readonly operate: (command: OperatorCommand) => void;
   readonly onChange: (text: string) => void;
 }
@@ -37,7 +39,13 @@ export class VoterManager {
     }
     if (voters === undefined || nowMs - this.#sinceMs < settleMs || nowMs < this.#notBeforeMs) return;
     this.#notBeforeMs = nowMs + pauseMs;
-    onChange(`changing the voters from ${names(config().voters)} to ${names(voters)}`);
+    const change = `the voters from ${names(config().voters)} to ${names(voters)}`;
+    const standbys = this.#deps.standbys?.().join(", ") ?? "";
+    if (standbys !== "") {
+      onChange(`not changing ${change} until the agent on ${standbys} is back, because its guests would restart`);
+      return;
+    }
+    onChange(`changing ${change}`);
     operate({ kind: "change-voters", voters });
   }
 }

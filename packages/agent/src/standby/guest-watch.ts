@@ -9,9 +9,7 @@ export async function guestsDown(
   openDriver: () => Promise<Pick<FenceDriver, "poll">>,
 ): Promise<ReadonlySet<GuestId>> {
   const { remote = [], replicas = [] } = files.read("guests") ?? {};
-  const watched = (files.read("charter")?.guests ?? []).filter(
-    ({ guest, successors }) => successors.length > 0 && !remote.includes(guest),
-  );
+  const watched = (files.read("charter")?.guests ?? []).filter(({ guest }) => !remote.includes(guest));
   if (watched.length === 0) return new Set();
   const down = new Set(watched.map(({ guest }) => guest));
   for (const { guest, state } of await (await openDriver()).poll(watched))

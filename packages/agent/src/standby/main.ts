@@ -1,5 +1,4 @@
 /** Entry point of the standby, which the dead-man starts with its own settings. Exit status 0 means "not needed". */
-import { execFile } from "node:child_process";
 import { existsSync, renameSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Extension, HostId, LogEvent } from "@berth/claims";
@@ -11,14 +10,18 @@ import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
 import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
-import { hasEnded, standbyPath } from "../dead-man/agent-on-duty.ts";
+import { type AgentOnDuty, hasEnded, standbyPath } from "../dead-man/agent-on-duty.ts";
 import { deadManPaths, readExtendedFeed } from "../dead-man/file-link.ts";
 import type { DeadManSettings } from "../dead-man/run-dead-man.ts";
 import { replaceTmpfsFile } from "../dead-man/tmpfs-file.ts";
 import { guestsDown } from "./guest-watch.ts";
 import { StandbyFiles, type StandbyPeer } from "./standby-files.ts";
+import { readUnitState } from "./unit-state.ts";
 
 const pollMs = 50;
+const unitRetryMs = 200;
+/** An ordinary restart is over within this many observations. It must not thaw a guest that a backup has frozen. */
+const restartRounds = 10;
 /** The standby remains for this long beside a new agent, so that a crash loop does not start it again each time. */
 const lingerMs = 10_000;
 
@@ -35,7 +38,11 @@ let timer: NodeJS.Timeout | undefined;
 let driver: Promise<FenceDriver> | undefined;
 let knownPeers: readonly StandbyPeer[] | undefined;
 let actedMs = performance.now();
-let stoppedReadings = 0;
+/** The state of the unit, as last read after this agent had ended. */
+let unit: { readonly of: AgentOnDuty; readonly isStopped: boolean } | undefined;
+let isActing = false;
+let hasLoggedStart = false;
+let actingRounds = 0;
 let needsThaw = true;
 
 const standby = new Standby({
@@ -53,9 +60,9 @@ const standby = new Standby({
   },
   send: (to, request) => (to === self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request)),
   isAgentOnDuty,
-  readCharter: () => files.read("charter"),
+  readCharter: () => (isUnitStopped() ? undefined : files.read("charter")),
   readFeed: () => readExtendedFeed(paths),
-  probe: (hosts) => channel.probe(hosts),
+  probe: (texts) => channel.probe(knownPeers?.map(({ host }) => host) ?? [], texts),
   log,
 });
 
@@ -64,20 +71,20 @@ const channel = new LeaseChannel(
   {
     ignoresProbes: true,
     receive: (from, message) => standby.receive(from, message),
-    onProbed: (host) => standby.onProbed(host),
+    onProbed: (host, text) => standby.onProbed(host, text),
     // The next poll tries again.
     onListenFailed: () => {},
   },
 );
 
 poll();
-log({ level: "alarm", code: "STANDBY_STARTED", text: "the agent has ended: the standby extends leases in its place" });
 setInterval(poll, pollMs);
+void watchUnit();
 for (;;) {
   await delay(standbyObservationMs);
-  if (isAgentOnDuty()) continue;
-  checkUnit();
-  if (needsThaw) void thawGuests();
+  actingRounds = isActing ? actingRounds + 1 : 0;
+  if (!isActing) continue;
+  if (needsThaw && (files.readAgent()?.wasStopped !== true || actingRounds > restartRounds)) void thawGuests();
   standby.onObserved(await guestsDown(files, openDriver));
 }
 
@@ -88,18 +95,29 @@ function isAgentOnDuty(): boolean {
 
 function poll(): void {
   if (files.knownStoreUser() === undefined) exit("the agent was stopped, or another program has used its store");
-  if (isAgentOnDuty()) {
+  const hasAgent = isAgentOnDuty();
+  isActing = !hasAgent && !isUnitStopped();
+  if (!isActing) {
     channel.close();
-    stoppedReadings = 0;
     needsThaw = true;
-    if (performance.now() - actedMs > lingerMs) exit("the agent is back");
+    if (!hasAgent) endIfLeaseIsOver();
+    else if (performance.now() - actedMs > lingerMs) exit("the agent is back");
     return;
   }
+  logStart();
   actedMs = performance.now();
   const { listen = [], peers } = files.read("channel") ?? {};
   if (peers !== undefined && peers !== knownPeers) void setPeers(peers);
   channel.listen(listen);
   standby.wake();
+}
+
+/** Every restart of the unit starts a standby, so only a crash is an alarm. */
+function logStart(): void {
+  if (hasLoggedStart) return;
+  hasLoggedStart = true;
+  const level = files.readAgent()?.wasStopped === true ? "info" : "alarm";
+  log({ level, code: "STANDBY_STARTED", text: "the agent has ended: the standby extends leases in its place" });
 }
 
 /** The voters' endpoints apply at once. Names of other hosts are resolved afterwards, because only probes need them. */
@@ -133,16 +151,30 @@ async function thawGuests(): Promise<void> {
   if (!(await thawing.catch(() => false))) needsThaw = true;
 }
 
-/** A `systemctl stop` between two crashes reaches no agent. One reading could fall into a `systemctl restart`. */
-function checkUnit(): void {
-  const unit = files.readAgent()?.unit;
-  if (unit === undefined) return;
-  execFile("systemctl", ["is-active", unit], { timeout: standbyObservationMs * 5 }, (_, state) => {
-    stoppedReadings = /^(inactive|failed)$/m.test(state) ? stoppedReadings + 1 : 0;
-    if (stoppedReadings < 2 || isAgentOnDuty()) return;
-    files.remove("charter", "agent");
-    exit(`${unit} was stopped`);
-  });
+/**
+ * Follows the agent's unit, because a `systemctl stop` between two crashes reaches no agent, and a stopping agent
+ * cannot tell whether it will be restarted.
+ */
+async function watchUnit(): Promise<never> {
+  for (;;) {
+    const agent = files.readAgent();
+    const state = agent?.unit === undefined || !hasEnded(agent) ? "unknown" : await readUnitState(agent.unit);
+    if (agent !== undefined && state !== "unknown") unit = { of: agent, isStopped: state === "stopped" };
+    await delay(state === "unknown" ? unitRetryMs : standbyObservationMs);
+  }
+}
+
+function isUnitStopped(): boolean {
+  const agent = files.readAgent();
+  const isCurrent = unit?.of.pid === agent?.pid && unit?.of.startTicks === agent?.startTicks;
+  return unit !== undefined && isCurrent ? unit.isStopped : agent?.wasStopped === true;
+}
+
+/** Nothing is extended while the unit is stopped. A start that fails before the lease has expired is still covered. */
+function endIfLeaseIsOver(): void {
+  const deadline = readExtendedFeed(paths)?.deadline;
+  if (performance.now() - actedMs < lingerMs || (deadline?.bootMs ?? 0) > kernelReadings.bootMs()) return;
+  if (unit?.isStopped === true) exit("the unit of the agent was stopped");
 }
 
 function log({ level, code, text }: LogEvent): void {

@@ -1,6 +1,6 @@
 /**
  * The files in the run directory through which agents instruct the standby: `standby-KEY` for each key of
- * `StandbyContents`. A file of another version counts as missing. A planned stop removes `standby-agent`.
+ * `StandbyContents`. A file of another version counts as missing. A final stop removes `standby-agent`.
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";

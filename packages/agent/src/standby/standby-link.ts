@@ -11,10 +11,14 @@ type Published = "agent" | "charter" | "channel" | "guests";
 export class StandbyLink {
   readonly #files: StandbyFiles;
   readonly #isEnabled: boolean;
+  readonly #unit: string | null;
   readonly #unwritten = new Map<Published, StandbyContents[Published]>();
   #state: "idle" | "succeeding" | "on-duty" | "failed" = "idle";
+  #mayRestart = false;
 
-  constructor(files: StandbyFiles, isEnabled: boolean) {
+  /** @param unit the systemd unit that runs this agent, if any */
+  constructor(files: StandbyFiles, isEnabled: boolean, unit = ownUnit()) {
+    this.#unit = unit;
     this.#files = files;
     this.#isEnabled = isEnabled;
   }
@@ -36,8 +40,7 @@ export class StandbyLink {
   takeOver(): StandbyCharter | undefined {
     if (!this.isSucceeding || !this.#isEnabled) this.#files.remove("charter", "agent", "openers");
     this.#state = this.#isEnabled ? "on-duty" : "idle";
-    const unit = /\/(berth-agent\.service)$/m.exec(readOrUndefined("/proc/self/cgroup") ?? "")?.[1];
-    this.publish("agent", { ...ownProcess(), scope: processScope(), unit });
+    this.publish("agent", this.#identity());
     return this.#files.read("charter");
   }
 
@@ -51,9 +54,17 @@ export class StandbyLink {
     for (const [name, content] of [...this.#unwritten]) this.publish(name, content);
   }
 
-  /** After a planned stop only `restart_grace` keeps the guests running. */
-  dismiss(): void {
+  /**
+   * A planned stop may begin a restart that fails, so the standby takes over for as long as systemd tries to start the
+   * agent. After a final stop, or without a unit that tells the two apart, only `restart_grace` keeps the guests.
+   */
+  onStop(isFinal: boolean): void {
     if (this.#state !== "on-duty") return;
+    this.#mayRestart = !isFinal && this.#unit !== null;
+    if (this.#mayRestart) {
+      this.publish("agent", { ...this.#identity(), wasStopped: true });
+      return;
+    }
     this.#state = "idle";
     this.#files.remove("charter", "agent");
   }
@@ -71,6 +82,14 @@ export class StandbyLink {
 
   /** Leaves the store's lock file behind as a killed agent does. It shows that no earlier release has run since. */
   async beforeExit(): Promise<void> {
-    if (this.#state === "failed") await acquireFileLock(this.#files.lockPath, 0).catch(() => {});
+    if (this.#state === "failed" || this.#mayRestart) await acquireFileLock(this.#files.lockPath, 0).catch(() => {});
   }
+
+  #identity(): StandbyContents["agent"] {
+    return { ...ownProcess(), scope: processScope(), unit: this.#unit ?? undefined };
+  }
+}
+
+function ownUnit(): string | null {
+  return /\/(berth-agent\.service)$/m.exec(readOrUndefined("/proc/self/cgroup") ?? "")?.[1] ?? null;
 }

@@ -48,6 +48,33 @@ it("reports the missing agent of a host whose standby keeps its lease, and no br
   expect([finding(onStandby, "HOST_SILENT"), finding(onStandby, "GUEST_UNSEEN")]).toEqual([undefined, undefined]);
 });
 
+function underStandby(reported = {}): AgentSnapshot {
+  const built = snapshot();
+  const extendedLeases = [{ host: "h3", by: ["h1"], isStandby: true as const, ...reported }];
+  return { ...built, claims: { ...built.claims, extendedLeases, standbysWithGuests: ["h3"] } };
+}
+
+it("names a guest that has stopped under a standby, what keeps it from failing over, and the remedy", () => {
+  expect(finding(underStandby({ stoppedGuests: ["web3"], unplacedGuests: ["db"] }), "AGENT_DOWN")).toMatchObject({
+    headline: "h3 has no agent, and web3 has stopped",
+    guests: ["web3"],
+    lines: [expect.stringContaining("no other host can take db")],
+    what_to_do: expect.stringContaining("Repair the agent on h3"),
+  });
+});
+
+it.each<Extract<Command, { kind: "change-profile" | "change-voters" }>>([
+  { kind: "change-profile", profile: "fast" },
+  { kind: "change-voters", voters: [{ voter: "v1", host: "h1" }] },
+])("refuses $kind while a standby keeps guests, unless it is forced", (command) => {
+  const from = { ...underStandby(), watchdogs: new Map() };
+  const peers = from.peers.map((peer) => ({ ...peer, features: ["profiles"] }));
+  expect(() => checkRequest({ command }, from)).toThrow("would restart the guests of h3");
+  expect(checkRequest({ command: { ...command, force: true } }, { ...from, peers }).steps).toMatchObject([
+    { force: true },
+  ]);
+});
+
 it("blames this host's connections, and announces no failover, while only extensions keep its own lease", () => {
   expect(finding(snapshot("h1"), "HOST_SILENT")?.headline).toBe("h1 keeps its lease, but has no peer connection");
   expect(finding(snapshot("h1"), "GUEST_UNSEEN")?.headline).toBe("1 guest of unreachable hosts may be down");

@@ -61,10 +61,10 @@ export type OperatorCommand =
       /** What a host without a vote knows of its fleet's age. @default its configuration is the newest */
       readonly age?: { readonly memberList: number; readonly wallClockMs: number };
     }
-  /** Changes the voter set: seal, copy, activate. */
-  | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
+  /** Changes the voter set: seal, copy, activate. `force` does so even if that restarts the guests of a standby. */
+  | { readonly kind: "change-voters"; readonly voters: readonly Voter[]; readonly force?: true }
   /** Changes the timing profile, as a voter change with the same voters. */
-  | { readonly kind: "change-profile"; readonly profile: Profile }
+  | { readonly kind: "change-profile"; readonly profile: Profile; readonly force?: true }
   /**
    * Stops a guest on this host and releases its claim, reserved for `to` if given. `mayStrand` releases it even if no
    * other host can start it, and `byDrain` only while one can. These two flags are never sent to a peer.

@@ -5,7 +5,7 @@
 import { type Deadline, later } from "./time.ts";
 import type { Configuration, HostId } from "./types.ts";
 
-interface LeaseName {
+export interface LeaseName {
   readonly cfg: number;
   readonly inc: number;
   readonly nonce: string;
@@ -30,7 +30,16 @@ export type ExtenderCommand =
   | { readonly kind: "own"; readonly lease: OwnLease | undefined; readonly giveUpMs?: number }
   | { readonly kind: "grant"; readonly grant: Grant }
   /** Without `host`, revokes every grant. */
-  | { readonly kind: "revoke"; readonly host?: HostId };
+  | { readonly kind: "revoke"; readonly host?: HostId }
+  | ({ readonly kind: "response" } & ProbeResponse);
+
+/** The extender's response, until `untilMs` (boot time), to a probe from `host` that carries `query`. */
+export interface ProbeResponse {
+  readonly host: HostId;
+  readonly query: string;
+  readonly response: string;
+  readonly untilMs: number;
+}
 
 /** An extension request or its reply, which repeats the request's fields. Sent between hosts. */
 export interface Extension extends LeaseName {
@@ -47,7 +56,11 @@ export interface ExtendedLease {
 
 export type ExtenderReport =
   | ({ readonly kind: "own" } & ExtendedLease)
-  | ({ readonly kind: "grant"; readonly isStandby?: true } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
+  | ({ readonly kind: "grant"; readonly isStandby?: true } & Pick<Grant, "host" | "cfg" | "inc" | "expires">)
+  /** A standby has requested an extension of a grant that has expired, or that the extender does not have. */
+  | ({ readonly kind: "lapsed"; readonly host: HostId } & LeaseName)
+  /** A standby's probe asks whether other hosts can take its guests (`formats/failover-queries.ts`). */
+  | { readonly kind: "query"; readonly host: HostId; readonly query: string };
 
 /** The extended deadline applies only if it is later and belongs to the same boot and incarnation. */
 export function withExtension<Feed extends Omit<ExtendedLease, "inc"> & { readonly inc?: number }>(

@@ -145,8 +145,12 @@ export interface ExtendedHost {
   readonly host: HostId;
   /** The hosts of the voters that are known to extend it. Empty for the viewing host itself. */
   readonly by: readonly HostId[];
-  /** The requests come from the host's standby, so its agent is down. Only voters know that. */
+  /** The requests come from the host's standby, so its agent is down. Voters of earlier releases tell no other host. */
   readonly isStandby?: true;
+  /** The guests that the standby reports as off or paused, or as waiting for its agent. */
+  readonly stoppedGuests?: readonly GuestId[];
+  /** While a guest is stopped: the standby's guests that no other host could take. */
+  readonly unplacedGuests?: readonly GuestId[];
 }
 
 /**
@@ -177,6 +181,8 @@ export interface HostView {
   readonly usesPins?: true;
   /** Absent if there are none. */
   readonly extendedLeases?: readonly ExtendedHost[];
+  /** The hosts without an agent whose guests a change of voters or profile would restart. Absent if there are none. */
+  readonly standbysWithGuests?: readonly HostId[];
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

@@ -11,8 +11,10 @@ export interface StandingVotes {
 export interface StandbyGuest {
   readonly guest: GuestId;
   readonly uuid: string;
-  /** Hosts that could start it. */
+  /** The hosts of earlier releases that could start it. The others respond to a query instead. */
   readonly successors: readonly HostId[];
+  /** No other host takes the guest, even if this host loses its lease. */
+  readonly isPinned?: true;
 }
 
 /** Everything that the standby may do once the agent has ended (protocol, step 24). It is kept in tmpfs. */

@@ -31,7 +31,7 @@ export function fenceFirst(
   if (
     proposal.intent.kind === "claim" &&
     proposal.intent.leavesMissing === true &&
-    now.bootMs < startupBarrier.reservedUntilMs(owner)
+    now.bootMs < Math.max(startupBarrier.reservedUntilMs(owner), claimant.deps.holder.outageGrace.untilMs(owner))
   ) {
     claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
     return;

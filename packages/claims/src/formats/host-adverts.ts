@@ -30,6 +30,8 @@ interface Tagged {
   readonly pins: number | undefined;
   /** The host has a guest with `on_isolated=run_if_pinned`. */
   readonly wantsPins: boolean;
+  /** The host responds to a standby's queries (`failover-queries.ts`). */
+  readonly judgesFailovers: boolean;
   readonly capacityKib: number | undefined;
   /** A fingerprint of the guests that the host's policy wants; empty without a policy. */
   readonly policy: string | undefined;
@@ -82,6 +84,7 @@ const tags: { readonly [Field in keyof Tagged]: Tag<Tagged[Field]> } = {
   },
   pins: single("~pins-1=", Number),
   wantsPins: flag("~wants-pins"),
+  judgesFailovers: flag("~failover-queries-1"),
   capacityKib: single("~memory=", (text) => (Number(text) >= 0 ? Number(text) : undefined)),
   policy: single("~policy=", String),
   prefers: set("~prefer="),

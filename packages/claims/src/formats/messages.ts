@@ -204,6 +204,8 @@ export interface Extending extends Addressed {
   readonly kind: "extending";
   /** Here `remainingMs` is the time for which the extension still counts as recent. */
   readonly hosts: readonly LateHost[];
+  /** Those of the hosts whose standby makes the requests. Absent if there are none. */
+  readonly standbys?: readonly HostId[] | undefined;
 }
 
 /** A host's advert about itself. */

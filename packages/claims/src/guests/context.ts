@@ -38,6 +38,8 @@ export interface ControllerContext {
   readonly here: LocalState;
   /** Whether a voter has just extended the host's lease, which shows that it is alive without a connection. */
   keepsLease(host: HostId, now: Now): boolean;
+  /** Whether the host keeps its lease without an agent. It then takes no guest, whatever it last advertised. */
+  isOnStandby(host: HostId, now: Now): boolean;
   /** Evaluates the guest again in this step. */
   touch(g: GuestState): void;
   /** Evaluates the guest again at `atMs` (boot time) at the latest. */

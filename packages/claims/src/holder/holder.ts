@@ -14,6 +14,7 @@ import type { HostId, VoterId } from "../base/types.ts";
 import type { Renew, RenewReply } from "../formats/messages.ts";
 import type { Identity } from "../formats/records.ts";
 import type { Rules } from "../rules/rules.ts";
+import { OutageGrace } from "./outage-grace.ts";
 import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**
@@ -51,6 +52,7 @@ export class Holder {
   readonly #deps: HolderDependencies;
   readonly #host: HostId;
   readonly late = new OverdueHosts();
+  readonly outageGrace: OutageGrace;
   readonly #lastReplyAt = new Map<VoterId, Now>();
   #identity: Identity;
   #attempts = new Map<number, Attempt>();
@@ -80,6 +82,7 @@ export class Holder {
     init: { readonly host: HostId; readonly identity: Identity; readonly validUntil: Deadline | undefined },
   ) {
     this.#deps = deps;
+    this.outageGrace = new OutageGrace(deps);
     this.#host = init.host;
     this.#identity = init.identity;
     this.#validUntil = init.validUntil;
@@ -314,8 +317,11 @@ export class Holder {
     this.#grantedBy = reply.cfg;
     if (this.#validUntil !== undefined && holderRemainingMs(this.#validUntil, until) >= 0) return false;
     if (!this.isLeased(now)) this.#heldSinceMs = now.bootMs;
-    if (this.#validUntil !== undefined && !this.isLeased(now))
+    if (this.#validUntil !== undefined && !this.isLeased(now)) {
       this.#regained = [{ atMs: now.bootMs, untilMs: until.bootMs }, ...this.#regained.slice(0, 1)];
+      const grantedMs = this.#validUntil.bootMs - attempt.fenceMs;
+      this.outageGrace.onLeaseRegained(grantedMs, membership.config.profile.renewMs, now);
+    }
     const wasEnough = rules.leaseSuffices(this.remainingMs(now), membership.config);
     this.#validUntil = until;
     return !wasEnough;

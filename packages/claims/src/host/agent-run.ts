@@ -19,6 +19,7 @@ import type { HostShutdown } from "../shutdown/host-shutdown.ts";
 import type { Voter } from "../voter/voter.ts";
 import type { VoterSetChange } from "../voter-set/voter-set-change.ts";
 import type { FormerHosts } from "./former-hosts.ts";
+import type { StandbyQueries } from "./standby-queries.ts";
 
 export interface AgentRun {
   readonly bootId: string;
@@ -30,6 +31,7 @@ export interface AgentRun {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly extendedLeases: ExtendedLeases;
+  readonly standbyQueries: StandbyQueries;
   readonly holds: HoldOrders;
   readonly stopCommands: StopCommands;
   readonly longLease: LongLease;

@@ -208,6 +208,7 @@ export class HostMachine implements Host {
         return;
       case "peers-heard":
         gossip.onReachablePeers(event.peers, now);
+        for (const { host, ageMs } of event.peers) agentRun.holder.outageGrace.onAlive(host, now.bootMs - ageMs);
         return;
       case "operator":
         this.#onOperator(agentRun, event.command, now);
@@ -338,6 +339,7 @@ export class HostMachine implements Host {
     }
     claimant.tick(now);
     agentRun.extendedLeases.tick(now);
+    holder.outageGrace.tick(startupBarrier.others, now);
     agentRun.formerHosts.tick(now);
     gossip.tick(now);
     agentRun.collection.tick(now);

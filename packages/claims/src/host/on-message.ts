@@ -25,6 +25,7 @@ export function onMessage(
   now: Now,
 ): void {
   if (message.fleet !== agentRun.membership.fleet) return;
+  agentRun.holder.outageGrace.onAlive(from, now.bootMs);
   // Merge the stop orders first, so that a new voter has them on disk when it becomes active.
   if ("stops" in message && deps.rules.learnsStopsFrom(message.kind))
     agentRun.holds.stops.merge(message.stops ?? [], now);
@@ -38,7 +39,10 @@ export function onMessage(
   }
   if (message.kind === "extending") {
     agentRun.extendedLeases.onAnnouncement(from, message, now);
-    for (const { host, inc } of message.hosts) withdrawConfirmation(agentRun, host, inc);
+    for (const { host, inc } of message.hosts) {
+      agentRun.holder.outageGrace.onAlive(host, now.bootMs);
+      withdrawConfirmation(agentRun, host, inc);
+    }
     return;
   }
   if (message.kind === "collect") {
@@ -98,12 +102,15 @@ export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderR
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
   for (const report of reports) {
     if (report.kind === "own") holder.onExtended(report);
+    else if (report.kind === "lapsed") voter?.resumeGrant(report.host, report, now);
+    else if (report.kind === "query") agentRun.standbyQueries.onQuery(report.host, report.query, now);
     else if (report.cfg === voter?.state.activeCfg) {
       const { host, inc, expires } = report;
       extendLease(voter.state, host, inc, expires);
       // The report may have waited for a blocked main thread.
       const grantedMs = expires.bootMs - guests.context.rules.grantMs(membership.config.profile);
       agentRun.extendedLeases.onGranted(host, inc, grantedMs, report.isStandby);
+      holder.outageGrace.onAlive(host, grantedMs);
       withdrawConfirmation(agentRun, host, inc);
     }
   }

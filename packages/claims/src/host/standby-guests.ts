@@ -3,6 +3,7 @@
 import type { StandbyGuest } from "../base/standby-types.ts";
 import type { Now } from "../base/time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../base/types.ts";
+import { decodeHostAdvert } from "../formats/host-adverts.ts";
 import { obstacleOn } from "../guests/claiming/readiness.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { isHeld } from "../guests/orders/held-guests.ts";
@@ -37,7 +38,8 @@ export class StandbyGuests {
     for (const g of all.values()) {
       if (g.promise?.wanted !== "running" || !isExpectedHere(context, g)) continue;
       const known = before.get(g.guest);
-      listed.set(g.guest, known !== undefined && !refreshes ? known : entryOf(context, g, g.promise, known));
+      const isCurrent = known !== undefined && !refreshes && (known.isPinned === true) === needsNoLease(context, g);
+      listed.set(g.guest, isCurrent ? known : entryOf(context, g, g.promise, known));
     }
     this.#listed = listed;
     const guests = [...listed.values()];
@@ -48,8 +50,6 @@ export class StandbyGuests {
 /** Includes claims and releases in progress, during which the register may name this host. */
 function isExpectedHere(context: ControllerContext, g: GuestState): boolean {
   const { self, holds, holder, claimant } = context;
-  // Giving up the lease would not let another host take a pinned guest.
-  if (needsNoLease(context, g)) return false;
   const isNamed = g.known?.owner === self && g.known.inc === holder.identity.inc;
   const isClaiming = g.phase === "claiming" && claimant.isProposing(g.guest);
   if (!isNamed && !isClaiming && (g.claim.is === "free" || g.claim.is === "lost")) return false;
@@ -59,23 +59,37 @@ function isExpectedHere(context: ControllerContext, g: GuestState): boolean {
 /** Returns `known` itself if it is still correct. */
 function entryOf(
   context: ControllerContext,
-  { guest, observed }: GuestState,
+  g: GuestState,
   promise: PromisedGuest,
   known: StandbyGuest | undefined,
 ): StandbyGuest {
+  const isPinned = needsNoLease(context, g);
+  const successors = isPinned ? [] : olderSuccessors(context, promise, known);
+  const uuid = g.observed?.uuid ?? promise.uuid ?? "";
+  const isSame = known?.uuid === uuid && known.successors.join() === successors.join();
+  if (isSame && (known.isPinned === true) === isPinned) return known;
+  return { guest: g.guest, uuid, successors, ...(isPinned && { isPinned }) };
+}
+
+/** Returns the hosts that could start the guest, and whose release cannot tell a standby so. */
+function olderSuccessors(
+  context: ControllerContext,
+  promise: PromisedGuest,
+  known: StandbyGuest | undefined,
+): HostId[] {
   const adverts = context.gossip.store.hosts;
   // An agent that has just started has no adverts yet.
   const successors: HostId[] = known?.successors.filter((host) => !adverts.has(host)) ?? [];
   for (const [host, advert] of adverts) {
     if (successors.length >= successorsMax) break;
+    if (decodeHostAdvert(advert).judgesFailovers) continue;
     const conditions = {
       ...advertisedConditions(advert, promise.placementKey),
-      ...readinessConditions(obstacleOn(context, host, guest)),
+      ...readinessConditions(obstacleOn(context, host, promise.guest)),
       // A lease can return at any time. The standby's probes show which hosts are there.
       lease: false,
     };
     if (host !== context.self && obstacleTo("place", conditions) === undefined) successors.push(host);
   }
-  const uuid = observed?.uuid ?? promise.uuid ?? "";
-  return known?.uuid === uuid && known.successors.join() === successors.join() ? known : { guest, uuid, successors };
+  return successors;
 }

@@ -39,6 +39,8 @@ import { Voter } from "../voter/voter.ts";
 import { VoterSetChange } from "../voter-set/voter-set-change.ts";
 import type { AgentRun } from "./agent-run.ts";
 import { FormerHosts } from "./former-hosts.ts";
+import { standbysWithGuests } from "./standby-hosts.ts";
+import { StandbyQueries } from "./standby-queries.ts";
 
 export interface AgentRunDependencies {
   readonly rules: Rules;
@@ -108,6 +110,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     here,
     holds,
     keepsLease: (other, at) => extendedLeases.isExtended(other, Number.POSITIVE_INFINITY, at),
+    isOnStandby: (other, at) => extendedLeases.isOnStandby(other, at),
   });
   guests.load(durable, earlierFeed);
   const disk = durable.find((r) => r.kind === "voter-disk")?.value.voter;
@@ -118,7 +121,8 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
   if (init.standby === true) voter?.extendForgottenLeases(now);
   const members = () => [...startupBarrier.listed, ...gossip.store.hosts.keys()];
   const shared = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
-  const change = new VoterSetChange(shared, now);
+  const standbys = (at: Now) => standbysWithGuests(guests.context, extendedLeases.list(at), at);
+  const change = new VoterSetChange({ ...shared, standbys }, now);
   const extendedLeases: ExtendedLeases = new ExtendedLeases(shared);
   const grace = new RestartGrace({ ...shared, longLease, gossip }, earlierFeed);
   // A container keeps its kernel's boot id, but loses the dead-man's file.
@@ -134,6 +138,7 @@ export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event:
     membership,
     holder,
     extendedLeases,
+    standbyQueries: new StandbyQueries(guests.context),
     holds,
     stopCommands,
     formerHosts: new FormerHosts(guests.context, voter),

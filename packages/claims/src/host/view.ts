@@ -17,6 +17,7 @@ import { claimedVersion, needsRecord } from "../guests/running/state-record.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 import type { AgentRun } from "./agent-run.ts";
 import { usesPins } from "./fleet-pins.ts";
+import { standbysWithGuests } from "./standby-hosts.ts";
 
 export function guestView(context: ControllerContext, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
@@ -97,7 +98,8 @@ function secondsToDestroy(g: GuestState, now: Now): number | undefined {
 export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
   const { holder, membership, voter, holds, longLease } = agentRun;
   const { config } = membership;
-  const extendedLeases = agentRun.extendedLeases.list(now);
+  const extendedLeases = agentRun.extendedLeases.list(now).map((each) => agentRun.standbyQueries.describe(each, now));
+  const standbys = standbysWithGuests(agentRun.guests.context, extendedLeases, now);
   const view: HostSummary = {
     config,
     inc: holder.identity.inc,
@@ -118,6 +120,7 @@ export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
     ...(agentRun.here.cordon !== undefined && { cordoned: true }),
     ...(usesPins(agentRun) && { usesPins: true }),
     ...(extendedLeases.length > 0 && { extendedLeases }),
+    ...(standbys.length > 0 && { standbysWithGuests: standbys }),
     votersHeard: holder.reachableVoters(now),
     votersNeeded: majority(config.voters.length),
   };

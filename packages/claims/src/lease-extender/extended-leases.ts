@@ -70,9 +70,10 @@ export class ExtendedLeases {
     this.#announcedMs = Number.NEGATIVE_INFINITY;
   }
 
-  onAnnouncement(from: HostId, { hosts }: Extending, now: Now): void {
+  onAnnouncement(from: HostId, { hosts, standbys = [] }: Extending, now: Now): void {
     const entries = hosts.map(
-      ({ host, inc, remainingMs }) => [host, { inc, untilMs: now.bootMs + remainingMs }] as const,
+      ({ host, inc, remainingMs }) =>
+        [host, { inc, untilMs: now.bootMs + remainingMs, isStandby: standbys.includes(host) }] as const,
     );
     this.#announced.set(from, new Map(entries));
   }
@@ -94,7 +95,15 @@ export class ExtendedLeases {
     this.#disputed.clear();
     if (hosts.length === 0) return;
     this.#announcedMs = now.bootMs;
-    outbox.send("*", { kind: "extending", fleet, cfg: config.number, hosts: hosts.slice(0, guestsPerMessage) });
+    const listed = hosts.slice(0, guestsPerMessage);
+    const standbys = listed.flatMap(({ host }) => (voter.state.extensions.get(host)?.isStandby === true ? host : []));
+    outbox.send("*", {
+      kind: "extending",
+      fleet,
+      cfg: config.number,
+      hosts: listed,
+      ...(standbys.length > 0 && { standbys }),
+    });
   }
 
   /** Whether some voter has recently extended the lease of this or an earlier incarnation of the host. */
@@ -102,9 +111,17 @@ export class ExtendedLeases {
     return this.#byVoter().some(([, extensions]) => isRecent(extensions.get(host), inc, now));
   }
 
+  /** Whether a voter has recently extended the host's lease for its standby, which shows that its agent has ended. */
+  isOnStandby(host: HostId, now: Now): boolean {
+    return this.#byVoter().some(([, extensions]) => {
+      const extension = extensions.get(host);
+      return extension?.isStandby === true && extension.untilMs > now.bootMs;
+    });
+  }
+
   /** Lists this host only while its own renewals fail. */
   list(now: Now): readonly ExtendedHost[] {
-    const { self, holder, voter: own } = this.#deps;
+    const { self, holder } = this.#deps;
     const voters = new Map<HostId, HostId[]>(holder.dependsOnExtensions(now) ? [[self, []]] : []);
     for (const [voter, extensions] of this.#byVoter())
       for (const [host, { untilMs }] of extensions)
@@ -112,7 +129,7 @@ export class ExtendedLeases {
     return [...voters].map(([host, by]) => ({
       host,
       by: by.sort(),
-      ...(host !== self && own?.state.extensions.get(host)?.isStandby && { isStandby: true }),
+      ...(host !== self && this.isOnStandby(host, now) && { isStandby: true }),
     }));
   }
 

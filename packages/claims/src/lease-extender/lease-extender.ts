@@ -12,6 +12,7 @@ import type {
   Extension,
   Grant,
   OwnLease,
+  ProbeResponse,
 } from "../base/extender-types.ts";
 import { firstStandbyAttempt } from "../base/standby-types.ts";
 import { after, holderRemainingMs, later, type Now } from "../base/time.ts";
@@ -50,6 +51,7 @@ export class LeaseExtender {
   /** The newest request granted to each host. An older request is a replay. */
   readonly #granted = new Map<HostId, Extension>();
   readonly #attempts = new Map<number, Attempt>();
+  #responses: readonly ProbeResponse[] = [];
   #own: OwnLease | undefined;
   #giveUpMs = 0;
   #lastAttempt: number;
@@ -59,6 +61,10 @@ export class LeaseExtender {
     this.#lastAttempt = lastAttempt;
     this.#ports = ports;
     this.#rules = rules;
+  }
+
+  get hasLease(): boolean {
+    return this.#own !== undefined && !this.#rules.holderPassed(this.#own.validUntil, this.#ports.now());
   }
 
   /** Call when the timer fires and when commands arrive. */
@@ -91,10 +97,24 @@ export class LeaseExtender {
     return undefined;
   }
 
+  /**
+   * Returns the text of the reply to a probe. The main thread prepares the response to a query for the probe's next
+   * repetition. Until then the query is echoed, as earlier releases always do.
+   */
+  respond(from: HostId, query: string): string {
+    if (query === "") return query;
+    this.#takeCommands();
+    this.#ports.report({ kind: "query", host: from, query });
+    const { bootMs } = this.#ports.now();
+    this.#responses = this.#responses.filter(({ untilMs }) => untilMs > bootMs);
+    return this.#responses.findLast((each) => each.host === from && each.query === query)?.response ?? query;
+  }
+
   #takeCommands(): void {
     for (const command of this.#ports.takeCommands()) {
       if (command.kind === "own") this.#setOwnLease(command.lease, command.giveUpMs ?? 0);
       else if (command.kind === "grant") this.#addGrant(command.grant);
+      else if (command.kind === "response") this.#responses = [...this.#responses, command];
       else if (command.host === undefined) this.#grants.clear();
       else this.#grants.delete(command.host);
     }
@@ -153,7 +173,7 @@ export class LeaseExtender {
     const now = this.#ports.now();
     this.#takeCommands();
     const grant = this.#grants.get(from);
-    if (grant === undefined || !isSameLease(grant, request)) return undefined;
+    if (grant === undefined || !isSameLease(grant, request)) return this.#reportLapsed(from, request);
     const reply: Extension = { ...request, kind: "extended" };
     const last = this.#granted.get(from);
     const age =
@@ -162,7 +182,7 @@ export class LeaseExtender {
         : last.life - request.life || last.attempt - request.attempt;
     // A duplicate that arrived over a second network is answered there too.
     if (age >= 0) return age === 0 ? reply : undefined;
-    if (!this.#rules.extendsGrant(grant.expires, now)) return undefined;
+    if (!this.#rules.extendsGrant(grant.expires, now)) return this.#reportLapsed(from, request);
     const expires = later(grant.expires, after(now, grant.grantMs));
     const origin = request.attempt >= firstStandbyAttempt && { isStandby: true as const };
     this.#ports.report({ kind: "grant", host: from, cfg: grant.cfg, inc: grant.inc, expires, ...origin });
@@ -170,6 +190,11 @@ export class LeaseExtender {
     this.#grants.set(from, { ...grant, expires });
     this.#granted.set(from, request);
     return reply;
+  }
+
+  /** A standby cannot renew. Only the main thread knows of fences, so it decides whether the grant is resumed. */
+  #reportLapsed(host: HostId, { cfg, inc, nonce, attempt }: Extension): undefined {
+    if (attempt >= firstStandbyAttempt) this.#ports.report({ kind: "lapsed", host, cfg, inc, nonce });
   }
 }
 

@@ -12,7 +12,7 @@ export interface RecentExtension {
   readonly untilMs: number;
   /** When the host has stopped its guests if this extension is its last (boot time). Known only to the voter. */
   readonly stoppedMs?: number;
-  /** The host's standby made the request. Known only to the voter. */
+  /** The host's standby made the request. */
   readonly isStandby?: boolean;
 }
 

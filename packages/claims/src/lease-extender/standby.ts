@@ -5,9 +5,10 @@
 import type { ExtenderCommand, Extension } from "../base/extender-types.ts";
 import type { DeadManFeed, LogEvent } from "../base/ready.ts";
 import { firstStandbyAttempt, type StandbyCharter, type StandbyGuest } from "../base/standby-types.ts";
-import { after, earlier, type Now } from "../base/time.ts";
+import { after, earlier, holderRemainingMs, type Now } from "../base/time.ts";
 import type { GuestId, HostId } from "../base/types.ts";
 import { productionRules, type Rules } from "../rules/rules.ts";
+import { FailoverPoll } from "./failover-poll.ts";
 import { type ExtenderPorts, LeaseExtender } from "./lease-extender.ts";
 
 export interface StandbyPorts extends Pick<ExtenderPorts, "now" | "wakeAt" | "publish" | "send"> {
@@ -16,16 +17,14 @@ export interface StandbyPorts extends Pick<ExtenderPorts, "now" | "wakeAt" | "pu
   readCharter(): StandbyCharter | undefined;
   /** Returns the dead-man's file, including any extension. */
   readFeed(): DeadManFeed | undefined;
-  /** Only agents answer probes. Their replies arrive through `onProbed`. */
-  probe(hosts: readonly HostId[]): void;
+  /** Sends each text to every peer in a probe. Only agents answer, and their replies arrive through `onProbed`. */
+  probe(texts: readonly string[]): void;
   log(event: LogEvent): void;
 }
 
 export const standbyObservationMs = 1_000;
 /** A guest that is down waits this long for its own agent, which would repair it without stopping the other guests. */
 export const standbyPatienceMs = 5_000;
-/** An agent must answer this many probes in a row, so that one in a crash loop is not relied on. */
-const steadyProbes = 4;
 
 type Lease = NonNullable<StandbyCharter["lease"]>;
 
@@ -35,9 +34,7 @@ export class Standby {
   /** The extender is absent if the lease of this agent run is not kept. */
   #kept: { readonly life: number; readonly extender?: LeaseExtender } | undefined;
   #downSinceMs = new Map<GuestId, number>();
-  /** By host: the number of consecutive probes that its agent has answered. */
-  #answers = new Map<HostId, number>();
-  readonly #answered = new Set<HostId>();
+  readonly #poll = new FailoverPoll();
 
   constructor(ports: StandbyPorts, rules: Rules = productionRules) {
     this.#ports = ports;
@@ -58,37 +55,52 @@ export class Standby {
     return { ...message, kind: "extended" };
   }
 
-  onProbed(host: HostId): void {
-    this.#answered.add(host);
+  onProbed(host: HostId, text: string): void {
+    this.#poll.onReply(host, text);
   }
 
   /** @param down the guests that are known to be off or paused, or whose writes wait for the agent */
   onObserved(down: ReadonlySet<GuestId>): void {
+    this.#poll.end();
     const { lease, guests = [] } = this.#charter() ?? {};
-    if (lease === undefined || this.#extenderOf(lease) === undefined) return;
+    const feed = this.#ports.readFeed();
+    if (lease === undefined || feed === undefined || this.#extenderOf(lease)?.hasLease !== true) return;
     const now = this.#ports.now();
-    const surrendered = this.#ports.readFeed()?.guests.flatMap(({ guest, surrender }) => (surrender ? guest : []));
-    const waiting = guests.filter(({ guest }) => down.has(guest) || surrendered?.includes(guest));
-    this.#downSinceMs = new Map(waiting.map(({ guest }) => [guest, this.#downSinceMs.get(guest) ?? now.bootMs]));
-    this.#answers = new Map([...this.#answered].map((host) => [host, (this.#answers.get(host) ?? 0) + 1]));
-    this.#answered.clear();
-    const guest = waiting.find((each) => this.#shouldFailOver(each, lease, now))?.guest;
-    if (guest !== undefined) {
-      this.#kept = { life: lease.life };
-      const text = `${guest} needs an agent, and another host can take it: this host gives up its lease`;
-      this.#ports.log({ level: "alarm", code: "STANDBY_GIVES_UP", guest, text });
-    } else if (waiting.length > 0) {
-      const voters = lease.voters.map(({ host }) => host);
-      this.#ports.probe([...new Set([...voters, ...waiting.flatMap(({ successors }) => successors)])]);
+    const surrendered = feed.guests.flatMap(({ guest, surrender }) => (surrender ? guest : []));
+    const stopped = guests.filter(({ guest }) => down.has(guest) || surrendered.includes(guest));
+    this.#downSinceMs = new Map(stopped.map(({ guest }) => [guest, this.#downSinceMs.get(guest) ?? now.bootMs]));
+    if (stopped.length === 0) return;
+    const running = feed.guests.map(({ guest }) => guest).filter((guest) => !this.#downSinceMs.has(guest));
+    // A long lease would delay the failover, and the peers' verdicts would be outdated by then.
+    const isLong = holderRemainingMs(feed.deadline, now) > lease.profile.fenceMs + lease.profile.pollMs;
+    const guest = isLong ? undefined : this.#guestToFailOver(lease, guests, running, now);
+    if (guest === undefined) {
+      this.#ports.probe(this.#poll.begin(running, [...this.#downSinceMs.keys()]));
+      return;
     }
+    this.#kept = { life: lease.life };
+    const text = `${guest} needs an agent, and another host can take it: this host gives up its lease`;
+    this.#ports.log({ level: "alarm", code: "STANDBY_GIVES_UP", guest, text });
   }
 
-  #shouldFailOver({ guest, successors }: StandbyGuest, { voters }: Lease, now: Now): boolean {
-    if (now.bootMs - (this.#downSinceMs.get(guest) ?? now.bootMs) < standbyPatienceMs) return false;
-    const hasAgent = (host: HostId) => (this.#answers.get(host) ?? 0) >= steadyProbes;
+  /** Returns a stopped guest for which the lease should be given up now. */
+  #guestToFailOver(
+    { voters }: Lease,
+    guests: readonly StandbyGuest[],
+    running: readonly GuestId[],
+    now: Now,
+  ): GuestId | undefined {
+    const poll = this.#poll;
+    const entries = new Map(guests.map((entry) => [entry.guest, entry]));
+    const takesRunning = running.every((guest) => poll.mayPause(entries.get(guest) ?? { guest, successors: [] }));
     const all = voters.map(({ voter }) => voter);
-    const serving = voters.flatMap(({ voter, host }) => (hasAgent(host) ? voter : []));
-    return this.#rules.standby.givesUp(successors.some(hasAgent), this.#rules.isQuorum(all, serving));
+    const serving = voters.flatMap(({ voter, host }) => (poll.hasAgent(host) ? voter : []));
+    const hasQuorum = this.#rules.isQuorum(all, serving);
+    return guests.find((entry) => {
+      const downMs = now.bootMs - (this.#downSinceMs.get(entry.guest) ?? now.bootMs);
+      if (entry.isPinned === true || downMs < standbyPatienceMs) return false;
+      return this.#rules.standby.givesUp(poll.isTaken(entry), takesRunning, hasQuorum);
+    })?.guest;
   }
 
   /** Reads the charter only after the agent is seen to be gone, because it could otherwise still record a fence. */
@@ -98,10 +110,13 @@ export class Standby {
 
   #extenderOf(lease: Lease | undefined): LeaseExtender | undefined {
     if (lease === undefined) return undefined;
-    if (this.#kept?.life === lease.life) return this.#kept.extender;
+    const kept = this.#kept?.life === lease.life ? this.#kept : undefined;
+    if (kept !== undefined && kept.extender?.hasLease !== false) return kept.extender;
     const feed = this.#ports.readFeed();
     if (feed?.bootId !== lease.bootId || feed.inc !== lease.inc) return undefined;
     const now = this.#ports.now();
+    // If the extensions have ended, a long lease may still be valid, and they can begin again.
+    if (this.#rules.holderPassed(feed.deadline, now)) return undefined;
     // The deadline may be that of a long lease, which would let the voters' ordinary grants expire unnoticed.
     const validUntil = earlier(feed.deadline, after(now, lease.profile.fenceMs));
     const commands: ExtenderCommand[] = [

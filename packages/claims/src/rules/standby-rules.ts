@@ -12,8 +12,17 @@ export const standbyRules = {
     known.inc === inc && known.nonce === nonce && known.fenced < inc,
   /** A restarted voter extends the leases that it has forgotten, because a host without an agent cannot renew. */
   extendsInQuarantine: (): boolean => true,
-  /** Giving up the lease stops all guests of the host, so it must lead to the failover of a guest that is down. */
-  givesUp: (hasSuccessor: boolean, hasQuorum: boolean): boolean => hasSuccessor && hasQuorum,
-  /** How long a voter spares a host that has not returned from a general outage. */
+  /** A voter resumes an expired grant only if RENEW would grant it without a write, and so never after a fence. */
+  resumes: (isGrantable: boolean): boolean => isGrantable,
+  /** Giving up the lease pauses all unpinned guests, so they and a guest that has stopped must be able to fail over. */
+  givesUp: (takesStopped: boolean, takesRunning: boolean, hasQuorum: boolean): boolean =>
+    takesStopped && takesRunning && hasQuorum,
+  /** Earlier releases do not tell a standby whether they can take its guests. */
+  respondsToQueries: (): boolean => true,
+  /** A standby cannot follow a change of voters or profile, so its host's guests would restart. */
+  refusesChange: (keepsGuests: boolean, isForced: boolean): boolean => keepsGuests && !isForced,
+  /** A host that has regained its lease waits for silent peers, because the voters may not have noticed the outage. */
+  claimantWaits: (): boolean => true,
+  /** How long a voter or a claimant spares a host that has not returned from a general outage. */
   outageGraceMs: (outageMs: number): number => Math.min(outageMs, graceMaxMs),
 };

@@ -31,8 +31,13 @@ const syncsWithoutLeases = 5;
 /** How long a change waits for slow voters. It cannot wait forever, because it may be the remedy for a slow disk. */
 const slowVotersMs = 30_000;
 
+interface Dependencies extends ChangeContext {
+  /** Returns the hosts whose guests would restart, because only a standby keeps their lease. */
+  standbys(now: Now): readonly HostId[];
+}
+
 export class VoterSetChange {
-  readonly #deps: ChangeContext;
+  readonly #deps: Dependencies;
   #change: Change | undefined;
   #stragglers: Stragglers | undefined;
   #highestSeen = 0;
@@ -48,13 +53,13 @@ export class VoterSetChange {
   #repetition: Configuration | undefined;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
-  constructor(deps: ChangeContext, now: Now) {
+  constructor(deps: Dependencies, now: Now) {
     this.#deps = deps;
     if (beginsWithCopy(deps.membership.config)) this.watch(now);
   }
 
   /** Begins a change of the voters or the profile. Logs a refusal if the number of voters is even or above 7. */
-  begin(wanted: Partial<Pick<Configuration, "voters" | "profile">>, now: Now): void {
+  begin(wanted: Partial<Pick<Configuration, "voters" | "profile">> & { readonly force?: true }, now: Now): void {
     const { membership, outbox } = this.#deps;
     const { config } = membership;
     const { voters = config.voters, profile = config.profile } = wanted;
@@ -71,6 +76,11 @@ export class VoterSetChange {
       });
       return;
     }
+    if (this.#sparesStandbys(wanted.force === true, now)) {
+      const text = `the change would restart the guests of ${this.#deps.standbys(now).join(", ")}, which only a standby keeps`;
+      outbox.log({ level: "warning", code: "CHANGE_REFUSED", text });
+      return;
+    }
     const next: Configuration = {
       number: config.number + 1,
       voters,
@@ -81,6 +91,10 @@ export class VoterSetChange {
     this.#slowSinceMs = undefined;
     this.#mayOutbid = true;
     this.#run(config, next, "choosing", now);
+  }
+
+  #sparesStandbys(isForced: boolean, now: Now): boolean {
+    return this.#deps.rules.standby.refusesChange(this.#deps.standbys(now).length > 0, isForced);
   }
 
   /** Creates a new set from this host's own voter. Returns false if the reset is refused. */
@@ -237,6 +251,7 @@ export class VoterSetChange {
     this.watch(now);
     this.#leftOutSinceMs = this.#isLeftOut ? (this.#leftOutSinceMs ?? now.bootMs) : undefined;
     if (!rules.repeatsMissedChange(now.bootMs - (this.#leftOutSinceMs ?? now.bootMs) >= leftOutMs)) return;
+    if (this.#sparesStandbys(false, now)) return;
     const text = "this voter missed the last voter change, and repeats it to get a copy of the registers";
     outbox.log({ level: "warning", code: "CHANGE_REPEATED", text });
     this.#leftOutSinceMs = undefined;

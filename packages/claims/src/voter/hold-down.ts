@@ -9,7 +9,7 @@
  * of the outage. It gets only one until it returns, so that a flapping network cannot postpone its failover forever.
  */
 import type { Outbox } from "../base/outbox.ts";
-import { after, holderElapsedMs, type Now } from "../base/time.ts";
+import { after, holderElapsedMs, type Now, voterRemainingMs } from "../base/time.ts";
 import type { Configuration, HostId } from "../base/types.ts";
 import type { Rules } from "../rules/rules.ts";
 import type { VoterState } from "./state.ts";
@@ -39,14 +39,18 @@ export function noteRenewal(
       const outageMs = Math.min(lostForMs(from, last), lostForMs(host, renewedAt));
       state.awaited.set(host, after(now, deps.rules.standby.outageGraceMs(outageMs)));
     }
-    deps.outbox.log({
-      level: "warning",
-      code: "VOTER_HELD_DOWN",
-      text: "most hosts were unreachable: this voter fences no host for 5 s",
-    });
+    state.awaited.delete(from);
+    deps.outbox.log({ level: "warning", code: "VOTER_HELD_DOWN", text: waitText(state, deps.rules, now) });
   }
   state.awaited.delete(from);
   state.lastRenewalAt.set(from, now);
+}
+
+function waitText({ awaited }: VoterState, rules: Rules, now: Now): string {
+  const holdDownS = rules.holdDownMs() / 1_000;
+  const graceS = Math.ceil(Math.max(0, ...[...awaited.values()].map((until) => voterRemainingMs(until, now))) / 1_000);
+  const grace = graceS > holdDownS ? `, and no host that is still silent for up to ${graceS} s` : "";
+  return `most hosts were unreachable: this voter fences no host for ${holdDownS} s${grace}`;
 }
 
 /** Whether more than half of the other unfenced hosts were silent. */

@@ -36,13 +36,23 @@ export function onRenew(
     if (advanced !== undefined) return advanced;
   }
   state.replaced.delete(from);
-  const { inc, nonce } = renew;
+  grantLease(deps, config, from, renew, now);
+  return { kind: "ack" };
+}
+
+/** Grants the lease for D_A from now, and lets the lease extender extend it. */
+export function grantLease(
+  { state, rules, outbox }: VoterDependencies,
+  config: Configuration,
+  from: HostId,
+  { inc, nonce }: Pick<Renew, "inc" | "nonce">,
+  now: Now,
+): void {
   if ((state.waiting.get(from) ?? 0) > inc)
     state.contested.set(from, { inc, untilMs: now.bootMs + extensionRecentMs(config.profile) });
   const grantMs = rules.grantMs(config.profile);
   const expires = extendLease(state, from, inc, after(now, grantMs));
   outbox.commandExtender({ kind: "grant", grant: { host: from, cfg: config.number, inc, nonce, expires, grantMs } });
-  return { kind: "ack" };
 }
 
 /** Admits a newer incarnation once the old lease has expired at this voter. Persisting it fences the old one. */

@@ -6,6 +6,7 @@
  * disk or by waiting out a quarantine. `on-seal.ts` and related files handle changes of the voter set.
  */
 
+import type { LeaseName } from "../base/extender-types.ts";
 import { grantMs } from "../base/profile.ts";
 import { after, earlier, type Now, voterRemainingMs } from "../base/time.ts";
 import type { HostId, VoterId } from "../base/types.ts";
@@ -21,7 +22,7 @@ import { lacksOrders, onHold, withholdsLeases } from "./on-hold.ts";
 import { onActivate, onInstall } from "./on-install.ts";
 import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
-import { onRenew } from "./on-renew.ts";
+import { grantLease, onRenew } from "./on-renew.ts";
 import { onSeal } from "./on-seal.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
@@ -73,7 +74,7 @@ export class Voter {
   extendForgottenLeases(now: Now): void {
     const { state, rules, membership, outbox } = this.#deps;
     const { number: cfg, profile } = membership.config;
-    if (!this.active || (state.sealed?.number ?? 0) > cfg || !rules.standby.extendsInQuarantine()) return;
+    if (!this.#serves(cfg) || !rules.standby.extendsInQuarantine()) return;
     const terms = { cfg, grantMs: rules.grantMs(profile) };
     const expires = earlier(state.quarantineUntil, after(now, terms.grantMs));
     for (const [host, known] of state.hosts) {
@@ -81,6 +82,19 @@ export class Voter {
       if (rules.standby.grants(known, inc, nonce))
         outbox.commandExtender({ kind: "grant", grant: { ...terms, host, inc, nonce, expires } });
     }
+  }
+
+  /** Treats a standby's request for an expired grant as a RENEW of the stored incarnation (protocol, step 24). */
+  resumeGrant(host: HostId, lease: LeaseName, now: Now): void {
+    const { state, rules, membership } = this.#deps;
+    const known = state.hosts.get(host);
+    const isGrantable = known !== undefined && rules.standby.grants(known, lease.inc, lease.nonce);
+    if (this.#serves(lease.cfg) && rules.standby.resumes(isGrantable))
+      grantLease(this.#deps, membership.config, host, lease, now);
+  }
+
+  #serves(cfg: number): boolean {
+    return this.active && this.state.activeCfg === cfg && (this.state.sealed?.number ?? 0) <= cfg;
   }
 
   tick(now: Now): void {

@@ -19,6 +19,7 @@ test("a host's advert survives encoding, and an unknown tag changes none of its 
     capacityKib: optional(count),
     pins: optional(count),
     wantsPins: fc.boolean(),
+    judgesFailovers: fc.boolean(),
     policy: optional(name),
     prefers: setOf(name),
     matches: setOf(host),

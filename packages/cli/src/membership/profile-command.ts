@@ -15,6 +15,7 @@ type ProfileName = (typeof profileNames)[number];
 
 interface Options extends AgentOptions, OutputChoice {
   readonly ignoreWatchdog?: true;
+  readonly force?: true;
   readonly timeout: string;
   readonly operator?: string;
 }
@@ -25,6 +26,7 @@ export function defineProfileCommand(fleet: Command, session: Session): void {
     .description("Lists the timing profiles and marks the current one, or changes the profile of the running fleet.")
     .addArgument(choiceArgument("[name]", "the new profile", profileNames))
     .option("--ignore-watchdog", "change it even if the hosts' watchdog devices do not match the profile")
+    .option("--force", "change it even if that restarts the guests of a host whose agent is down")
     .option("--timeout <period>", "how long to wait for the change", "2m")
     .addHelpText("after", help)
     .action((name: ProfileName | undefined, options: Options) =>
@@ -75,7 +77,12 @@ async function change(profile: ProfileName, options: Options, session: Session):
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
   const operator = options.operator ?? requesterName(session);
-  const command = { kind: "change-profile", profile, ignore_watchdog: options.ignoreWatchdog } as const;
+  const command = {
+    kind: "change-profile",
+    profile,
+    ignore_watchdog: options.ignoreWatchdog,
+    force: options.force,
+  } as const;
   const { plan, send } = await prepare(client, { command, operator });
   const { name: previous } = await currentProfile(client);
   const { left_out = [], unchanged = false } = plan;
@@ -110,5 +117,6 @@ async function progress(client: AgentClient, profile: string, sinceId: number): 
 
 const help = `
 No guest pauses. No failover begins during the longer FAILOVER AFTER of the old and the new profile.
-Refused (exit code 6) during a hold, while a voter is unreachable, or while a host runs an older release.
+Refused (exit code 6) during a hold, while a voter is unreachable, while a standby keeps guests, or while a host runs
+an older release.
 `;

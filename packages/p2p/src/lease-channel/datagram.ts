@@ -1,5 +1,5 @@
 /**
- * Version 1 of the lease channel's datagrams: about 150 bytes, below any MTU.
+ * Version 1 of the lease channel's datagrams: about 150 bytes and at most 512, below any MTU.
  *
  *     version (1)  kind (1)  sender (8)  cfg, inc, life, attempt (4 doubles)  nonce (UTF-8)  Ed25519 signature (64)
  *
@@ -8,7 +8,10 @@
 import { hash, type KeyObject, sign, verify } from "node:crypto";
 import type { Extension, HostId } from "@berth/claims";
 
-/** A datagram of the lease channel. A probe tests whether datagrams get through; its reply echoes `attempt`. */
+/**
+ * A datagram of the lease channel. A probe tests whether datagrams get through, and its reply echoes `attempt`. The
+ * `nonce` of a standby's probe is a query.
+ */
 export type Datagram = Omit<Extension, "kind"> & { readonly kind: (typeof kinds)[number] };
 
 export interface Route {

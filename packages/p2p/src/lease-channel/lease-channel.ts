@@ -31,7 +31,9 @@ export interface ChannelListener {
   readonly ignoresProbes?: boolean;
   /** Handles a message and returns the reply, if any. */
   receive(from: HostId, message: Extension): Extension | undefined;
-  onProbed(host: HostId): void;
+  /** Returns the text of the reply to a probe. @default the probe's own text */
+  respond?(from: HostId, text: string): string;
+  onProbed(host: HostId, text: string): void;
   onListenFailed(endpoint: Endpoint, code: string): void;
 }
 
@@ -65,10 +67,12 @@ export class LeaseChannel {
       this.#socketAt({ ip: isIPv6(ip) ? "::" : "0.0.0.0", port: 0 }).send(bytes, port, ip, ignore);
   }
 
-  probe(hosts: readonly HostId[]): void {
+  /** Sends each text to each host. Replies to earlier calls are ignored from now on. */
+  probe(hosts: readonly HostId[], texts: readonly string[] = [""]): void {
     this.#probe += 1;
     for (const host of hosts)
-      this.send(host, { kind: "probe", cfg: 0, inc: 0, life: 0, attempt: this.#probe, nonce: "" });
+      for (const nonce of texts)
+        this.send(host, { kind: "probe", cfg: 0, inc: 0, life: 0, attempt: this.#probe, nonce });
   }
 
   close(): void {
@@ -109,10 +113,11 @@ export class LeaseChannel {
   }
 
   #respond(from: HostId, datagram: Datagram): Datagram | undefined {
-    const { kind } = datagram;
-    if (kind === "probe") return this.#listener.ignoresProbes ? undefined : { ...datagram, kind: "probed" };
+    const { kind, nonce } = datagram;
+    if (kind === "probe" && this.#listener.ignoresProbes) return undefined;
+    if (kind === "probe") return { ...datagram, kind: "probed", nonce: this.#listener.respond?.(from, nonce) ?? nonce };
     if (kind !== "probed") return this.#listener.receive(from, { ...datagram, kind });
-    if (datagram.attempt === this.#probe) this.#listener.onProbed(from);
+    if (datagram.attempt === this.#probe) this.#listener.onProbed(from, nonce);
     return undefined;
   }
 }

@@ -19,6 +19,10 @@ export function readableBy(peer: { can(feature: string): boolean }, message: Mes
     const { withholdsLeases: _unknown, ...rest } = message;
     return readableBy(peer, rest);
   }
+  if ("standbys" in message && !peer.can("standby-hosts")) {
+    const { standbys: _unknown, ...rest } = message;
+    return rest;
+  }
   if (!("stops" in message) || peer.can("guest-power")) return message;
   const { stops: _unknown, ...rest } = message;
   return rest;

@@ -205,7 +205,12 @@ const notice = z.strictObject({
   sealed: z.boolean(),
 });
 
-const extending = z.strictObject({ kind: z.literal("extending"), ...head, hosts: lateHosts });
+const extending = z.strictObject({
+  kind: z.literal("extending"),
+  ...head,
+  hosts: lateHosts,
+  standbys: z.array(hostId).max(count).optional(),
+});
 
 const round = {
   ...request,

@@ -34,6 +34,8 @@ const listedFeatures: readonly string[] = [
   "replication",
   "lease-channel",
   "extended-leases",
+  // Accepts the field `standbys` in the message `extending`.
+  "standby-hosts",
   "guest-networks",
   "consoles",
   "paths",

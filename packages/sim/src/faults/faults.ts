@@ -121,8 +121,8 @@ export interface FaultShapes {
   /** The host shuts down cleanly, as under a hold, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
   /**
-   * SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. Meanwhile its
-   * unit is stopped, or with `fails` it restarts an agent that cannot start.
+   * SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. Meanwhile
+   * its unit is stopped, or with `fails` it restarts an agent that cannot start.
    */
   readonly "planned-restart": OnHostLasting & { readonly graceMs: number; readonly fails?: boolean };
   /** `systemctl poweroff`: the host leaves as its unit does, and has booted again `forMs` after the command. */

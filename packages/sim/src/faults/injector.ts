@@ -196,9 +196,9 @@ const changes = {
     const machine = fleet.machineAt(host);
     if (!machine.member) machine.join();
   },
-  "replace-voter": ({ out, by, isUnchecked }, { fleet, operator }) =>
-    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by), isUnchecked),
-  "change-profile": ({ profile }, { operator }) => operator.changeProfile(profile),
+  "replace-voter": ({ out, by, ...options }, { fleet, operator }) =>
+    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by), options),
+  "change-profile": ({ profile, ...options }, { operator }) => operator.changeProfile(profile, options),
   drain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "drain"),
   undrain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "undrain"),
   release: ({ guest, to }, { fleet, operator }) => operator.release(guestName(fleet, guest), fleet.machineAt(to)),

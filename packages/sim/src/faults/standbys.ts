@@ -28,7 +28,8 @@ const peerFaults: readonly ((draw: Draw) => Fault)[] = [
   ({ peer, atMs, random, times }) => ({ kind: "agent-stop", host: peer, atMs, forMs: longerThanGrant(random, times) }),
   ({ peer, atMs, random, times }) => ({ kind: "power-loss", host: peer, atMs, forMs: longerThanGrant(random, times) }),
   ({ peer, atMs, random, times }) => ({ kind: "agent-crash", host: peer, atMs, forMs: randomDuration(random, times) }),
-  ({ spec, random, atMs }) => ({ kind: "guest-crash", guest: random.below(spec.guests.length), atMs, forMs: 1 }),
+  ({ spec, random, atMs, host }) => ({ kind: "class", guest: randomGuest(spec, random), hosts: [host], atMs }),
+  ({ spec, random, atMs }) => ({ kind: "guest-crash", guest: randomGuest(spec, random), atMs, forMs: 1 }),
 ];
 
 /**
@@ -53,7 +54,7 @@ export function withLastingStandby(spec: FleetSpec, { times, fromMs }: Window): 
   const renamed = random.chance(0.2) ? withDiskOfAnother(spec, random, downMs + random.below(atMs - downMs)) : spec;
   if (random.chance(0.5)) {
     atMs += times.leaseMs + quietMs;
-    faults.push({ kind: "guest-crash", guest: random.below(spec.guests.length), atMs, forMs: 1 });
+    faults.push({ kind: "guest-crash", guest: randomGuest(spec, random), atMs, forMs: 1 });
     atMs += times.fenceMs + times.leaseMs + 2 * quietMs;
   }
   const restart = { kind: "planned-restart", graceMs: 2 * times.fenceMs, fails: true } as const;
@@ -70,7 +71,7 @@ export function withLastingStandby(spec: FleetSpec, { times, fromMs }: Window): 
 
 /** Policy gives a guest's disk to a new guest. The simulator has no hot-plug, so the former guest leaves policy. */
 function withDiskOfAnother(spec: FleetSpec, random: Prng, atMs: number): FleetSpec {
-  const guest = random.below(spec.guests.length);
+  const guest = randomGuest(spec, random);
   const former = spec.guests[guest];
   const isPlain = former?.mode === "quorum" && former.changesMode !== true && former.runsAlreadyOn.length === 0;
   const isInvolved = spec.faults.some((fault) => "guest" in fault && fault.guest === guest);
@@ -92,6 +93,11 @@ export function withScarceMemory(spec: FleetSpec): FleetSpec {
   const neededGib = guests.flatMap(({ isIdle, memoryMib }) => (isIdle === true ? [] : memoryMib / 1024));
   const shareGib = Math.ceil(neededGib.reduce((sum, each) => sum + each, 0) / spec.hosts);
   return { ...spec, guests, memoryGib: Math.max(shareGib, ...neededGib) + random.below(3) };
+}
+
+/** Idle guests come last, and no host may run them. */
+function randomGuest({ guests }: FleetSpec, random: Prng): number {
+  return random.below(guests.filter(({ isIdle }) => isIdle !== true).length);
 }
 
 function longerThanGrant(random: Prng, { leaseMs, fenceMs }: FaultTimes): number {

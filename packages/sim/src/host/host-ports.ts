@@ -83,8 +83,8 @@ export interface HostPorts {
   send(from: number, to: string, message: Message): void;
   sendDatagram(from: number, to: string, message: Extension): void;
   hasStandby(node: number): boolean;
-  /** Whether datagrams pass to the lease thread of `host`, and back. */
-  answersProbe(from: number, host: string): boolean;
+  /** Returns the replies of all lease threads to which datagrams pass, and from which they return. */
+  probe(from: number, text: string): readonly { readonly host: string; readonly text: string }[];
   /** Sends over the connection to a peer, if there is one. */
   notify(from: number, to: string, notice: Notice): void;
   reportStores(from: number, notice: StoresNotice): void;

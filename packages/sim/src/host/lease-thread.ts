@@ -72,6 +72,10 @@ export class LeaseThread {
     if (reply !== undefined) this.#ports.sendDatagram(this.#agent.machine.node, from, reply);
   }
 
+  respond(from: string, text: string): string {
+    return this.#extender.respond(from, text);
+  }
+
   /** Handles the buffered datagrams after SIGCONT or a thaw. */
   resume(): void {
     if (this.#agent.stopped) return;

@@ -32,8 +32,9 @@ export class StandbyProcess {
       isAgentOnDuty: () => machine.agent !== undefined,
       readCharter: () => machine.charter,
       readFeed: () => withExtension(machine.feed, machine.extendedLease),
-      probe: (hosts) => {
-        for (const host of hosts) if (ports.answersProbe(machine.node, host)) this.#core.onProbed(host);
+      probe: (texts) => {
+        for (const { host, text } of texts.flatMap((query) => ports.probe(machine.node, query)))
+          this.#core.onProbed(host, text);
       },
       log: ({ code, text }) => {
         if (code === "STANDBY_GIVES_UP") ports.standbyGaveUp(machine.node);

@@ -77,8 +77,8 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
   if (data?.isInWindow === true && executing.length === 1 && !stuck && holders.every((each) => isHealthy(fleet, each)))
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
-  if (holders.length === 0 && able.length > 0 && !able.some((machine) => hasMemoryFor(fleet, machine, guest)))
-    return undefined;
+  const lacksMemory = able.length > 0 && !able.some((machine) => hasMemoryFor(fleet, machine, guest));
+  if (holders.length === 0 && lacksMemory) return undefined;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && desired.mode === "gossip") return undefined;
@@ -153,7 +153,7 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
   const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
   const isExplained = reasons.some((reason) =>
-    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed/.test(
+    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed|not enough memory/.test(
       reason,
     ),
   );

@@ -1,6 +1,5 @@
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
-import type { DesiredGuest } from "../world/fleet.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Network } from "../world/network.ts";
 import type { ClaimOracle } from "./claims.ts";
@@ -13,7 +12,11 @@ export interface ObservedFleet {
   readonly network: Pick<Network<unknown>, "isClear">;
   readonly machines: readonly Machine[];
   readonly clones: readonly Machine[];
-  readonly desiredGuests: readonly DesiredGuest[];
+  readonly desiredGuests: readonly {
+    readonly wanted: "running" | "down";
+    readonly promised: boolean;
+    readonly eligible: readonly number[];
+  }[];
   readonly oracle: {
     readonly claims: ClaimOracle;
     readonly executions: ExecutionOracle;

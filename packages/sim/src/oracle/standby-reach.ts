@@ -2,11 +2,10 @@
  * Tracks the leases that depend on a standby, at their own host or at a voter (protocol, step 24). Such a lease cannot
  * be regained, but it must be extended for as long as it is valid and its host reaches a majority by datagram.
  */
-import { type Configuration, withExtension } from "@berth/claims";
+import { type Configuration, type VoterId, withExtension } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
-import type { QuorumReach } from "./quorum-reach.ts";
 import { storedConfigNumber } from "./stored-identity.ts";
 
 /** A voter that has to resume its grant answers only the second request, and 40 are sent per lease. */
@@ -15,6 +14,17 @@ const roundTripMs = 150;
 /** An extension is requested this many renewal periods after the last one. */
 const latePeriods = 1.25;
 const clockResolutionMs = 20;
+
+/** What `quorum-reach.ts` knows of the hosts' agents. */
+interface AgentReach {
+  of(machine: Machine): {
+    readonly leaseDueMs: number;
+    readonly downMs: number;
+    readonly voter: VoterId | undefined;
+    readonly voters: ReadonlyMap<Machine, number>;
+  };
+  admits(voter: Machine, host: Machine): boolean;
+}
 
 export function isOnStandby({ agent, standby, charter, frozen }: Machine): boolean {
   return agent === undefined && standby !== undefined && charter !== undefined && !frozen;
@@ -29,7 +39,7 @@ export function leaseLeftMs(machine: Machine): number {
 
 export class StandbyReach {
   readonly #fleet: ObservedFleet;
-  readonly #reach: QuorumReach;
+  readonly #reach: AgentReach;
   /** By host: the voters that would extend its lease, each with the time since which it would. */
   readonly #serving = new Map<Machine, Map<Machine, number>>();
   /** By host: the configuration under which an agent has renewed since the charter was last removed. */
@@ -37,7 +47,7 @@ export class StandbyReach {
   /** The hosts whose standby has given up the lease, until their next agent has renewed it. */
   readonly #givenUp = new Set<Machine>();
 
-  constructor(fleet: ObservedFleet, reach: QuorumReach) {
+  constructor(fleet: ObservedFleet, reach: AgentReach) {
     this.#fleet = fleet;
     this.#reach = reach;
   }

@@ -254,9 +254,9 @@ const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>
   "replace-voter": (w) => {
     const out = w.node();
     w.expect("by");
-    return { kind: "replace-voter", out, by: w.node(), isUnchecked: w.take("unchecked") };
+    return { kind: "replace-voter", out, by: w.node(), isUnchecked: w.take("unchecked"), isForced: w.take("forced") };
   },
-  "change-profile": (w) => ({ kind: "change-profile", profile: readProfile(w) }),
+  "change-profile": (w) => ({ kind: "change-profile", profile: readProfile(w), isForced: w.take("forced") }),
   drain: (w) => ({ kind: "drain", host: w.node() }),
   undrain: (w) => ({ kind: "undrain", host: w.node() }),
   release: (w) => {

@@ -45,11 +45,11 @@ function awaitLockedOutCopies(world: World): void {
     runUntil(world, world.queue.nowMs + lockedOutMs);
 }
 
-/** A host that died while no host had a quorum fails over only after the voters' grace (docs/failover.md). */
+/** A host that died while another had no quorum may fail over only after the grace (docs/failover.md). */
 function awaitOutageGrace(world: World): void {
   const alive = world.members().filter(({ powered }) => powered);
   if (alive.length === 0 || alive.length === world.members().length) return;
-  const endedMs = Math.min(...alive.map((machine) => world.oracle.outages.reach.of(machine).lostMs));
+  const endedMs = Math.max(...alive.map((machine) => world.oracle.outages.reach.of(machine).lostMs));
   // The fleet's first start is no outage.
   if (world.spec.faults.every(({ atMs }) => atMs > endedMs)) return;
   if (livenessViolation(world).length > 0) runUntil(world, endedMs + outageGraceMs + failoverDeadlineMs(world));

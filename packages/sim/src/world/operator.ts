@@ -1,6 +1,6 @@
 import type { Command } from "@berth/agent/operations/command-table";
 import type { HoldSubject, OperatorCommand, Voter } from "@berth/claims";
-import { endOf } from "../faults/faults.ts";
+import { endOf, type FaultShapes } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
 import { storedConfigNumber, voterOf } from "../oracle/stored-identity.ts";
@@ -12,6 +12,10 @@ import { StopCommands } from "./stop-commands.ts";
 
 const retryMs = 10_000;
 const drainAnswerMs = 200;
+
+type ChangeOptions = Pick<FaultShapes["replace-voter"], "isUnchecked" | "isForced">;
+
+const forceOf = ({ isForced }: ChangeOptions) => isForced === true && { force: true as const };
 
 /**
  * Simulates an operator who runs `berth` commands. A command goes to one agent and may be lost with it. A change of
@@ -94,24 +98,24 @@ export class Operator {
   }
 
   /** Creates a voter on `by` if it has none, as after a disk wipe, and has it replace the voter on `out`. */
-  replaceVoter(out: Machine, by: Machine, isUnchecked = false): void {
+  replaceVoter(out: Machine, by: Machine, options: ChangeOptions = {}): void {
     this.#createVoter(by);
     if (!by.member) by.join();
-    this.#requestVoterChange(out, by, isUnchecked);
+    this.#requestVoterChange(out, by, options);
   }
 
   /** Retries while faults last, until the change has happened or another profile is requested. */
-  changeProfile(name: ProfileName, change = ++this.#profileChanges): void {
+  changeProfile(name: ProfileName, options: ChangeOptions = {}, change = ++this.#profileChanges): void {
     const fleet = this.#fleet;
     const config = fleet.oracle.claims.latestConfig();
     if (change !== this.#profileChanges || config === undefined || config.profile.name === name) return;
     // Simulated hosts do not report their watchdog devices. Seeds draw only profiles that allow for them.
-    const command = { kind: "change-profile", profile: name, ignore_watchdog: true } as const;
+    const command = { kind: "change-profile", profile: name, ignore_watchdog: true, ...forceOf(options) } as const;
     const target = this.#anyAgent((machine) => this.#accepts(machine, command));
     const asked = target ?? fleet.members().find(({ isResponsive }) => isResponsive);
     if (asked !== undefined) this.request(asked, command);
     if (fleet.queue.nowMs < endOf(fleet.spec.faults, nodeCount(fleet.spec)))
-      fleet.queue.after(retryMs, () => this.changeProfile(name, change), undefined);
+      fleet.queue.after(retryMs, () => this.changeProfile(name, options, change), undefined);
   }
 
   /** Resets the quorum from one host's voter when no majority is left. Retries until the new voter set is active. */
@@ -169,7 +173,7 @@ export class Operator {
     if (machine.member) machine.restartAgent();
   }
 
-  #requestVoterChange(out: Machine, by: Machine, isUnchecked: boolean): void {
+  #requestVoterChange(out: Machine, by: Machine, options: ChangeOptions): void {
     const fleet = this.#fleet;
     const incoming = voterOf(by);
     const before = this.#failedRequests.get(by.name) ?? 0;
@@ -180,13 +184,13 @@ export class Operator {
     const voters: Voter[] = [...others, { voter: incoming, host: by.name }];
     if (voters.length % 2 === 1 && new Set(voters.map(({ host }) => host)).size === voters.length) {
       const target = this.#anyAgent(() => true);
-      const command = { kind: "change-voters" as const, voters };
-      if (target !== undefined && isUnchecked) this.send(target, command);
+      const command = { kind: "change-voters" as const, voters, ...forceOf(options) };
+      if (target !== undefined && options.isUnchecked === true) this.send(target, command);
       else if (target !== undefined) this.request(target, command);
       const areFaultsOver = fleet.queue.nowMs > endOf(fleet.spec.faults, nodeCount(fleet.spec));
       if (areFaultsOver && by.isResponsive && hasQuorum(fleet)) this.#failedRequests.set(by.name, before + 1);
     }
-    fleet.queue.after(retryMs, () => this.#requestVoterChange(out, by, isUnchecked), undefined);
+    fleet.queue.after(retryMs, () => this.#requestVoterChange(out, by, options), undefined);
   }
 
   #isActive(voter: string): boolean {

@@ -311,11 +311,12 @@ export class World implements Fleet {
       send: (from, to, message) => this.#send(this.machineAt(from), to, message),
       sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
       hasStandby: (node) => spec.withoutStandby?.includes(node) !== true,
-      answersProbe: (from, host) => {
-        const to = this.#byName.get(host);
-        if (to?.agent?.stopped !== false || spec.blocksDatagrams === true) return false;
-        return this.network.isClear(from, to.node, true) && this.network.isClear(to.node, from, true);
-      },
+      probe: (from, text) =>
+        this.members().flatMap(({ node, identity, agent }) => {
+          if (agent?.stopped !== false || spec.blocksDatagrams === true) return [];
+          if (!this.network.isClear(from, node, true) || !this.network.isClear(node, from, true)) return [];
+          return { host: identity, text: agent.leaseThread.respond(this.machineAt(from).identity, text) };
+        }),
       notify: (from, to, notice) => {
         const target = this.#byName.get(to);
         if (target !== undefined && this.#links?.send(this.machineAt(from), target, notice))

@@ -41,6 +41,7 @@ const extender = new LeaseExtender({
 
 const channel = new LeaseChannel(identity, {
   receive: (from, message) => extender.receive(from, message),
+  respond: (from, text) => extender.respond(from, text),
   onProbed: (host) => notify({ kind: "probed", host }),
   onListenFailed: (endpoint, code) => {
     if (code === "EADDRINUSE" && rebind.left-- > 0) setTimeout(() => channel.listen([endpoint]), rebind.everyMs);

@@ -1,7 +1,8 @@
-import { type Profile, profiles } from "@berth/claims";
+import { majority, type Profile, profiles } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { watchdogSetUpCommand } from "../../dead-man/watchdog-reset-time.ts";
+import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
 import { refusal } from "../host-checks.ts";
@@ -12,10 +13,12 @@ export const changeProfile = operation({
     kind: z.literal("change-profile"),
     profile: z.enum(Object.keys(profiles) as (keyof typeof profiles)[]),
     ignore_watchdog: z.boolean().optional(),
+    force: z.boolean().optional(),
   }),
   describe: ({ profile }) => `change-profile to ${profile}`,
-  detail: ({ ignore_watchdog }) => (ignore_watchdog === true ? "ignoring watchdog devices" : undefined),
-  validate({ kind, profile: name, ignore_watchdog }, { snapshot }) {
+  detail: ({ ignore_watchdog, force }) =>
+    [ignore_watchdog && "ignoring watchdog devices", force && "forced"].filter(Boolean).join(", ") || undefined,
+  validate({ kind, profile: name, ignore_watchdog, force }, { snapshot }) {
     const profile = profiles[name];
     const members = [...reachabilityByHost(snapshot).values()].filter(
       ({ member }) => member && member.role !== "observer",
@@ -25,20 +28,29 @@ export const changeProfile = operation({
         remedy: "Change the profile on a host whose role is voter or member.",
       });
     if (name === snapshot.claims.config.profile.name) return { steps: [], unchanged: true };
-    requireVoters(snapshot);
+    if (force !== true) refuseUnderStandby(snapshot.claims);
+    requireVoters(snapshot, force === true);
     requireUpgraded(members, snapshot);
     if (ignore_watchdog !== true) requireWatchdogs(profile, members, snapshot);
     return {
-      steps: [{ kind, profile }],
+      steps: [{ kind, profile, ...(force === true && { force }) }],
       left_out: members.filter(({ isReachable }) => !isReachable).map(({ host }) => host),
     };
   },
 });
 
 /** All voters must be reachable: one that misses the change stops voting until it receives the new configuration. */
-function requireVoters(snapshot: AgentSnapshot): void {
-  const hosts = snapshot.claims.config.voters.map(({ host }) => host);
-  const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.isReachable !== true);
+function requireVoters(snapshot: AgentSnapshot, isForced: boolean): void {
+  const { config, extendedLeases = [], standbysWithGuests = [] } = snapshot.claims;
+  const onStandby = [
+    ...standbysWithGuests,
+    ...extendedLeases.flatMap(({ host, isStandby }) => (isStandby ? host : [])),
+  ];
+  const hosts = config.voters.map(({ host }) => host);
+  const unreachable = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.isReachable !== true);
+  // A forced change leaves out voters under a standby, provided that the others can complete it.
+  const hasMajority = hosts.length - unreachable.length >= majority(hosts.length);
+  const absent = unreachable.filter((host) => !(isForced && hasMajority && onStandby.includes(host)));
   if (absent.length === 0) return;
   throw refusal(
     `the profile can change only while every voter is reachable; unreachable: ${absent.join(", ")}`,

@@ -1,11 +1,16 @@
 import * as z from "zod";
 import { refuseHeld } from "../../membership/holds.ts";
+import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
 import { operation, voters } from "../operation.ts";
 
 export const changeVoters = operation({
-  schema: z.strictObject({ kind: z.literal("change-voters"), voters }),
+  schema: z.strictObject({ kind: z.literal("change-voters"), voters, force: z.boolean().optional() }),
   describe: ({ voters }) => `change-voters to ${voters.map(({ host }) => host).join(", ")}`,
-  validate: ({ kind, voters }) => ({ steps: [{ kind, voters }] }),
+  detail: ({ force }) => (force === true ? "forced" : undefined),
+  validate({ kind, voters, force }, { snapshot }) {
+    if (force !== true) refuseUnderStandby(snapshot.claims);
+    return { steps: [{ kind, voters, ...(force === true && { force }) }] };
+  },
 });
 
 /** Only checks that the membership may change. The CLI itself signs the new member list with the fleet key. */

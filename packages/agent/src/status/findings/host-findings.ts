@@ -86,17 +86,29 @@ const isLinkBroken = (host: HostItem): boolean =>
   isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
 
 export function missingAgents({ status }: FindingInput): FindingResult | undefined {
-  const names = status.hosts.filter((host) => host.on_standby).map(({ name }) => name);
-  const [first] = names;
+  const hosts = status.hosts.filter((host) => host.on_standby);
+  const names = hosts.map(({ name }) => name);
+  const first = (hosts.find((host) => host.stopped_guests !== undefined) ?? hosts[0])?.name;
   if (first === undefined) return undefined;
+  const stopped = hosts.flatMap((host) => host.stopped_guests ?? []);
+  const outage = stopped.length === 0 ? "" : `, and ${listed(stopped)} ${verb(stopped, "has", "have")} stopped`;
   return {
-    headline: `${listed(names)} ${verb(names, "has", "have")} no agent`,
-    lines: names.map(
-      (name) => `the agent of ${name} is down: its standby keeps the lease, and its guests run unmanaged`,
-    ),
+    headline: `${listed(names)} ${verb(names, "has", "have")} no agent${outage}`,
+    lines: hosts.map(standbyText),
     on: first,
     command: "journalctl -u berth-agent -n 50",
+    ...(stopped.length > 0 && {
+      guests: stopped,
+      what_to_do: `Repair the agent on ${first} and start it, which restarts the stopped guests. They also fail over once other hosts can take all of its unpinned guests. \`systemctl stop berth-agent\` there forces that, and pauses those that no host takes.`,
+    }),
   };
+}
+
+function standbyText({ name, stopped_guests: stopped, unplaced_guests: unplaced }: HostItem): string {
+  const kept = `the agent of ${name} is down: its standby keeps the lease`;
+  if (stopped === undefined) return `${kept}, and its guests run unmanaged`;
+  const why = unplaced === undefined ? "" : `; no other host can take ${listed(unplaced)}`;
+  return `${kept}, and ${listed(stopped)} ${verb(stopped, "has", "have")} stopped there${why}`;
 }
 
 export function unreachableHosts({ status }: FindingInput): FindingResult | undefined {

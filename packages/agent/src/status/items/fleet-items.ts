@@ -93,8 +93,12 @@ export interface HostItem {
   readonly heard_by: readonly string[];
   /** The host keeps its lease over UDP without a peer connection, so its guests do not fail over. */
   readonly lease_extended?: true;
-  /** The host's agent is down, and its standby keeps the lease. Only voters report this. */
+  /** The host's agent is down, and its standby keeps the lease. */
   readonly on_standby?: true;
+  /** The guests that its standby reports as off or paused, or as waiting for the agent. Absent if there are none. */
+  readonly stopped_guests?: readonly string[];
+  /** While a guest is stopped: the host's guests that no other host could take, if any are known. */
+  readonly unplaced_guests?: readonly string[];
   readonly role: string;
   /** Whether the host last reported that it has the fleet key. Absent if it has not reported. */
   readonly signer?: boolean;

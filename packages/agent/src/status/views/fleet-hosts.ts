@@ -68,8 +68,10 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
   const isExtended = self
     ? snapshot.claims.extendedLeases?.some((each) => each.host === host)
     : reachability.keepsLease;
-  const isOnStandby =
-    isExtended && snapshot.claims.extendedLeases?.some((each) => each.host === host && each.isStandby);
+  const standby = isExtended
+    ? snapshot.claims.extendedLeases?.find((each) => each.host === host && each.isStandby)
+    : undefined;
+  const { stoppedGuests = [], unplacedGuests = [] } = standby ?? {};
   const signer = snapshot.troubles?.get(host)?.signs;
   return {
     name: host,
@@ -78,7 +80,9 @@ function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<Hos
     ...(reachability.silence === "" ? {} : { state_reason: reachability.silence }),
     heard_by: reachability.heardBy,
     ...(isExtended && { lease_extended: true }),
-    ...(isOnStandby && { on_standby: true }),
+    ...(standby && { on_standby: true }),
+    ...(stoppedGuests.length > 0 && { stopped_guests: stoppedGuests }),
+    ...(stoppedGuests.length > 0 && unplacedGuests.length > 0 && { unplaced_guests: unplacedGuests }),
     role: member?.role ?? peer?.member.role ?? "unknown",
     ...(signer !== undefined && { signer }),
     hypervisor: member?.hypervisor ?? true,

@@ -163,7 +163,8 @@ function skipsOwnerWait({ here }: ControllerContext, { claimRequested, known }: 
 
 function leftToOwnerMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
-  return owner === null || skipsOwnerWait(context, g) ? 0 : context.startupBarrier.reservedUntilMs(owner);
+  if (owner === null || skipsOwnerWait(context, g)) return 0;
+  return Math.max(context.startupBarrier.reservedUntilMs(owner), context.holder.outageGrace.untilMs(owner));
 }
 
 /** Returns the time (boot time) from which any host may claim the guest; infinity while its owner is alive. */
@@ -214,8 +215,9 @@ function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   if (g.known === undefined) return "its state is not known yet";
   const leftS = Math.ceil((leftToOwnerMs(context, g) - now.bootMs) / 1_000);
   const { owner } = g.known;
+  const isLate = context.holder.outageGrace.untilMs(owner ?? "") > now.bootMs;
   if (leftS > 0)
-    return `reserved for another ${leftS} s for ${owner}, which may still be booting; \`berth confirm-dead ${owner}\` ends the wait`;
+    return `reserved for another ${leftS} s for ${owner}, which may still be ${isLate ? "reconnecting" : "booting"}; \`berth confirm-dead ${owner}\` ends the wait`;
   if (owner !== null && context.holds.holdsHost(owner))
     return `its owner ${owner} has not renewed its lease, but is held`;
   if (g.known.owner !== null) return `its owner ${g.known.owner} has not renewed its lease`;

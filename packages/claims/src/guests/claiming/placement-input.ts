@@ -31,7 +31,8 @@ export function buildPlacementSnapshot(
     const where = whereOf(g);
     const isWanted = g.promise !== undefined && promise.wanted !== "down";
     if (!isWanted && where.host === null) continue;
-    const { guest, placementKey, memoryKib, wishes: affinity = noAffinity } = promise;
+    const { guest, placementKey, wishes: affinity = noAffinity } = promise;
+    const memoryKib = awaitsIdentity(context, g, now) ? 0 : promise.memoryKib;
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
     const obstacles = obstaclesOf(context, guest);
     const home = here.homes.get(guest);
@@ -56,8 +57,13 @@ export function buildPlacementSnapshot(
   const members = [...adverts].filter(([host]) => host === self || startupBarrier.isMember(host));
   return {
     guests,
-    hosts: members.map(([host, advert]) => placementHost(context, host, advert, promised.get(host) ?? 0)),
+    hosts: members.map(([host, advert]) => placementHost(context, host, advert, promised.get(host) ?? 0, now)),
   };
+}
+
+/** A guest whose UUID or disk another guest has may wait indefinitely, so no memory is set aside for it meanwhile. */
+function awaitsIdentity({ claimant }: ControllerContext, g: GuestState, now: Now): boolean {
+  return g.vacancy !== undefined && g.nextTryMs > now.bootMs && claimant.conflictOf(g.guest) !== undefined;
 }
 
 /** The longest time by which a host's advertised load can precede the adverts of the guests in it. */
@@ -96,11 +102,13 @@ function placementHost(
   host: HostId,
   advert: HostAdvert,
   promisedKib: number,
+  now: Now,
 ): PlacementHost {
   const { weight, memoryFreeKib: freeKib } = advert;
   const { matches, prefers, capacityKib: advertisedKib = freeKib + promisedKib } = decodeHostAdvert(advert);
   const capacityKib = advertisedKib >= unlimitedKib ? Number.POSITIVE_INFINITY : advertisedKib;
-  const closed = whyClosed(context, host, advert);
+  const closed =
+    host !== context.self && context.isOnStandby(host, now) ? "has no agent" : whyClosed(context, host, advert);
   return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: context.holds.holdsHost(host) };
 }
 

@@ -42,16 +42,20 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId,
   const conditions = {
     ...advertisedConditions(advert, g.promise?.placementKey ?? ""),
     ...readinessConditions(obstacleOn(context, host, g.guest)),
-    unreachable: isSilent(context, host, now),
+    unreachable: isSilent(context, host, now) || context.isOnStandby(host, now),
     held: context.holds.holdsHost(host),
     late: advert && isLate(context, host, advert),
   };
   return obstacleTo(canGoLive(g) ? "migrate" : "restart", conditions) === undefined;
 }
 
-/** Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. */
+/**
+ * Without a quorum, no voter reports which hosts are late, and a dead host's last advert looks healthy. The first
+ * advert that an agent run receives shows nothing, because a peer may have kept it for any time.
+ */
 function isSilent(context: ControllerContext, host: HostId, now: Now): boolean {
-  return !reachesQuorum(context, now) && !isSeenLately(context, host, now);
+  const isSeenAgain = (context.gossip.lastSeenMs(host) ?? 0) > context.startupBarrier.firstSeenMs(host);
+  return host !== context.self && !reachesQuorum(context, now) && !(isSeenAgain && isSeenLately(context, host, now));
 }
 
 export function isSeenLately({ gossip }: ControllerContext, host: HostId, now: Now): boolean {
