@@ -105,6 +105,9 @@ export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
   const { faults, guests } = fleet.spec;
   const isRestored = faults.some((fault) => "restoredOn" in fault && guests[fault.guest]?.name === guest);
   if (epoch > 0 && !(isRestored && owner === null)) return false;
+  // A voter serves no first claim of a guest that a silent machine with the claimant's name ran in gossip mode.
+  const changesMode = guests.some(({ name, changesMode }) => name === guest && changesMode === true);
+  if (changesMode && fleet.clones.some(({ powered }) => !powered)) return true;
   return fleet.members().some(({ agent }) => {
     const awaited = fleet.machineNamed(agent?.core.guest(guest)?.awaitedHost ?? "");
     return awaited !== undefined && !awaited.isResponsive;
