@@ -184,8 +184,12 @@ export interface ExtendedHost {
   readonly host: HostId;
   /** The hosts of the voters that are known to extend it. Empty for the viewing host itself. */
   readonly by: readonly HostId[];
-  /** The requests come from the host's standby, so its agent is down. Only voters know that. */
+  /** The requests come from the host's standby, so its agent is down. Voters of earlier releases tell no other host. */
   readonly isStandby?: true;
+  /** The guests that the standby reports as off or paused, or as waiting for its agent. */
+  readonly stoppedGuests?: readonly GuestId[];
+  /** While a guest is stopped: the standby's guests that no other host could take. */
+  readonly unplacedGuests?: readonly GuestId[];
 }
 
 /** How this host's ballots fare. The counts begin with the agent run. */
@@ -229,6 +233,8 @@ export interface HostView {
   readonly extendedLeases?: readonly ExtendedHost[];
   /** Absent from the snapshots of releases up to 0.4.0. */
   readonly ballots?: BallotsView;
+  /** The hosts without an agent whose guests a change of voters or profile would restart. Absent if there are none. */
+  readonly standbysWithGuests?: readonly HostId[];
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

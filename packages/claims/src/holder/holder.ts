@@ -16,6 +16,7 @@ import type { Renew, RenewReply } from "../formats/messages.ts";
 import type { Identity } from "../formats/records.ts";
 import type { Rules } from "../rules/rules.ts";
 import { LeaseLapses } from "./lease-lapses.ts";
+import { OutageGrace } from "./outage-grace.ts";
 import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**
@@ -54,6 +55,7 @@ export class Holder {
   readonly #host: HostId;
   readonly late = new OverdueHosts();
   readonly lapses: LeaseLapses;
+  readonly outageGrace: OutageGrace;
   readonly #lastReplyAt = new Map<VoterId, Now>();
   #identity: Identity;
   #attempts = new Map<number, Attempt>();
@@ -86,6 +88,7 @@ export class Holder {
   ) {
     this.#deps = deps;
     this.lapses = new LeaseLapses(deps.rules);
+    this.outageGrace = new OutageGrace(deps);
     this.#host = init.host;
     this.#identity = init.identity;
     this.#validUntil = init.validUntil;
@@ -332,8 +335,11 @@ export class Holder {
       this.#heldSinceMs = now.bootMs;
       this.#terms += 1;
     }
-    if (this.#validUntil !== undefined && !this.isLeased(now))
+    if (this.#validUntil !== undefined && !this.isLeased(now)) {
       this.#regained = [{ atMs: now.bootMs, untilMs: until.bootMs }, ...this.#regained.slice(0, 1)];
+      const grantedMs = this.#validUntil.bootMs - attempt.fenceMs;
+      this.outageGrace.onLeaseRegained(grantedMs, membership.config.profile.renewMs, now);
+    }
     const wasEnough = rules.leaseSuffices(this.remainingMs(now), membership.config);
     this.#validUntil = until;
     return !wasEnough;

@@ -201,9 +201,9 @@ const changes = {
     const machine = fleet.machineAt(host);
     if (!machine.member) machine.join();
   },
-  "replace-voter": ({ out, by, isUnchecked }, { fleet, operator }) =>
-    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by), isUnchecked),
-  "change-profile": ({ profile }, { operator }) => operator.changeProfile(profile),
+  "replace-voter": ({ out, by, ...options }, { fleet, operator }) =>
+    operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by), options),
+  "change-profile": ({ profile, ...options }, { operator }) => operator.changeProfile(profile, options),
   drain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "drain"),
   undrain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "undrain"),
   release: ({ guest, to }, { fleet, operator }) => operator.release(guestName(fleet, guest), fleet.machineAt(to)),
@@ -257,7 +257,7 @@ const maintenance = {
       undefined,
     );
   },
-  "planned-restart": ({ host, forMs, graceMs }, { fleet, operator }) => {
+  "planned-restart": ({ host, forMs, graceMs, fails }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
     const { agent } = machine;
     const untilMs = fleet.queue.nowMs + stopWaitMs;
@@ -265,7 +265,10 @@ const maintenance = {
     const exit = (): void => {
       if (machine.agent === agent && agent?.preparesRestart === true && fleet.queue.nowMs < untilMs)
         fleet.queue.after(20, exit, undefined);
-      else during(fleet, forMs, "", (by) => machine.addPlannedStop(by));
+      else
+        during(fleet, forMs, "", (by) =>
+          fails === true ? machine.addAgentDownReason(by) : machine.addPlannedStop(by),
+        );
     };
     exit();
   },

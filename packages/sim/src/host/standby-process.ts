@@ -33,10 +33,14 @@ export class StandbyProcess {
       killTools: () => machine.tools.killAll(),
       readCharter: () => machine.charter,
       readFeed: () => withExtension(machine.feed, machine.extendedLease),
-      probe: (hosts) => {
-        for (const host of hosts) if (ports.answersProbe(machine.node, host)) this.#core.onProbed(host);
+      probe: (texts) => {
+        for (const { host, text } of texts.flatMap((query) => ports.probe(machine.node, query)))
+          this.#core.onProbed(host, text);
       },
-      log: ({ text }) => ports.log(machine.name, `standby: ${text}`),
+      log: ({ code, text }) => {
+        if (code === "STANDBY_GIVES_UP") ports.standbyGaveUp(machine.node);
+        ports.log(machine.name, `standby: ${text}`);
+      },
     });
     queue.after(0, () => this.#observe(), undefined);
   }

@@ -3,6 +3,7 @@ import { pinOf } from "@berth/claims/testing";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
+import { memoryLeftKib } from "./host-memory.ts";
 import { voterOf } from "./stored-identity.ts";
 
 /** The limit in a healthy fleet. A voter change is requested every ten seconds, from a different agent each time. */
@@ -76,6 +77,8 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
   if (data?.isInWindow === true && executing.length === 1 && !stuck && holders.every((each) => isHealthy(fleet, each)))
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
+  const lacksMemory = able.length > 0 && !able.some((machine) => hasMemoryFor(fleet, machine, guest));
+  if (holders.length === 0 && lacksMemory) return undefined;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && desired.mode === "gossip") return undefined;
@@ -91,6 +94,10 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
 }
 
+export function hasMemoryFor(fleet: Fleet, machine: Machine, { name, memoryMib }: GuestSpec): boolean {
+  return memoryLeftKib(fleet, machine, name) >= memoryMib * 1024;
+}
+
 /** A guest that was never claimed may wait for a host that is gone for good, if the other hosts name that host. */
 export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
   if (isPinnedToLostMachine(fleet, guest)) return true;
@@ -98,6 +105,9 @@ export function awaitsLostHost(fleet: Fleet, guest: string): boolean {
   const { faults, guests } = fleet.spec;
   const isRestored = faults.some((fault) => "restoredOn" in fault && guests[fault.guest]?.name === guest);
   if (epoch > 0 && !(isRestored && owner === null)) return false;
+  // A voter serves no first claim of a guest that a silent machine with the claimant's name ran in gossip mode.
+  const changesMode = guests.some(({ name, changesMode }) => name === guest && changesMode === true);
+  if (changesMode && fleet.clones.some(({ powered }) => !powered)) return true;
   return fleet.members().some(({ agent }) => {
     const awaited = fleet.machineNamed(agent?.core.guest(guest)?.awaitedHost ?? "");
     return awaited !== undefined && !awaited.isResponsive;
@@ -146,7 +156,7 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
   const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
   const isExplained = reasons.some((reason) =>
-    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed/.test(
+    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed|not enough memory/.test(
       reason,
     ),
   );

@@ -12,6 +12,11 @@ export interface ObservedFleet {
   readonly network: Pick<Network<unknown>, "isClear">;
   readonly machines: readonly Machine[];
   readonly clones: readonly Machine[];
+  readonly desiredGuests: readonly {
+    readonly wanted: "running" | "down";
+    readonly promised: boolean;
+    readonly eligible: readonly number[];
+  }[];
   readonly oracle: {
     readonly claims: ClaimOracle;
     readonly executions: ExecutionOracle;

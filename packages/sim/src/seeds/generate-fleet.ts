@@ -19,6 +19,7 @@ import { withReplicas } from "../faults/replicas.ts";
 import { withReusedNames } from "../faults/reused-names.ts";
 import { withSiteShutdown } from "../faults/site.ts";
 import { withSlowVoters } from "../faults/slow-voters.ts";
+import { withLastingStandby, withScarceMemory } from "../faults/standbys.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -98,7 +99,9 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const commanded = options.commands === true ? withCommands(crashing, window) : crashing;
   const adopting = options.adoption === true ? withTroubledAdoption(commanded, window) : commanded;
   const reusing = options.names === true ? withReusedNames(adopting, window) : adopting;
-  const working = options.guestJobs === true ? withJobs(reusing, window) : reusing;
+  const unattended = options.standbys === true ? withLastingStandby(reusing, window) : reusing;
+  const sized = options.memory === true ? withScarceMemory(unattended) : unattended;
+  const working = options.guestJobs === true ? withJobs(sized, window) : sized;
   const fleet = { ...working, faults: withoutCollisions(working.faults) };
   const whole = options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
   const sited = options.site === true ? withSiteShutdown(whole, window) : whole;
@@ -119,6 +122,8 @@ function randomOptions(seed: number): GeneratorOptions {
     commands: Prng.stream(seed, "mix commands").chance(0.4),
     blocked: Prng.stream(seed, "mix blocked").chance(0.3),
     crashes: Prng.stream(seed, "mix crashes").chance(0.3),
+    standbys: Prng.stream(seed, "mix standbys").chance(0.25),
+    memory: Prng.stream(seed, "mix memory").chance(0.15),
     offlineChanges: Prng.stream(seed, "mix offline changes").chance(0.5),
     adoption: Prng.stream(seed, "mix adoption").chance(0.15),
     guestJobs: Prng.stream(seed, "mix jobs").chance(0.35),
