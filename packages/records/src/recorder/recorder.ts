@@ -8,7 +8,7 @@ import type { RecordStore } from "../record-store.ts";
 import { Refusal } from "../refusal.ts";
 import { isSameValue } from "../same-value.ts";
 import type { RecordedFirmware } from "../state-record.ts";
-import { attempt, run, type Task, TaskQueues } from "../task.ts";
+import { attempt, immediately, run, type Task, TaskQueues } from "../task.ts";
 import { describe } from "./describe.ts";
 import type { RunningJobs } from "./describe-images.ts";
 import { HistoryKeeper } from "./history-keeper.ts";
@@ -159,6 +159,14 @@ export class Recorder {
   *recordStart(guest: GuestId): Task {
     this.#origins.set(guest, "start");
     yield* this.#gate.recordPaused(guest);
+  }
+
+  /** Ends once the guest's recordings that have begun or are queued have ended. */
+  awaitRecordings(guest: GuestId): Task {
+    return this.#queues.inTurn(
+      guest,
+      immediately(() => {}),
+    );
   }
 
   /**

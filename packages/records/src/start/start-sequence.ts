@@ -19,6 +19,7 @@ export interface StartSequencePorts extends Pick<DiskPorts, "installFirmware"> {
   readonly records: Pick<RecordStore, "markApplied" | "earlierFirmware">;
   readonly recorder: {
     recordStart(guest: GuestId): Task;
+    awaitRecordings(guest: GuestId): Task;
     readonly home: { record(guest: GuestId): Task };
     readonly history: { restore(record: StoredRecord): Task };
   };
@@ -86,6 +87,8 @@ export class StartSequence {
       yield* ports.recorder.home.record(guest);
       yield* startCheck.awaitHome(guest);
     }
+    // A restarted agent may be recording the end of the last run, and with it a definition that no record has yet.
+    yield* ports.recorder.awaitRecordings(guest);
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const mayBeNewer = record?.applied === true || startCheck.hasSurvivingDomain?.(guest) === true;

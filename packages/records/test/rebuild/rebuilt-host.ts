@@ -102,7 +102,12 @@ export function rebuiltHost(self: string, backup?: SavedGuests, surviving?: Stor
   const sequence = new StartSequence({
     startCheck: check,
     records,
-    recorder: { recordStart: nothing, home: { record: nothing }, history: { restore: nothing } },
+    recorder: {
+      recordStart: nothing,
+      awaitRecordings: nothing,
+      home: { record: nothing },
+      history: { restore: nothing },
+    },
     diskAccess: { use: (_guest, _purpose, work) => work(nothing) },
     replicas: { guard: (_guest, acquire) => acquire },
     isManaged: () => false,

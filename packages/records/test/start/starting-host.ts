@@ -140,6 +140,7 @@ export function startingHost(first?: StoredRecord) {
     },
     recorder: {
       recordStart: () => step("record"),
+      awaitRecordings: () => immediately(() => {}),
       home: { record: () => step("record at home") },
       history: { restore: ({ extension }) => (extension?.history ? step("restore history") : immediately(() => {})) },
     },

@@ -107,6 +107,7 @@ const forced: Record<number, object> = {
   410214: { data: true },
   421034: { data: true },
   420636: { data: true },
+  5239: { guestJobs: true },
 };
 
 test.each([
@@ -149,6 +150,7 @@ test.each([
   [474502845, "the oracle expected a manually suspended guest to leave a host that kept its lease over UDP"],
   [474503172, "after a partition, a host destroyed a guest for a host whose outdated advert still matched its class"],
   [2064, "the oracle dated a start that had waited for its storage by the call to the hypervisor"],
+  [5239, "a start restored an older definition while the agent was still recording the newer one after a reboot"],
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true, ...laterOptions, ...forced[seed] });
 });
