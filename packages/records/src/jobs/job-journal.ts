@@ -68,12 +68,12 @@ export class JobJournal<J extends Job> {
   *takeOver(known: J, agentRun?: AgentRunId): Task<J> {
     const { self: host, replica } = this.#ports;
     const round = 1 + Math.max(replica.entries.get(known.id)?.promised.round ?? 0, this.#rounds.get(known.id) ?? 0);
-    const { isChosen, votes } = yield* this.#collect(known, { round, host });
+    const { isChosen, votes, behind } = yield* this.#collect(known, { round, host });
     const newest = votes.reduce((best, { job }) => (compareJobs(job, best) > 0 ? job : best), known);
     if (!isChosen) {
       yield* replica.vote(newest);
       this.#rounds.set(known.id, Math.max(...votes.map(({ promised }) => promised.round)));
-      throw new JobNotStored("no quorum has let this host continue the job");
+      throw behind.length > 0 ? votersBehind(behind) : new JobNotStored("no quorum has let this host continue the job");
     }
     this.#rounds.delete(known.id);
     const job = isFinished(newest) ? newest : { ...newest, round, host, run: agentRun, serial: newest.serial + 1 };
@@ -122,12 +122,15 @@ export class JobJournal<J extends Job> {
   }
 }
 
+function votersBehind(hosts: readonly HostId[]): JobNotStored {
+  return new JobNotStored(
+    `the voters on ${hosts.join(" and ")} have yet to copy the fleet's jobs; bring back or remove the hosts that \`berth status\` lists as down`,
+  );
+}
+
 function notStored(job: Job, { votes, behind }: Tally<Job>): JobNotStored {
   const other = votes.find(({ isAccepted }) => !isAccepted)?.job;
-  if (other === undefined && behind.length > 0)
-    return new JobNotStored(
-      `the voters on ${behind.join(" and ")} have yet to copy the fleet's jobs; bring back or remove the hosts that \`berth status\` lists as down`,
-    );
+  if (other === undefined && behind.length > 0) return votersBehind(behind);
   if (other === undefined) return new JobNotStored("no quorum has stored the job; see `berth status`");
   if (other.id === job.id) return new JobNotStored("another host has taken the job over");
   return new JobConflict(`another command is still working on ${other.guests.join(" and ")}; see \`berth get jobs\``);

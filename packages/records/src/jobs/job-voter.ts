@@ -59,11 +59,6 @@ export class JobVoter<J extends Job> {
     this.#record = record;
   }
 
-  /** The hosts whose jobs this voter has failed to copy, while it cannot count without more of them. */
-  get awaited(): readonly HostId[] {
-    return [...(this.#copy?.failed ?? [])];
-  }
-
   /** The configuration is read after the write. So a vote that counts in an old one precedes any copy for a new one. */
   *vote(job: J, promise?: JobBallot): Task<CountedVote<J>> {
     const vote = yield* this.#ports.replica.vote(job, promise);
