@@ -58,6 +58,10 @@ export class ExecutionOracle {
     this.#report = report;
   }
 
+  isGossip(guest: string): boolean {
+    return this.#guests.get(guest)?.isGossip() === true;
+  }
+
   /** @param isGossip whether policy currently allows the guest to run twice */
   addGuest(guest: string, isGossip: () => boolean): void {
     this.#guests.set(guest, { copies: [], isGossip, overlapSinceMs: 0 });

@@ -117,7 +117,7 @@ export class JobOracle implements JobObserver {
     const hosts = machines.filter((machine) => works(machine) && machine.name === machine.identity);
     const isLost = (host: string | null | undefined) =>
       typeof host === "string" && !works(this.#fleet.machineNamed(host));
-    if (!hosts.some(({ isHypervisor }) => isHypervisor)) return [];
+    if (!hosts.some(({ isHypervisor }) => isHypervisor) || this.#awaitsRemoval()) return [];
     return hosts.flatMap(({ name, disk }) =>
       jobFiles(disk).flatMap(([, entry]) => {
         if (entry === null || isFinished(entry.job)) return [];
@@ -151,9 +151,21 @@ export class JobOracle implements JobObserver {
   }
 
   /** Whether the process belongs to the chosen claim, so that it is to execute again. */
+  /** In gossip mode another host replaces a fenced owner's copy, although the register still names that owner. */
   #isOwned(process: GuestProcess): boolean {
-    const owner = this.#fleet.machineNamed(this.#fleet.oracle.claims.owner(process.guest)?.value.owner ?? "");
-    return owner?.hypervisor.processes.get(process.guest) === process;
+    const { claims, executions } = this.#fleet.oracle;
+    const { owner = null, inc = 0 } = claims.owner(process.guest)?.value ?? {};
+    if (owner === null || (executions.isGossip(process.guest) && inc <= claims.fencedInc(owner))) return false;
+    return this.#fleet.machineNamed(owner)?.hypervisor.processes.get(process.guest) === process;
+  }
+
+  /** Whether lost hosts and damaged files leave no majority with all jobs, until an operator removes those hosts. */
+  #awaitsRemoval(): boolean {
+    const { machines, spec } = this.#fleet;
+    const damaged = spec.faults.flatMap((fault) => (fault.kind === "damaged-job" ? fault.host : []));
+    const lost = machines.flatMap(({ member, isResponsive, node }) => (member && !isResponsive ? node : []));
+    const intact = spec.voters.filter((node) => !damaged.includes(node) && !lost.includes(node));
+    return damaged.length > 0 && lost.length > 0 && 2 * intact.length <= spec.voters.length;
   }
 
   /** Whether a majority of the voters may have lost a job or its latest version. */

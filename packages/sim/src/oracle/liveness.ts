@@ -78,7 +78,8 @@ function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | und
   if (data?.isInWindow === true && executing.length === 1 && !stuck && holders.every((each) => isHealthy(fleet, each)))
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
   const lacksMemory = able.length > 0 && !able.some((machine) => hasMemoryFor(fleet, machine, guest));
-  if (holders.length === 0 && lacksMemory) return undefined;
+  // A copy that an operator has started on a host that may not run the guest stays suspended there.
+  if (lacksMemory && executing.length === 0 && !holders.some((machine) => eligible.includes(machine))) return undefined;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && desired.mode === "gossip") return undefined;
