@@ -56,7 +56,7 @@ export function policySteps(
             asPassing(`${turn.guest} may still be defined on ${lost.join(", ")}, which cannot be reached`);
           const hosts = await definingHosts(turn.guest, fleet).catch(asPassing);
           if (hosts.length > 0) return `${turn.guest} is still defined on ${hosts.join(", ")}`;
-          return isDeleted ? undefined : "waiting for every host to follow the policy";
+          return isDeleted ? awaitedPin(turn.guest, fleet) : "waiting for every host to follow the policy";
         });
       },
     },
@@ -72,6 +72,15 @@ export function policySteps(
       },
     },
   };
+}
+
+/** A removed host does not follow the policy, but keeps running the guests that are pinned to it. */
+async function awaitedPin(guest: string, fleet: FleetAccess): Promise<string | undefined> {
+  const [{ claims }, { up, away }] = await Promise.all([fleet.snapshot(), guestHosts(fleet)]);
+  const { host, reason } = claims.guests.find((view) => view.guest === guest)?.mayRunOn ?? {};
+  return host === undefined || reason !== "pin" || [...up, ...away].includes(host)
+    ? undefined
+    : `${host} may still run ${guest}; if that machine is off, run \`berth confirm-dead ${host}\``;
 }
 
 /** @throws AgentError REFUSED if a later policy has taken the deletion back */
