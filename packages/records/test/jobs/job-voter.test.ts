@@ -102,7 +102,7 @@ test("new voters do not count before they have reached a majority of the old one
   const fleet = fleetWithJob();
   fleet.change(configOf(2, "h3 h4 h5", first));
   fleet.down = ["h1", "h2"];
-  expect(() => takeOver(fleet, "h4")).toThrow("no quorum");
+  expect(() => takeOver(fleet, "h4")).toThrow("have yet to copy the fleet's jobs");
   fleet.down = ["h1"];
   expect(takeOver(fleet, "h4")).toMatchObject({ host: "h4", hasBegun: true });
 });
@@ -112,7 +112,7 @@ test("a voter with a new disk does not count towards the majority of the old vot
   fleet.create("h2", { version: 1 });
   fleet.change(configOf(2, "h1 h2-new h3", first));
   fleet.down = ["h1"];
-  expect(() => takeOver(fleet, "h3")).toThrow("no quorum");
+  expect(() => takeOver(fleet, "h3")).toThrow("have yet to copy the fleet's jobs");
   fleet.down = ["h5"];
   expect(takeOver(fleet, "h3")).toMatchObject({ hasBegun: true });
 });
@@ -121,7 +121,7 @@ test("an old voter that has not learned of the change is no source, because it c
   const fleet = fleetWithJob();
   fleet.change(configOf(2, "h3 h4 h5", first), ["h3", "h4", "h5"]);
   fleet.down = [];
-  expect(() => takeOver(fleet, "h4")).toThrow("no quorum");
+  expect(() => takeOver(fleet, "h4")).toThrow("have yet to copy the fleet's jobs");
 });
 
 test("a host that has missed the change gets no majority of the old voters", () => {
