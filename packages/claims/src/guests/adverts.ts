@@ -116,6 +116,8 @@ export function learnFromGossip(
   const { body, origin } = entry;
   if (body?.kind !== "guest" || body.epoch === 0) return false;
   if (body.owner !== null && body.owner !== origin && body.owner !== context.self) return false;
+  // Epochs in gossip mode are counted without the voters, so a higher one does not replace a claim that they confirmed.
+  if (body.mode === "gossip" && ownedClaim(g)?.by === "quorum") return false;
   if (g.known?.epoch === body.epoch && g.known.owner === body.owner && g.claim.is !== "owned")
     learnPin(g, decodeGuestAdvert(body).run.pin ?? (body.owner === origin ? undefined : g.known.run.pin));
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;

@@ -17,7 +17,7 @@ import { proposeRelease } from "./leaving/stopping.ts";
 import { evaluateOwned } from "./running/owned.ts";
 import { noteStage } from "./running/start-order.ts";
 import { free, ownedClaim } from "./state/claim.ts";
-import { forgetKnownClaim } from "./state/known-claim.ts";
+import { forgetKnownClaim, learnClaim } from "./state/known-claim.ts";
 import { setPhase } from "./state/phase.ts";
 import { retainPromise, takeIsNew } from "./state/policy.ts";
 import { endVacancy } from "./state/vacancy.ts";
@@ -107,6 +107,7 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
   // The register still names this host: replacing the claim needs a fence, which would have ended this incarnation.
   if (registered === owned.epoch && owned.inc === context.holder.identity.inc) {
     setClaim(context, g, { is: "owned", claim: { ...rest, by: "quorum" } });
+    if (g.known?.owner !== context.self) learnClaim(g, { ...rest, owner: context.self }, now);
     return;
   }
   forgetKnownClaim(g);

@@ -154,3 +154,13 @@ test.each([
 ])("the guarantees hold for mixed seed %i with all draws (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true, ...laterOptions, ...forced[seed] });
 });
+
+test.each([
+  [78916664, "after gossip mode, an owner still took another host's claim from that mode for the current one"],
+  [78916657, "the oracle ignored the memory that a plan reserves for a guest that cannot start"],
+  [78916635, "the oracle expected a host without free memory to replace a suspended manual copy"],
+  [78917460, "the oracle expected a job to resume the copy of a fenced host in gossip mode"],
+  [78918692, "the oracle expected jobs to end although a damaged file and a lost host had left no majority"],
+])("the guarantees hold for mixed seed %i with standbys, memory and jobs (regression: %s)", (seed) => {
+  expectNoViolation(seed, { mixed: true });
+});
