@@ -7,6 +7,7 @@ import type {
   GuestId,
   Host,
   HostId,
+  JobPause,
   JobPauseEvent,
   JobRules,
   LeaseTerm,
@@ -144,10 +145,19 @@ export class JobEngine<J extends Job> {
   #endOrphanedPauses(): void {
     const { claims, replica, notify } = this.#ports;
     for (const pause of claims.jobPauses()) {
+      if (this.#turns.has(pause.job)) continue;
       const job = replica.get(pause.job);
-      if ((job === undefined || isFinished(job)) && !this.#turns.has(pause.job))
-        notify({ kind: "job-pause-ends", ...pause });
+      if (job !== undefined && isFinished(job)) notify({ kind: "job-pause-ends", ...pause });
+      if (job === undefined && !this.#busy.has(pause.job)) this.#whileBusy(pause.job, this.#endPauseOfLostJob(pause));
     }
+  }
+
+  /** This host's copy may have been damaged, so the job is gone only if no other host has it either. */
+  *#endPauseOfLostJob(pause: JobPause): Task {
+    const { peers, replica, notify } = this.#ports;
+    const readings = yield* all(peers.hosts().map((host) => attempt(fetchJob(this.#ports, host, pause.job))));
+    if (readings.every(({ ok }) => ok) && replica.get(pause.job) === undefined)
+      notify({ kind: "job-pause-ends", ...pause });
   }
 
   #notesOf(id: string): Notes {

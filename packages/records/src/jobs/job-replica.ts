@@ -1,6 +1,6 @@
 /** One host's copies of the fleet's jobs. It is the acceptor of a Paxos register for each job. */
 import { type Task, TaskQueues } from "../task.ts";
-import { compareBallots, compareJobs, isFinished, type Job, type JobBallot } from "./job.ts";
+import { compareBallots, compareJobs, isFinished, isProposal, type Job, type JobBallot } from "./job.ts";
 
 export interface JobEntry<J extends Job> {
   readonly job: J;
@@ -57,9 +57,10 @@ export class JobReplica<J extends Job> {
     if (rival !== undefined) return { ...rival, isAccepted: false };
     const newest = held === undefined || compareJobs(job, held.job) > 0 ? job : held.job;
     const { round, host } = promise ?? job;
-    // A host that has missed a takeover gets no promise, because it would interrupt the new runner.
-    const isHigher =
-      held === undefined || (compareBallots({ round, host }, held.promised) > 0 && compareBallots(job, newest) >= 0);
+    // A host that has missed a takeover or the job's start gets no promise, because it would interrupt the runner.
+    const isInformed =
+      compareBallots(job, newest) >= 0 && (promise !== undefined || !isProposal(job) || newest === job);
+    const isHigher = held === undefined || (compareBallots({ round, host }, held.promised) > 0 && isInformed);
     const isAllowed = held === undefined || isFinished(job) || compareBallots(job, held.promised) >= 0;
     const entry = { job: newest, promised: isHigher ? { round, host } : held.promised };
     if (isHigher || newest !== held.job) {

@@ -5,7 +5,7 @@
 import { type Configuration, type DurableRecord, type Host, type HostId, type JobRules, majority } from "@berth/claims";
 import { Refusal } from "../refusal.ts";
 import { attempt, run, type Task } from "../task.ts";
-import { isFinished, type Job, type JobBallot } from "./job.ts";
+import { isFinished, isProposal, type Job, type JobBallot } from "./job.ts";
 import type { CaughtUp, CountedVote, JobListing, JobPeers } from "./job-peers.ts";
 import type { JobReplica } from "./job-replica.ts";
 
@@ -125,7 +125,7 @@ export class JobVoter<J extends Job> {
     const { peers, replica } = this.#ports;
     for (const id of ids) {
       const held = replica.get(id);
-      if (held !== undefined && isFinished(held)) continue;
+      if (held !== undefined && isFinished(held) && !isProposal(held)) continue;
       const { job, promised } = yield* peers.read(host, id);
       if (job !== undefined) yield* replica.merge({ job, promised: promised ?? job });
     }

@@ -120,7 +120,20 @@ export function compareBallots(a: JobBallot, b: JobBallot): number {
   return a.round - b.round || Number(a.host > b.host) - Number(a.host < b.host);
 }
 
+/**
+ * Whether this is a job's first version, or the withdrawal of that. Neither needs a majority's consent, and several
+ * hosts may have written one, because a client may repeat its request with the same id on another host.
+ */
+export function isProposal({ round, serial, phase }: Job): boolean {
+  return round === 0 && (serial === 1 || (serial === 2 && phase === "undone"));
+}
+
 /** A job is marked as finished only after its last effect, so that version outranks those of any ballot. */
 export function compareJobs(a: Job, b: Job): number {
-  return Number(isFinished(a)) - Number(isFinished(b)) || compareBallots(a, b) || a.serial - b.serial;
+  return (
+    Number(isProposal(b)) - Number(isProposal(a)) ||
+    Number(isFinished(a)) - Number(isFinished(b)) ||
+    compareBallots(a, b) ||
+    a.serial - b.serial
+  );
 }

@@ -131,6 +131,17 @@ test("a host that has missed the change gets no majority of the old voters", () 
   expect(() => now(fleet.host("h1").journal.write({ ...begun, serial: 3 }))).toThrow("have yet to copy");
 });
 
+test("a request that is repeated on another host neither interrupts nor withdraws the job", () => {
+  const fleet = fleetWithJob();
+  const { journal } = fleet.host("h5");
+  const repeated = { ...job, host: "h5" };
+  fleet.down = [];
+  expect(() => now(journal.begin(repeated))).toThrow("another host has taken the job over");
+  expect(() => now(journal.write({ ...repeated, serial: 2, phase: "undone" }))).toThrow();
+  now(fleet.host("h1").journal.write({ ...begun, serial: 3 }));
+  expect(fleet.host("h5").replica.get(job.id)).toMatchObject({ host: "h1", phase: "forward", serial: 3 });
+});
+
 test("a job that is running continues through a change of voters", () => {
   const fleet = fleetWithJob();
   fleet.change(configOf(2, "h3 h4 h5", first));
