@@ -36,7 +36,11 @@ export class Pins {
   /** Whether another machine may be running the guest, whatever has become of its lease. */
   isElsewhere(value: RegisterValue | undefined): boolean {
     if (value?.run.pin === undefined || value.owner === null || this.isOwn(value)) return false;
-    return this.#rules.blocksClaim(!this.#rules.isEnded(this.#confirmed.get(value.owner) ?? 0, value.inc));
+    return this.#rules.blocksClaim(!this.isConfirmedDead(value.owner, value.inc));
+  }
+
+  isConfirmedDead(host: HostId, inc: number): boolean {
+    return this.#rules.isEnded(this.#confirmed.get(host) ?? 0, inc);
   }
 
   onConfirmedDead(host: HostId, inc: number): void {

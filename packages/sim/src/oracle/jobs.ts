@@ -121,7 +121,9 @@ export class JobOracle implements JobObserver {
     return hosts.flatMap(({ name, disk }) =>
       jobFiles(disk).flatMap(([, entry]) => {
         if (entry === null || isFinished(entry.job)) return [];
-        const { id, host, guests, waitsFor } = entry.job;
+        const { id, host, guests, waitsFor, beganUnder } = entry.job;
+        // A reset can lose the claim under which the step began. It may have had a pin, which only `confirm-dead` ends.
+        if (oracle.claims.wasReset && isLost(beganUnder?.host)) return [];
         if (this.#fleet.machineNamed(host)?.isPolicyBroken || isLost(oracle.claims.owner(guests[0] ?? "")?.value.owner))
           return [];
         return `according to ${name}, job ${id} is unfinished on ${host}${waitsFor ? `: ${waitsFor}` : ""}`;

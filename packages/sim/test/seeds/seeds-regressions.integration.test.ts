@@ -157,6 +157,9 @@ test.each([
 
 test.each([
   [78916664, "after gossip mode, an owner still took another host's claim from that mode for the current one"],
+  [192376390, "a host whose copy of a job was damaged ended that job's pause"],
+  [192376428, "a second host withdrew a job with the same id, which ended the first host's pause"],
+  [192376511, "a second host withdrew a job with the same id, which left the first host's step half done"],
   [78916657, "the oracle ignored the memory that a plan reserves for a guest that cannot start"],
   [78916635, "the oracle expected a host without free memory to replace a suspended manual copy"],
   [78917460, "the oracle expected a job to resume the copy of a fenced host in gossip mode"],

@@ -47,7 +47,8 @@ export function unknownProcess(
   { host, inc }: SeenClaim,
   now: Now,
 ): RemoteProcess | undefined {
-  const reason = host === context.self ? undefined : mayStillRun(hostEvidence(context, host, inc, now), "none");
+  if (host === context.self || context.pins.isConfirmedDead(host, inc)) return undefined;
+  const reason = mayStillRun(hostEvidence(context, host, inc, now), "none");
   return reason && { host, reason };
 }
 
