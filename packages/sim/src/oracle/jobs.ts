@@ -85,7 +85,7 @@ export class JobOracle implements JobObserver {
     const pause = this.#pauses.get(process);
     if (!executing || pause?.isInForce !== true) return;
     pause.isInForce = false;
-    if (process.isManual || this.#finished.has(pause.job.id)) return;
+    if (process.isManual || this.#finished.has(pause.job.id) || this.#mayBeLost(pause.job)) return;
     const text = `${machine.name} resumes ${process.guest}, which job ${pause.job.id} has paused`;
     this.#fleet.oracle.report("JOB_PAUSE_ENDED", text);
   }
@@ -122,8 +122,9 @@ export class JobOracle implements JobObserver {
       jobFiles(disk).flatMap(([, entry]) => {
         if (entry === null || isFinished(entry.job)) return [];
         const { id, host, guests, waitsFor, beganUnder } = entry.job;
-        // A reset can lose the claim under which the step began. It may have had a pin, which only `confirm-dead` ends.
-        if (oracle.claims.wasReset && isLost(beganUnder?.host)) return [];
+        // Only `confirm-dead` ends a process in gossip mode, or one whose claim, and perhaps pin, a reset has lost.
+        const mayBeUnconfined = oracle.claims.wasReset || oracle.executions.isGossip(guests[0] ?? "");
+        if (mayBeUnconfined && isLost(beganUnder?.host)) return [];
         if (this.#fleet.machineNamed(host)?.isPolicyBroken || isLost(oracle.claims.owner(guests[0] ?? "")?.value.owner))
           return [];
         return `according to ${name}, job ${id} is unfinished on ${host}${waitsFor ? `: ${waitsFor}` : ""}`;
