@@ -97,7 +97,7 @@ export class JobOracle implements JobObserver {
     const differs = job.steps.some(({ kind }, index) => isExclusive(kind) && this.effectOf(job, index) !== expected);
     if (expected !== undefined && differs) this.#forked(job, `is ${job.phase}`);
     for (const [process, pause] of this.#pauses)
-      if (pause.job.id === job.id && pause.isInForce && this.#isOwned(process))
+      if (pause.job.id === job.id && pause.isInForce && this.#isOwned(process, job.host))
         this.#fleet.oracle.report("JOB_FORKED", `job ${job.id} has ended, and has left ${process.guest} paused`);
   }
 
@@ -154,11 +154,11 @@ export class JobOracle implements JobObserver {
   }
 
   /** Whether the process belongs to the chosen claim, so that it is to execute again. */
-  /** In gossip mode another host replaces a fenced owner's copy, although the register still names that owner. */
-  #isOwned(process: GuestProcess): boolean {
+  /** In gossip mode the job's host can replace a silent owner's copy, although the register still names that owner. */
+  #isOwned(process: GuestProcess, jobHost: string): boolean {
     const { claims, executions } = this.#fleet.oracle;
-    const { owner = null, inc = 0 } = claims.owner(process.guest)?.value ?? {};
-    if (owner === null || (executions.isGossip(process.guest) && inc <= claims.fencedInc(owner))) return false;
+    const { owner = null } = claims.owner(process.guest)?.value ?? {};
+    if (owner === null || (executions.isGossip(process.guest) && owner !== jobHost)) return false;
     return this.#fleet.machineNamed(owner)?.hypervisor.processes.get(process.guest) === process;
   }
 

@@ -162,7 +162,7 @@ test.each([
   [192376511, "a second host withdrew a job with the same id, which left the first host's step half done"],
   [78916657, "the oracle ignored the memory that a plan reserves for a guest that cannot start"],
   [78916635, "the oracle expected a host without free memory to replace a suspended manual copy"],
-  [78917460, "the oracle expected a job to resume the copy of a fenced host in gossip mode"],
+  [78917460, "the oracle expected a job to resume the copy of a silent host in gossip mode"],
   [78918692, "the oracle expected jobs to end although a damaged file and a lost host had left no majority"],
 ])("the guarantees hold for mixed seed %i with standbys, memory and jobs (regression: %s)", (seed) => {
   expectNoViolation(seed, { mixed: true });
