@@ -120,13 +120,16 @@ test("a stopped and deleted guest is adopted as it runs, once an operator has st
 
 test("a new guest does not get the TPM of a deleted one", async () => {
   const secure = create("vault", "--uefi --host h1 --pool slow --push");
+  // Some nested KVMs halt this firmware at once, so the test waits for each start instead of a running guest.
+  const eventsOfLastGuest = async () => (await run("events")).split("create the disk of vault").at(-1);
+  const starts = () => expect.poll(eventsOfLastGuest, soon).toContain("vault is resumed");
   await run(secure);
-  await runs("vault");
+  await starts();
   const tpm = `/var/lib/libvirt/swtpm/${await sh("virsh domuuid vault")}/tpm2`;
   await run("delete vault --disks --yes");
   await sh(`touch ${tpm}/earlier`);
   await run(secure);
-  await runs("vault");
+  await starts();
   expect(await sh(`ls ${tpm}`)).not.toContain("earlier");
   expect(await sh(`ls ${tpm}.former-*`)).toContain("earlier");
 });
