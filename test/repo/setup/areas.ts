@@ -17,7 +17,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: inPackages("claims", "records", "sim"),
     suites: ["integration", "faults", "seeds", "mutation"],
     gate: [
-      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,stores}.integration.test.ts",
+      "packages/sim/test/seeds/seeds-{commands,crashes,data,jobs,pins,replicas,slow,standbys,stores}.integration.test.ts",
       "packages/sim/test/seeds/{seeds-regressions,shrunk-fleets}.integration.test.ts",
       "packages/sim/test/mutants/mutants.integration.test.ts",
     ],
@@ -48,7 +48,7 @@ export const areas: Readonly<Record<string, Area>> = {
   standby: {
     sources: [...inAgent("standby", "dead-man", "daemon", "core"), ...inPackages("p2p"), "deploy/systemd/"],
     suites: ["standby"],
-    gate: ["test/fleet/standby/agent-crashes.system.test.ts"],
+    gate: ["test/fleet/standby/{agent-crashes,stopped-guest}.system.test.ts"],
   },
   membership: {
     sources: [...inPackages("p2p"), ...inAgent("membership"), "packages/cli/src/membership/"],
@@ -95,7 +95,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
     suites: ["disks", "tasks", "interruptions", "life", "everyday", "vm"],
     gate: [
-      "test/fleet/disks/{backup,commands,dissolve,failover,interruptions,reused-names,volumes}.system.test.ts",
+      "test/fleet/disks/{backup,commands,dissolve,failover,interruptions,removed-host,reused-names,volumes}.system.test.ts",
       "test/fleet/jobs/leftovers.system.test.ts",
     ],
   },
