@@ -17,7 +17,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeEach, describe, expect, it } from "vitest";
-import { newJob } from "../../../packages/agent/src/operations/jobs/job-schema.ts";
+import { newJob } from "../../../packages/agent/src/jobs/engine/job-schema.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");

@@ -88,7 +88,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   "guest commands": {
     sources: [
-      ...inAgent("operations"),
+      ...inAgent("operations", "jobs"),
       ...inPackages("records"),
       "packages/cli/src/guests/",
       "deploy/examples/backup/",
@@ -146,12 +146,12 @@ export const areas: Readonly<Record<string, Area>> = {
     gate: ["test/platform/deploy/{package-lifecycle,shutdown-order}.system.test.ts"],
   },
   compatibility: {
-    sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "status")],
+    sources: [...inPackages("cli", "records"), ...inAgent("api", "guests", "operations", "jobs", "status")],
     suites: ["compatibility"],
     gate: ["test/fleet/compatibility/stopped.system.test.ts"],
   },
   upgrade: {
-    sources: ["deploy/", ...inPackages("claims", "p2p", "records"), ...inAgent("api", "operations", "store")],
+    sources: ["deploy/", ...inPackages("claims", "p2p", "records"), ...inAgent("api", "operations", "jobs", "store")],
     suites: ["upgrade", "releases"],
     gate: [
       "test/platform/deploy/package-upgrade.system.test.ts",

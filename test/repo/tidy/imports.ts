@@ -51,6 +51,7 @@ export const agentLayers: readonly string[] = [
   "status",
   "notify",
   "operations",
+  "jobs",
   "api",
   "doctor",
   "daemon",

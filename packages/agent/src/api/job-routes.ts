@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { jobRequestSchema } from "../operations/guest-commands/plan-job.ts";
+import { jobRequestSchema } from "../jobs/commands/plan-job.ts";
 import { text } from "../operations/operation.ts";
 import { envelope } from "../status/items/envelope.ts";
 import { RefusedRequest } from "./api-failure.ts";

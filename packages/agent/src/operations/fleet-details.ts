@@ -1,11 +1,19 @@
 import { type GuestId, type HostId, versionHost } from "@berth/claims";
+import type { StartCheck } from "@berth/records/start/start-check";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { GuestDetails } from "../guests/guest-calls.ts";
+import type { MigrationRpc } from "../migration/migration-rpc.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { itemsOf, knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
-import type { TaskDependencies } from "./tasks/task-context.ts";
+import type { StateRecordStore } from "../storage/records/state-record-store.ts";
+
+interface DetailsDependencies {
+  readonly moves: { readonly rpc: Pick<MigrationRpc, "call" | "register"> };
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "dataObstacles" | "reverting">;
+}
 
 /** `host` runs the guest, ran it last, or has it before its first run. `unknown` says why there are no details. */
 export type DetailsItem =
@@ -45,10 +53,10 @@ function isDown(guest: GuestId, snapshot: AgentSnapshot): boolean {
 
 /** Fetches the details of guests from their hosts on demand, so that gossip does not have to carry them. */
 export class FleetDetails {
-  readonly #deps: Pick<TaskDependencies, "moves" | "records" | "startCheck">;
+  readonly #deps: DetailsDependencies;
   readonly #entries = new Map<GuestId, Entry>();
 
-  constructor(deps: Pick<TaskDependencies, "moves" | "records" | "startCheck">) {
+  constructor(deps: DetailsDependencies) {
     this.#deps = deps;
   }
 

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import type { CommandOf } from "@berth/agent/operations/guest-commands/guest-command";
+import type { CommandOf } from "@berth/agent/jobs/commands/guest-command";
 import type { Command } from "commander";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";

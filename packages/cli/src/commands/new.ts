@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
-import { refuseKeptDisks, requireOnHosts } from "@berth/agent/operations/guest-commands/remote-guest";
+import { refuseKeptDisks, requireOnHosts } from "@berth/agent/jobs/commands/remote-guest";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
 import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -35,7 +35,7 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   if (options.push === true) return push({ ...guest, pool: options.pool }, config, options, session);
   if (options.pool !== undefined)
     throw new CliError("USAGE", "--pool needs --push, because only a job creates a volume");
-  const { refuseConflicts } = await import("@berth/agent/operations/policy-edits/guest-conflicts");
+  const { refuseConflicts } = await import("@berth/agent/jobs/policy-edits/guest-conflicts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
   const followed = withFollowedPolicy(config);

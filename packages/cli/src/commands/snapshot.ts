@@ -1,5 +1,5 @@
 import type { SnapshotItem } from "@berth/agent/guests/guest-calls";
-import { asRefusal, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { asRefusal, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { guestWord } from "@berth/model";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";

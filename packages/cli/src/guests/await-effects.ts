@@ -1,5 +1,5 @@
-import { type Effect, hasEffect } from "@berth/agent/operations/guest-commands/hardware-effects";
-import type { RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { type Effect, hasEffect } from "@berth/agent/jobs/commands/hardware-effects";
+import type { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { guestWord } from "@berth/model";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { JobApi, JobRequest } from "@berth/agent/operations/guest-commands/plan-job";
+import type { JobApi, JobRequest } from "@berth/agent/jobs/commands/plan-job";
 import { isUnderWay, type JobItem, type PushedPolicy, shortId } from "@berth/agent/status/items/job-items";
 import { formatDuration } from "@berth/model";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";

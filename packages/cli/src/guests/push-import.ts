@@ -2,9 +2,9 @@
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { canBePromised, type Existing, importedPolicy } from "@berth/agent/converge/imported-policy";
-import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
-import { editNewest, type PolicyChange } from "@berth/agent/operations/policy-edits/edit-newest";
-import { refusePromised } from "@berth/agent/operations/policy-edits/guest-conflicts";
+import { asRefusal, keptRecordWarnings, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
+import { editNewest, type PolicyChange } from "@berth/agent/jobs/policy-edits/edit-newest";
+import { refusePromised } from "@berth/agent/jobs/policy-edits/guest-conflicts";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { readDaemonConfig } from "../core/host-config.ts";

@@ -1,8 +1,8 @@
 /** The agent runs guest commands. The CLI shows the plan, has it confirmed, and follows the job. */
-import { neededRight } from "@berth/agent/operations/guest-commands/command-rights";
-import type { GuestCommand } from "@berth/agent/operations/guest-commands/guest-command";
-import type { JobApi, JobPlan } from "@berth/agent/operations/guest-commands/plan-job";
-import { RemoteGuest } from "@berth/agent/operations/guest-commands/remote-guest";
+import { neededRight } from "@berth/agent/jobs/commands/command-rights";
+import type { GuestCommand } from "@berth/agent/jobs/commands/guest-command";
+import type { JobApi, JobPlan } from "@berth/agent/jobs/commands/plan-job";
+import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { policyTokenPath } from "@berth/agent/store/jobs-path";
 import { conditionOf } from "@berth/runtime/agent-error";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
@@ -48,7 +48,7 @@ async function planAndFollow(
     .plan(request)
     .catch(async (error: unknown) => {
       if (conditionOf(error) !== "ROUTE_UNKNOWN") throw error;
-      const { clientJobs } = await import("@berth/agent/operations/jobs/client-jobs");
+      const { clientJobs } = await import("@berth/agent/jobs/engine/client-jobs");
       jobs = cleanup.use(
         clientJobs(fleetAccess(client), operator, async () => (await readDaemonConfig(options, session)).config),
       );

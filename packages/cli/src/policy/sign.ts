@@ -1,4 +1,4 @@
-import { requireDeliverable, whyOutdated } from "@berth/agent/operations/policy-edits/push-checks";
+import { requireDeliverable, whyOutdated } from "@berth/agent/jobs/policy-edits/push-checks";
 import { newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
 import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
 import { type SignRequest, signRequested } from "@berth/agent/policy/rollout/sign-request";

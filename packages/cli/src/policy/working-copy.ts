@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { refuseCanary } from "@berth/agent/operations/policy-edits/push-checks";
+import { refuseCanary } from "@berth/agent/jobs/policy-edits/push-checks";
 import { unpackPolicy } from "@berth/agent/policy/rollout/policy-bundle";
 import { newestDocument } from "@berth/agent/policy/rollout/policy-history";
 import { shellWord } from "@berth/model";

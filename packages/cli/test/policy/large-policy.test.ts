@@ -1,4 +1,4 @@
-import { requireDeliverable } from "@berth/agent/operations/policy-edits/push-checks";
+import { requireDeliverable } from "@berth/agent/jobs/policy-edits/push-checks";
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import { smallBundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { expect, test } from "vitest";

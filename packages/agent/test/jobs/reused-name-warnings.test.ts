@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { refuseKeptDisks } from "../../src/operations/guest-commands/remote-guest.ts";
+import { refuseKeptDisks } from "../../src/jobs/commands/remote-guest.ts";
 
 const states = { current: "up", older: "up", silent: "down" };
 const fleet = {

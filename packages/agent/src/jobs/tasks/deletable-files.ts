@@ -10,8 +10,8 @@ import { disksOf } from "@berth/records/written-disks";
 import { backingChain, type DiskSource, diskHost, type InspectedDisk } from "@berth/storage";
 import { definedXml } from "../../guests/definitions/next-definition.ts";
 import { promisedDisks } from "../../storage/records/promised-disks.ts";
-import { givenFiles } from "../jobs/created-files.ts";
-import { readJobs } from "../jobs/job-files.ts";
+import { givenFiles } from "../engine/created-files.ts";
+import { readJobs } from "../engine/job-files.ts";
 import { guestHosts, inspect, lvmHint, refusal, type TaskDependencies } from "./task-context.ts";
 
 interface OwnFile {

@@ -3,8 +3,8 @@ import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
-import type { FleetAccess } from "../fleet-access.ts";
-import { notFound } from "../host-checks.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { notFound } from "../../operations/host-checks.ts";
 
 /** The hosts that run guests. */
 export async function guestHosts(fleet: FleetAccess): Promise<Readonly<Record<"up" | "away", readonly string[]>>> {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { neededJobs } from "../../src/operations/jobs/created-files.ts";
-import type { GuestJob } from "../../src/operations/jobs/job-schema.ts";
+import { neededJobs } from "../../src/jobs/engine/created-files.ts";
+import type { GuestJob } from "../../src/jobs/engine/job-schema.ts";
 
 const path = "/vm/db-vdb.qcow2";
 const job = (id: string, kind: string, createdMs: number, phase = "done") =>

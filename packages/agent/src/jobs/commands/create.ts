@@ -1,7 +1,7 @@
 /** Plans the two commands that add a guest. Its disks exist before policy promises it. */
 
-import type { FleetAccess } from "../fleet-access.ts";
-import { refusal } from "../host-checks.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { poolHost } from "./pools.ts";
 import { guestHosts, keptRecordWarnings, RemoteGuest, refuseKeptDisks } from "./remote-guest.ts";

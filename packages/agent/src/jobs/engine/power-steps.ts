@@ -1,8 +1,8 @@
 /** Keeps a guest off during a revert. The job uses an ordinary stop order, which hosts of earlier releases obey too. */
 import { stoppedOf } from "../../membership/stops.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import { jobOperatorPrefix, shortId } from "../../status/items/job-items.ts";
-import type { FleetAccess } from "../fleet-access.ts";
-import { refusal } from "../host-checks.ts";
 import { asPassing } from "./job-schema.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 

@@ -6,9 +6,9 @@ import type { Recovery } from "@berth/records/jobs/job-run";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import type { GuestTask } from "../../guests/guest-calls.ts";
-import type { FleetAccess } from "../fleet-access.ts";
-import { asRefusal } from "../guest-commands/remote-guest.ts";
-import { refusal } from "../host-checks.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { refusal } from "../../operations/host-checks.ts";
+import { asRefusal } from "../commands/remote-guest.ts";
 import type { JobTurn, StepHandler } from "./job-turn.ts";
 
 const pollMs = 250;

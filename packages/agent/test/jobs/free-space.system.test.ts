@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { startLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { withinReserve } from "../../src/operations/tasks/free-space.ts";
+import { withinReserve } from "../../src/jobs/tasks/free-space.ts";
 
 test("a copy is aborted once its file system is down to the reserve", async () => {
   await using host = await startLibvirtd();

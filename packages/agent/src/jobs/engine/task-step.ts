@@ -2,7 +2,7 @@
 
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { GuestTask } from "../../guests/guest-calls.ts";
-import { refusal } from "../host-checks.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import { diskRecoveries } from "../tasks/disk-recoveries.ts";
 import { taskText, withPlannedTask } from "../tasks/plan-task.ts";
 import { snapshotRecoveries } from "../tasks/snapshot-recoveries.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { openJobFiles } from "../../src/operations/jobs/job-files.ts";
+import { openJobFiles } from "../../src/jobs/engine/job-files.ts";
 
 const caughtUp = { version: 1, caughtUp: { number: 3, voters: [{ host: "h1", voter: "d1" }] } } as const;
 const noDamage = (path: string) => expect.fail(`${path} is damaged`);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PolicyDraft } from "../../src/operations/policy-edits/policy-draft.ts";
+import { PolicyDraft } from "../../src/jobs/policy-edits/policy-draft.ts";
 import { ownFiles } from "../../src/policy/rollout/policy-bundle.ts";
 
 const text = `bundle common site { classes: "rack1" expression => "any"; }

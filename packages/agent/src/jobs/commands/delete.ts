@@ -1,6 +1,6 @@
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { FleetAccess } from "../fleet-access.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
 import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
 import { knowsPools } from "./pools.ts";
 import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "./remote-guest.ts";

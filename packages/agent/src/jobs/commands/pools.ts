@@ -1,7 +1,7 @@
 import { isPoolHost } from "@berth/runtime/config/pool";
-import type { FleetAccess } from "../fleet-access.ts";
-import { notFound, refusal } from "../host-checks.ts";
-import { membersWithout } from "../member-checks.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { notFound, refusal } from "../../operations/host-checks.ts";
+import { membersWithout } from "../../operations/member-checks.ts";
 import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 

@@ -3,10 +3,10 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
+import { type GuestJob, newJob } from "../../src/jobs/engine/job-schema.ts";
+import { JobSigning } from "../../src/jobs/engine/job-signing.ts";
+import { grantLifetimeMs } from "../../src/jobs/engine/job-store.ts";
 import { makeFleet } from "../../src/membership/make-fleet.ts";
-import { type GuestJob, newJob } from "../../src/operations/jobs/job-schema.ts";
-import { JobSigning } from "../../src/operations/jobs/job-signing.ts";
-import { grantLifetimeMs } from "../../src/operations/jobs/job-store.ts";
 
 const resize = (cpus: number) => [{ kind: "policy", edit: { kind: "resize", cpus } } as const];
 const job = newJob({

@@ -3,9 +3,9 @@ import type { HostId } from "@berth/claims";
 import * as z from "zod";
 import { isLiteral, newGuestSchema } from "../../converge/new-guest-schema.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
-import type { FleetAccess } from "../fleet-access.ts";
-import type { JobStep } from "../jobs/job-schema.ts";
-import { name } from "../operation.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
+import { name } from "../../operations/operation.ts";
+import type { JobStep } from "../engine/job-schema.ts";
 import type { Effect } from "./hardware-effects.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 

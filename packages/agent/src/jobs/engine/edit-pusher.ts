@@ -2,12 +2,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { commandEditsOf } from "../../policy/rollout/command-edits.ts";
 import { intactDocument, newestDocument, storedNumbers } from "../../policy/rollout/policy-history.ts";
 import { requirePusher } from "../../policy/rollout/policy-push.ts";
 import { signRequested } from "../../policy/rollout/sign-request.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
-import type { FleetAccess } from "../fleet-access.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { AgentError } from "@berth/runtime/agent-error";
 import { makeRoom } from "@berth/runtime/process/memory-saver";
-import type { FleetAccess } from "../fleet-access.ts";
+import type { FleetAccess } from "../../operations/fleet-access.ts";
 import type { CheckedEdit } from "./edit-newest.ts";
 import type { EditRequest, EditResponse } from "./edit-thread.ts";
 
