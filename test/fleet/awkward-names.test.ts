@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { canBePromised, importedPolicy } from "@berth/agent/converge/imported-policy";
 import { guestWord, operands } from "@berth/model";
 import { expect, it } from "vitest";
-import { writeGuestNames } from "../../packages/agent/src/store/guest-names-file.ts";
 import { parseGuest } from "../../packages/cli/src/core/resource-name.ts";
 import { startFakeFleet } from "../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
+import { writeGuestNames } from "../../packages/dead-man/src/guest-names-file.ts";
 import { launcherIn } from "../support/launcher.ts";
 
 const names = [

@@ -1,8 +1,8 @@
 /** Planned restarts on the default profile, with agents that take far longer than a lease to start. */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { readTmpfsFile } from "@berth/agent/dead-man/tmpfs-file";
 import type { DeadManFeed } from "@berth/claims";
+import { readTmpfsFile } from "@berth/dead-man/tmpfs-file";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";

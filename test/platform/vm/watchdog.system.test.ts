@@ -1,7 +1,7 @@
 /** Runs in a machine with its own kernel, because the device resets whatever has it. */
 // @module-tag exclusive
 import { expect, it, onTestFinished } from "vitest";
-import { watchdogSetUpCommand } from "../../../packages/agent/src/dead-man/watchdog-reset-time.ts";
+import { watchdogSetUpCommand } from "../../../packages/dead-man/src/watchdog/watchdog-reset-time.ts";
 import { Lab } from "./lab.ts";
 
 const patience = { timeout: 300_000, interval: 1_000 };

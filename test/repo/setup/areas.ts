@@ -23,7 +23,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   faults: {
-    sources: inPackages("agent", "claims", "p2p", "runtime"),
+    sources: inPackages("agent", "claims", "dead-man", "p2p", "runtime"),
     suites: ["integration", "system", "faults", "bench"],
     // One file for each kind: power, network, agent, storage, lock, clock, operator, libvirtd and state disk.
     gate: [
@@ -41,12 +41,12 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   fencing: {
-    sources: [...inAgent("dead-man", "storage/fencing"), "deploy/watchdog.sh", "deploy/systemd/"],
+    sources: [...inPackages("dead-man"), ...inAgent("storage/fencing"), "deploy/watchdog.sh", "deploy/systemd/"],
     suites: ["watchdog", "vm"],
-    gate: ["packages/agent/test/dead-man/dead-man.system.test.ts", ...failures("disk-fence")],
+    gate: ["packages/dead-man/test/dead-man.system.test.ts", ...failures("disk-fence")],
   },
   standby: {
-    sources: [...inAgent("standby", "dead-man", "daemon", "core"), ...inPackages("p2p"), "deploy/systemd/"],
+    sources: [...inAgent("daemon", "core"), ...inPackages("dead-man", "p2p"), "deploy/systemd/"],
     suites: ["standby"],
     gate: ["test/fleet/standby/{agent-crashes,stopped-guest}.system.test.ts"],
   },
@@ -100,7 +100,7 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   lifetime: {
-    sources: inPackages("agent", "claims", "cli", "planner", "records", "storage"),
+    sources: inPackages("agent", "claims", "cli", "dead-man", "planner", "records", "storage"),
     suites: ["lifetime"],
     gate: ["test/lifetime/fixed-sequence.system.test.ts"],
   },

@@ -88,7 +88,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
       "test/support/fleet/fleet.system.test.ts",
       "packages/agent/test/converge/kill-anywhere.system.test.ts",
       "packages/agent/test/daemon/{agent-failures,hypervisor-away,old-state}.integration.test.ts",
-      "packages/agent/test/dead-man/{dead-man,disks}.system.test.ts",
+      "packages/dead-man/test/{dead-man,disks}.system.test.ts",
       "packages/agent/test/drivers/cloud/cloud-fleet.integration.test.ts",
       "packages/agent/test/drivers/libvirt-connection.system.test.ts",
       "packages/agent/test/store/record-store.system.test.ts",

@@ -14,6 +14,7 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
   storage: ["model", "domain-xml", "claims", "records", "runtime"],
   drivers: ["model", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage"],
   p2p: ["model", "claims", "records", "runtime"],
+  "dead-man": ["claims", "node-libvirt", "runtime", "drivers", "p2p"],
   agent: [
     "model",
     "policy",
@@ -26,18 +27,29 @@ export const layers: Readonly<Record<string, readonly string[]>> = {
     "storage",
     "drivers",
     "p2p",
+    "dead-man",
   ],
   sandbox: ["claims", "runtime", "drivers", "agent"],
   cockpit: ["agent"],
-  cli: ["model", "policy", "domain-xml", "claims", "planner", "runtime", "storage", "p2p", "agent", "sandbox"],
+  cli: [
+    "model",
+    "policy",
+    "domain-xml",
+    "claims",
+    "planner",
+    "runtime",
+    "storage",
+    "p2p",
+    "dead-man",
+    "agent",
+    "sandbox",
+  ],
   sim: ["model", "domain-xml", "claims", "records", "runtime", "p2p", "agent"],
 };
 
 /** The directories of `packages/agent/src` in dependency order. Each imports only from those before it. */
 export const agentLayers: readonly string[] = [
   "store",
-  "dead-man",
-  "standby",
   "core",
   "membership",
   "settings",
@@ -88,7 +100,7 @@ export function checkLayers(name: keyof typeof directoryLayers, files: readonly 
 }
 
 /** Workspaces that must list each exported module in `exports`. */
-const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent", "sandbox"];
+const explicitExports = ["runtime", "storage", "drivers", "p2p", "dead-man", "agent", "sandbox"];
 
 export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>

@@ -10,11 +10,11 @@
 
 import type { Configuration, DurableRecord, Host, HostEvent, Message, Now, Send, StartEvent } from "@berth/claims";
 import { commonWake, GossipBatcher, HostLoop } from "@berth/claims";
+import type { DeadManLink } from "@berth/dead-man/dead-man-link";
+import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { processTimer } from "@berth/runtime/process/process-timer";
-import type { DeadManLink } from "../dead-man/dead-man-link.ts";
-import type { StandbyLink } from "../standby/standby-link.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import type { HostContext } from "./host-context.ts";
 import type { LeaseWorker } from "./lease/lease-worker.ts";

@@ -1,6 +1,6 @@
+import type { StandbyLink } from "@berth/dead-man/standby/standby-link";
 import type { HostContext } from "../core/host-context.ts";
 import type { Service } from "../core/service.ts";
-import type { StandbyLink } from "../standby/standby-link.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 
 interface Dependencies extends Pick<HostContext, "policy"> {

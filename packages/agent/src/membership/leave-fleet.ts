@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { Configuration } from "@berth/claims";
+import { ownedGuestsPath } from "@berth/dead-man/owned-guests";
 import { AgentError } from "@berth/runtime/agent-error";
 import { fleetSettingsPath } from "@berth/runtime/config/fleet-settings";
 import { definitionsPath } from "../store/definitions-path.ts";
 import { jobsPath } from "../store/jobs-path.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
-import { ownedGuestsPath } from "../store/owned-guests-file.ts";
 import { promisedGuestsPath } from "../store/promised-guests-file.ts";
 import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";

@@ -1,4 +1,5 @@
 import type { Action, Drawback, GossipEntry, HostId, HostView, PlacementSnapshot } from "@berth/claims";
+import type { DeadManHeartbeat, DeadManLiveness } from "@berth/dead-man/dead-man-link";
 import type { GuestType, Observation } from "@berth/model";
 import type { HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
@@ -9,7 +10,6 @@ import type { StateRecord } from "@berth/records/state-record";
 import type { Pool } from "@berth/runtime/config/pool";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
-import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
 import type { JobItem } from "./items/job-items.ts";

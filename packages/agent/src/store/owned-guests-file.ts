@@ -1,25 +1,10 @@
-/**
- * Path of a small file that lists the guests that this host owns. The dead-man can read it while the agent has the
- * store open. It matters after a reboot: the dead-man's feed is lost with the tmpfs, but a guest that something started
- * before the agent must still be stopped.
- */
-import { join } from "node:path";
 import type { DurableRecord, GuestId } from "@berth/claims";
+import { writeGuestNames } from "@berth/dead-man/guest-names-file";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { type GuestNamesReading, readGuestNames, writeGuestNames } from "./guest-names-file.ts";
 import type { RecordStore } from "./record-store.ts";
 
-export function ownedGuestsPath(stateDir: string): string {
-  return join(stateDir, "owned-guests");
-}
-
-/** Never throws, so that the dead-man can continue without the list. */
-export function readOwnedGuests(path: string): GuestNamesReading {
-  return readGuestNames(path);
-}
-
 /**
- * Wraps a store to keep the list up to date. The list is on disk before a `put` that adds an owned guest returns, and
+ * Wraps a store to keep the list of owned guests up to date. The list is on disk before a `put` that adds an owned guest returns, and
  * so before that guest starts.
  * @throws AgentError STORE_UNAVAILABLE if the list cannot be written; later failures make `put` throw
  * STORE_WRITE_FAILED

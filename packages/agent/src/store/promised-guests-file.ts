@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
-import { type GuestNamesReading, readGuestNames, writeGuestNames } from "./guest-names-file.ts";
+import { type GuestNamesReading, readGuestNames, writeGuestNames } from "@berth/dead-man/guest-names-file";
 
 /** Begins the entry for a UUID. Earlier releases take it for a name, which no guest can have because of the slash. */
 const uuidPrefix = "v1/uuid/";

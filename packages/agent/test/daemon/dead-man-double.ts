@@ -1,8 +1,8 @@
 import { uptime } from "node:os";
+import type { DeadManHeartbeat } from "@berth/dead-man/dead-man-link";
+import { deadManPaths } from "@berth/dead-man/file-link";
+import { replaceTmpfsFile } from "@berth/dead-man/tmpfs-file";
 import { readBootId } from "@berth/runtime/clock/host-clock";
-import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
-import { deadManPaths } from "../../src/dead-man/file-link.ts";
-import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 
 /** Only writes heartbeats, since guests of the embedded hypervisor have no process to kill. */
 export class DeadManDouble {

@@ -1,6 +1,6 @@
+import { deadManPaths } from "@berth/dead-man/file-link";
+import { readTmpfsFile } from "@berth/dead-man/tmpfs-file";
 import { describe, expect, test } from "vitest";
-import { deadManPaths } from "../../src/dead-man/file-link.ts";
-import { readTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

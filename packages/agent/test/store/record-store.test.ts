@@ -1,8 +1,9 @@
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { ownedGuestsPath, readOwnedGuests } from "@berth/dead-man/owned-guests";
 import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
-import { ownedGuestsPath, readOwnedGuests, withOwnedGuestsFile } from "../../src/store/owned-guests-file.ts";
+import { withOwnedGuestsFile } from "../../src/store/owned-guests-file.ts";
 import { codeOf, forgotten, identity, newPath, owned, sorted, storesDirectory } from "./store-fixture.ts";
 
 describe("the record store", () => {

@@ -19,8 +19,8 @@ export function define(command: Command, session: Session): void {
     .option("--cgroup-root <dir>", "mount point of cgroup v2")
     .addHelpText("after", help)
     .action(async (options: Options) => {
-      const { runDeadMan } = await import("@berth/agent/dead-man/run-dead-man");
-      const { saveSettings } = await import("@berth/agent/dead-man/last-settings");
+      const { runDeadMan } = await import("@berth/dead-man/dead-man/run-dead-man");
+      const { saveSettings } = await import("@berth/dead-man/last-settings");
       const { settings, problems } = await readSettings(options, session);
       const { runDir, watchdog, pidDir, cgroupRoot } = options;
       const effective = {
@@ -37,12 +37,12 @@ export function define(command: Command, session: Session): void {
 
 /** Falls back to the settings of the previous dead-man if the configuration has become invalid since. */
 async function readSettings(options: Options, session: Session) {
-  const { configuredDeadMan } = await import("@berth/agent/dead-man/configured-dead-man");
+  const { configuredDeadMan } = await import("@berth/dead-man/configured-dead-man");
   try {
     return { settings: configuredDeadMan(await readDaemonConfig(options, session)), problems: [] };
   } catch (error) {
-    const { lastSettings } = await import("@berth/agent/dead-man/last-settings");
-    const { defaultDeadManSettings } = await import("@berth/agent/dead-man/run-dead-man");
+    const { lastSettings } = await import("@berth/dead-man/last-settings");
+    const { defaultDeadManSettings } = await import("@berth/dead-man/dead-man/run-dead-man");
     const { BERTH_RUN_DIR: runDir = defaultDeadManSettings.runDir } = session.terminal.environment;
     const settings = error instanceof CliError ? undefined : lastSettings(options.runDir ?? runDir);
     if (settings === undefined) throw error;

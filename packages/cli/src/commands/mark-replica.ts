@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { agentClient } from "@berth/agent/api/client";
-import { announceWaiter } from "@berth/agent/standby/replica-waiter";
+import { announceWaiter } from "@berth/dead-man/standby/replica-waiter";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readAgentPaths } from "@berth/runtime/config/config-reader";
 import type { Command } from "commander";

@@ -4,10 +4,10 @@
  * are allowed.
  */
 
+import { ownedGuestsPath, readOwnedGuests } from "@berth/dead-man/owned-guests";
 import { doctorDomains, hookProof } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import { ownedGuestsPath, readOwnedGuests } from "../../store/owned-guests-file.ts";
 import { isPromisedUuid, readPromisedGuests } from "../../store/promised-guests-file.ts";
 import { agentClient } from "../client.ts";
 import type { HookVerdict } from "../running-agent.ts";

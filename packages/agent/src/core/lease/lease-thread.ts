@@ -7,9 +7,9 @@ import { write } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import type { ExtenderCommand, Extension, HostId } from "@berth/claims";
 import { LeaseExtender } from "@berth/claims/lease-keeper";
+import { replaceTmpfsFile } from "@berth/dead-man/tmpfs-file";
 import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
 import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
-import { replaceTmpfsFile } from "../../dead-man/tmpfs-file.ts";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
 const { identity, leasePath, endsStuckAgent, port } = workerData as ThreadData;

@@ -1,6 +1,7 @@
 /** Connects the engine of `@berth/records/jobs`, which decides when this host runs a job, to the agent. */
 
 import { type Host, jobRules, versionHost } from "@berth/claims";
+import { JobToolList } from "@berth/dead-man/job-tools";
 import { isFinished } from "@berth/records/jobs/job";
 import { JobEngine as Engine, type JobReport } from "@berth/records/jobs/job-engine";
 import type { GuestHosts } from "@berth/records/jobs/job-runner";
@@ -8,7 +9,6 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostContext } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
 import { promiseOf, realTimers } from "../../core/tasks.ts";
-import { JobToolList } from "../../dead-man/job-tools.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { hasQuorum } from "../../operations/host-checks.ts";
 import type { SnapshotSource } from "../../operations/operations.ts";

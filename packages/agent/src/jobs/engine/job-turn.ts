@@ -1,12 +1,12 @@
 /** Connects one host's turn at a job, which `@berth/records/jobs` decides, to the code of its steps. */
 import { channel } from "node:diagnostics_channel";
 import { setTimeout as delay } from "node:timers/promises";
+import type { JobToolList } from "@berth/dead-man/job-tools";
 import type { Recovery } from "@berth/records/jobs/job-run";
 import type { StepPorts, JobTurn as Turn } from "@berth/records/jobs/job-turn";
 import { AgentError } from "@berth/runtime/agent-error";
 import { withToolSupervisor } from "@berth/storage";
 import { promiseOf, taskOf } from "../../core/tasks.ts";
-import type { JobToolList } from "../../dead-man/job-tools.ts";
 import type { GuestJob, JobProgress, JobStep } from "./job-schema.ts";
 
 export interface StepHandler {

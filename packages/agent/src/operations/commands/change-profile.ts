@@ -1,7 +1,7 @@
 import { majority, type Profile, profiles } from "@berth/claims";
+import { watchdogSetUpCommand } from "@berth/dead-man/watchdog/watchdog-reset-time";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { watchdogSetUpCommand } from "../../dead-man/watchdog-reset-time.ts";
 import { refuseUnderStandby } from "../../membership/standby-refusal.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";

@@ -1,7 +1,7 @@
 import { type HostEvent, type Now, profiles } from "@berth/claims";
+import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "@berth/dead-man/dead-man-link";
+import { watchdogSetUpCommand } from "@berth/dead-man/watchdog/watchdog-reset-time";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
-import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "../../dead-man/dead-man-link.ts";
-import { watchdogSetUpCommand } from "../../dead-man/watchdog-reset-time.ts";
 
 export class DeadManMonitor {
   readonly #link: DeadManLink;

@@ -1,10 +1,9 @@
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { WatchdogGroup } from "../../src/dead-man/watchdog-group.ts";
-import { watchdogResetMs } from "../../src/dead-man/watchdog-reset-time.ts";
-import { DeadManMonitor } from "../../src/status/health/dead-man-monitor.ts";
+import { testDirectory } from "../../../test/support/test-directory.ts";
+import { WatchdogGroup } from "../src/watchdog/watchdog-group.ts";
+import { watchdogResetMs } from "../src/watchdog/watchdog-reset-time.ts";
 
 function tree(files: Record<string, string>): string {
   const root = testDirectory();
@@ -78,19 +77,3 @@ describe("a group of watchdog devices", () => {
     expect(group.reason).toMatch(/second cannot be fed.*; IPMI is missing: .*watchdog\.sh install/);
   });
 });
-
-it.each([
-  [5_000, 5_000, /^$/],
-  [10_000, 10_000, /^$/],
-  [10_000, 5_000, /: run `\S+watchdog\.sh install && systemctl restart berth-dead-man` on the host$/],
-  [5_000, 0, /: run `berth fleet profile lan-watchdog`$/],
-  [10_000, 0, /watchdog\.sh install.*, and then `berth fleet profile lan-watchdog`$/],
-])(
-  "a reset after %i ms with an allowance of %i ms gets the commands it needs",
-  (watchdogTimeoutMs, allowedMs, text) => {
-    const heartbeat = { watchdog: "fed", watchdogTimeoutMs, libvirtUp: true, degraded: [] };
-    const monitor = new DeadManMonitor({ checkLiveness: () => ({ kind: "alive", heartbeat }) } as never);
-    monitor.poll({ now: () => ({ bootMs: 0 }) } as never);
-    expect(monitor.degraded(allowedMs).join()).toMatch(text);
-  },
-);

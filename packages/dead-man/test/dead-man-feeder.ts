@@ -2,7 +2,7 @@
 import { argv } from "node:process";
 import { after } from "@berth/claims";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
-import { openDeadManLink } from "../../src/dead-man/file-link.ts";
+import { openDeadManLink } from "../src/file-link.ts";
 
 const [runDir = "", fenceMs = "", guests = "[]"] = argv.slice(2);
 const bootId = readBootId();

@@ -5,12 +5,12 @@ import type { DeadManFeed, Now } from "@berth/claims";
 import { pollGuests } from "@berth/drivers/libvirt/guest-poll";
 import { guestProcess, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
 import { describe, expect, it } from "vitest";
-import { suiteDirectory } from "../../../../test/support/test-directory.ts";
-import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
-import { deadManPaths, openDeadManLink } from "../../src/dead-man/file-link.ts";
-import { boundedLog } from "../../src/dead-man/run-dead-man.ts";
-import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
-import { WatchdogDevice } from "../../src/dead-man/watchdog-device.ts";
+import { suiteDirectory } from "../../../test/support/test-directory.ts";
+import { boundedLog } from "../src/dead-man/run-dead-man.ts";
+import type { DeadManHeartbeat } from "../src/dead-man-link.ts";
+import { deadManPaths, openDeadManLink } from "../src/file-link.ts";
+import { replaceTmpfsFile } from "../src/tmpfs-file.ts";
+import { WatchdogDevice } from "../src/watchdog/watchdog-device.ts";
 
 const directory = suiteDirectory();
 

@@ -4,7 +4,7 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { DeadManSettings } from "./run-dead-man.ts";
+import type { DeadManSettings } from "./dead-man/run-dead-man.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 
 const version = 1;

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { processScope } from "../../src/dead-man/agent-on-duty.ts";
-import { JobToolList, killJobTools } from "../../src/dead-man/job-tools.ts";
-import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
+import { testDirectory } from "../../../test/support/test-directory.ts";
+import { processScope } from "../src/agent-on-duty.ts";
+import { JobToolList, killJobTools } from "../src/job-tools.ts";
+import { replaceTmpfsFile } from "../src/tmpfs-file.ts";
 
 /** Starts a shell in a process group of its own, with a child. */
 async function startGroup() {

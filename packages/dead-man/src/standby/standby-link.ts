@@ -2,7 +2,7 @@ import type { StandbyCharter } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import { acquireFileLock } from "@berth/runtime/state/file-lock";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import { hasEnded, ownProcess, processScope } from "../dead-man/agent-on-duty.ts";
+import { hasEnded, ownProcess, processScope } from "../agent-on-duty.ts";
 import type { StandbyContents, StandbyFiles } from "./standby-files.ts";
 
 type Published = "agent" | "charter" | "channel" | "guests";

@@ -13,9 +13,9 @@ import {
 } from "@berth/claims";
 import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "@berth/drivers/fence-driver";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
-import type { DeadManHeartbeat } from "./dead-man-link.ts";
+import type { DeadManHeartbeat } from "../dead-man-link.ts";
+import type { Watchdog } from "../watchdog/watchdog-device.ts";
 import { FreedDisks } from "./freed-disks.ts";
-import type { Watchdog } from "./watchdog-device.ts";
 
 /** Guests' storage use is recorded repeatedly, because it changes when a disk is added or a server restarts. */
 const recordMs = 10_000;

@@ -1,8 +1,8 @@
 import { createDeadMan, type FeedGuest } from "@berth/claims";
 import type { FenceDriver, TrackedGuest } from "@berth/drivers/fence-driver";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DeadManRunner } from "../../src/dead-man/dead-man-runner.ts";
-import { WatchdogDevice } from "../../src/dead-man/watchdog-device.ts";
+import { DeadManRunner } from "../src/dead-man/dead-man-runner.ts";
+import { WatchdogDevice } from "../src/watchdog/watchdog-device.ts";
 
 test("the dead-man remembers a guest's process until the guest leaves the feed", async () => {
   vi.useFakeTimers();

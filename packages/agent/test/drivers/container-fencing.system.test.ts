@@ -8,7 +8,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { containerPaths, containerXml } from "../drivers/container-host.ts";
+import { containerPaths, containerXml } from "./container-host.ts";
 
 let libvirtd: PrivateLibvirtd;
 let driver: FenceDriver;

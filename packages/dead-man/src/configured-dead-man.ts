@@ -1,6 +1,6 @@
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
-import { type DeadManSettings, defaultDeadManSettings } from "./run-dead-man.ts";
+import { type DeadManSettings, defaultDeadManSettings } from "./dead-man/run-dead-man.ts";
 
 export interface DeadManSources {
   readonly config: BerthConfig;

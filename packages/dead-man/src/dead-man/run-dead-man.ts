@@ -9,15 +9,15 @@ import { openFenceDriver } from "@berth/drivers/driver-table";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import { journalPrefix } from "@berth/runtime/process/journal-priority";
 import { ServiceNotifier } from "@berth/runtime/process/service-notifier";
-import { ownedGuestsPath, readOwnedGuests } from "../store/owned-guests-file.ts";
-import type { DeadManHeartbeat } from "./dead-man-link.ts";
+import type { DeadManHeartbeat } from "../dead-man-link.ts";
+import { deadManPaths, readExtendedFeed } from "../file-link.ts";
+import { killJobTools } from "../job-tools.ts";
+import { ownedGuestsPath, readOwnedGuests } from "../owned-guests.ts";
+import { readTmpfsFile, replaceTmpfsFile } from "../tmpfs-file.ts";
+import { WatchdogDevice } from "../watchdog/watchdog-device.ts";
+import { WatchdogGroup } from "../watchdog/watchdog-group.ts";
 import { DeadManRunner } from "./dead-man-runner.ts";
-import { deadManPaths, readExtendedFeed } from "./file-link.ts";
-import { killJobTools } from "./job-tools.ts";
 import { superviseStandby } from "./standby-launcher.ts";
-import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
-import { WatchdogDevice } from "./watchdog-device.ts";
-import { WatchdogGroup } from "./watchdog-group.ts";
 
 /** Limit on buffered log output: thousands of lines. */
 const bufferedBytesMax = 256 * 1024;

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { acquireFileLock } from "@berth/runtime/state/file-lock";
 import { expect, test } from "vitest";
-import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { ownProcess, processScope } from "../../src/dead-man/agent-on-duty.ts";
-import { guestsDown } from "../../src/standby/guest-watch.ts";
-import { announceWaiter } from "../../src/standby/replica-waiter.ts";
-import { StandbyFiles } from "../../src/standby/standby-files.ts";
-import { StandbyLink } from "../../src/standby/standby-link.ts";
-import { unitStateOf } from "../../src/standby/unit-state.ts";
+import { testDirectory } from "../../../test/support/test-directory.ts";
+import { ownProcess, processScope } from "../src/agent-on-duty.ts";
+import { guestsDown } from "../src/standby/guest-watch.ts";
+import { announceWaiter } from "../src/standby/replica-waiter.ts";
+import { StandbyFiles } from "../src/standby/standby-files.ts";
+import { StandbyLink } from "../src/standby/standby-link.ts";
+import { unitStateOf } from "../src/standby/unit-state.ts";
 
 const charter = { votes: { cfg: 1, hosts: [] }, guests: [] };
 /** A process with another start time is one that has ended. */

@@ -6,13 +6,13 @@ import { fileURLToPath } from "node:url";
 import { after, type DeadManFeed, type FeedGuest, type Now, type ProcessIdentity } from "@berth/claims";
 import { type HostClock, openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import { type Connection, connect } from "node-libvirt";
-import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
-import type { DeadManHeartbeat, DeadManLink } from "../../src/dead-man/dead-man-link.ts";
-import { deadManPaths, openDeadManLink } from "../../src/dead-man/file-link.ts";
-import { readTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
+import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
+import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
+import type { DeadManHeartbeat, DeadManLink } from "../src/dead-man-link.ts";
+import { deadManPaths, openDeadManLink } from "../src/file-link.ts";
+import { readTmpfsFile } from "../src/tmpfs-file.ts";
 
-const main = fileURLToPath(new URL("../../src/dead-man/main.ts", import.meta.url));
+const main = fileURLToPath(new URL("../src/dead-man/main.ts", import.meta.url));
 const feeder = fileURLToPath(new URL("./dead-man-feeder.ts", import.meta.url));
 
 /** Kept between runs, as in the systemd unit. The cache halves the dead-man's startup time. */

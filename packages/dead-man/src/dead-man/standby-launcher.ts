@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { hasEnded, readAgentOnDuty, standbyPath } from "./agent-on-duty.ts";
+import { hasEnded, readAgentOnDuty, standbyPath } from "../agent-on-duty.ts";
 
 const checkMs = 200;
 const retryMs = 1_000;

@@ -1,4 +1,4 @@
-import { ownProcess } from "../dead-man/agent-on-duty.ts";
+import { ownProcess } from "../agent-on-duty.ts";
 import { StandbyFiles, waiterOf } from "./standby-files.ts";
 
 /** Tells the standby that the writes to a DRBD resource wait for the agent for as long as this process runs. */

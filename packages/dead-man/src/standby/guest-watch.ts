@@ -1,6 +1,6 @@
 import type { GuestId } from "@berth/claims";
 import type { FenceDriver } from "@berth/drivers/fence-driver";
-import { mayBeRunning } from "../dead-man/agent-on-duty.ts";
+import { mayBeRunning } from "../agent-on-duty.ts";
 import { type StandbyFiles, waiterOf } from "./standby-files.ts";
 
 /** Returns the charter's guests that are off or paused, or whose writes wait. An unknown state counts as healthy. */

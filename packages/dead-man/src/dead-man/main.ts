@@ -1,3 +1,4 @@
+/** Agents of every release recognize a dead-man by the end of this path, `dead-man/main.ts`. */
 import { parseArgs } from "node:util";
 import { defaultDeadManSettings, runDeadMan } from "./run-dead-man.ts";
 

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { findGuestProcesses, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { cgroupHierarchy } from "../../../../test/support/cgroups.ts";
+import { cgroupHierarchy } from "../../../test/support/cgroups.ts";
 import { DeadManHost, type DeadManRun, listed } from "./dead-man-host.ts";
 
 const generous = { timeout: 30_000, interval: 20 };

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
+import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
 import { DeadManHost, type DeadManRun, listed } from "./dead-man-host.ts";
 
 const generous = { timeout: 30_000, interval: 50 };

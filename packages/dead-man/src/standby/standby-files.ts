@@ -7,8 +7,8 @@ import { join } from "node:path";
 import type { GuestId, HostId, ProcessIdentity, StandbyCharter } from "@berth/claims";
 import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import { readOrUndefined } from "@berth/runtime/state/read-text";
-import { type AgentOnDuty, mayBeRunning, readAgentOnDuty, standbyPath } from "../dead-man/agent-on-duty.ts";
-import { readTmpfsFile, replaceTmpfsFile } from "../dead-man/tmpfs-file.ts";
+import { type AgentOnDuty, mayBeRunning, readAgentOnDuty, standbyPath } from "../agent-on-duty.ts";
+import { readTmpfsFile, replaceTmpfsFile } from "../tmpfs-file.ts";
 
 export interface StandbyPeer {
   readonly host: HostId;
