@@ -5,4 +5,4 @@ cd "$(dirname "$0")/../../.."
 sh packages/cli/build/link-node.sh
 PATH=$PWD/node_modules/.bin:$PATH
 node packages/cli/build/bundle.ts
-exec node packages/node-libvirt/build/package.ts
+exec node packages/cli/build/libraries.ts
