@@ -9,10 +9,11 @@ write_release() {
   if [ ! -d "$root$releases/$name" ]; then
     staging=$root$releases/.draft
     rm -rf "$staging"
-    mkdir -p "$staging/packages/cli"
-    for part in package.json deploy docs packages/cli/bin packages/cli/dist; do
+    manual="docs README.md CONTRIBUTING.md test/README.md $(cd "$berth" && echo packages/*/README.md)"
+    for part in package.json deploy packages/cli/bin packages/cli/dist $manual; do
       # An image may omit the manual.
       [ -e "$berth/$part" ] || continue
+      mkdir -p "$(dirname "$staging/$part")"
       cp -al "$berth/$part" "$staging/$part" 2> /dev/null || { rm -rf "${staging:?}/$part"; cp -a "$berth/$part" "$staging/$part"; }
     done
     rm -f "$staging/packages/cli/dist/sources.json"

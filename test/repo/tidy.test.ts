@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import * as conduct from "./tidy/conduct.ts";
 import * as imports from "./tidy/imports.ts";
-import { checkLinks } from "./tidy/links.ts";
+import { checkLinks, checkNamedSources, checkPackagedLinks } from "./tidy/links.ts";
 import { checkPurity, purePackages } from "./tidy/purity.ts";
 import { type Finding, listFiles, readSources } from "./tidy/source-file.ts";
 
@@ -16,7 +16,7 @@ function readJson<T>(path: string): T {
   return JSON.parse(readFileSync(`${root}/${path}`, "utf8")) as T;
 }
 
-const rootManifest = readJson<imports.Manifest>("package.json");
+const rootManifest = readJson<imports.Manifest & { readonly files: readonly string[] }>("package.json");
 const manifests = new Map(
   Object.keys(imports.layers).map((name) => [name, readJson<imports.Manifest>(`packages/${name}/package.json`)]),
 );
@@ -40,6 +40,8 @@ describe("the repository", () => {
     ["tests wait for conditions instead of sleeping", () => conduct.checkSleeps(files)],
     ["no test is disabled", () => conduct.checkSkips(files)],
     ["links and referenced pages exist", () => checkLinks(readTexts(), paths)],
+    ["packaged pages link only to packaged files", () => checkPackagedLinks(readTexts(), rootManifest.files)],
+    ["source files that pages name exist", () => checkNamedSources(readTexts(), paths)],
   ])("%s", (_title, check) => {
     expect(report(check())).toEqual([]);
   });

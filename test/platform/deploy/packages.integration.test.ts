@@ -1,10 +1,20 @@
-/** Tests the npm package outside a checkout, the standalone libvirt client, and the Debian package. */
+/** Tests the npm package outside a checkout, the two libraries, and the Debian package. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, it } from "vitest";
+import { checkLinks } from "../../repo/tidy/links.ts";
 import { suiteDirectory } from "../../support/test-directory.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url));
@@ -23,9 +33,33 @@ function installed(source: string): string {
   return project;
 }
 
+/** Checks the links and pictures of every page below `root` against the files that are there. */
+function deadLinks(root: string): string[] {
+  const paths = globSync("**", { cwd: root });
+  const pages = paths
+    .filter((path) => path.endsWith(".md"))
+    .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
+  expect(pages).not.toEqual([]);
+  return checkLinks(pages, paths).map(({ at, problem }) => `${at} ${problem}`);
+}
+
+function expectCompleteManual(root: string): void {
+  const manual = globSync(["README.md", "docs/*"], { cwd: checkout });
+  expect(manual.filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  expect(deadLinks(root)).toEqual([]);
+}
+
 describe("the npm package", () => {
+  let project: string;
+  beforeAll(() => {
+    project = installed(".");
+  });
+
+  it("has the whole manual, and every file that it links to", () => {
+    expectCompleteManual(join(project, "node_modules/berth"));
+  });
+
   it("provides a working `berth` command without a checkout or any other package", () => {
-    const project = installed(".");
     expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["berth"]);
     const berth = (...args: readonly string[]) => {
       const environment = { HOME: directory, PATH: `${dirname(process.execPath)}:/usr/bin:/bin` };
@@ -43,18 +77,71 @@ describe("the npm package", () => {
   });
 });
 
-describe("node-libvirt", () => {
-  it("installs on its own, imports from plain JavaScript, and includes its types", () => {
-    execFileSync(process.execPath, ["packages/node-libvirt/build/package.ts"], { cwd: checkout });
+describe("the libraries", () => {
+  const runScript = (project: string, script: string) => {
+    writeFileSync(join(project, "script.mjs"), script);
+    return execFileSync(process.execPath, ["script.mjs"], { cwd: project, encoding: "utf8" });
+  };
+
+  beforeAll(() => {
+    execFileSync(process.execPath, ["packages/cli/build/libraries.ts"], { cwd: checkout });
+  });
+
+  it("node-libvirt installs on its own, imports from plain JavaScript, and includes its types", () => {
     const project = installed("./packages/node-libvirt/dist");
-    const program =
+    const script =
       "import { connect, LibvirtError } from 'node-libvirt'; console.log(typeof connect, LibvirtError.name)";
-    const { stdout } = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
-      cwd: project,
-      encoding: "utf8",
-    });
-    expect(stdout).toBe("function LibvirtError\n");
+    expect(runScript(project, script)).toBe("function LibvirtError\n");
     expect(existsSync(join(project, "node_modules/node-libvirt/index.d.ts"))).toBe(true);
+    expect(deadLinks(join(project, "node_modules/node-libvirt"))).toEqual([]);
+  });
+
+  describe("@berth/policy", () => {
+    let project: string;
+    beforeAll(() => {
+      project = installed("./packages/policy/dist");
+    });
+
+    it("runs the example of its README as plain JavaScript", () => {
+      const readme = readFileSync(join(project, "node_modules/@berth/policy/README.md"), "utf8");
+      const [, example = "", output] = /```js\n(.*?)```.*?```\n(.*?)```/s.exec(readme) ?? [];
+      expect(output).toContain("web2");
+      expect(runScript(project, example)).toBe(output);
+    });
+
+    it("has all exports of its sources", async () => {
+      const script = `import * as main from "@berth/policy";
+        import { closestWord } from "@berth/policy/closest-word";
+        console.log(JSON.stringify({ names: Object.keys(main), isSame: closestWord === main.closestWord }));`;
+      const names = Object.keys(await import("@berth/policy")).sort();
+      expect(JSON.parse(runScript(project, script))).toEqual({ names, isSame: true });
+    });
+
+    it("has complete types, which reject a wrong program", () => {
+      writeFileSync(
+        join(project, "program.mts"),
+        `import type { Evaluation } from "@berth/policy";
+        export const right = (evaluation: Evaluation): string | undefined => evaluation.promises[0]?.name;
+        export const wrong = (evaluation: Evaluation): number | undefined => evaluation.promises[0]?.name;`,
+      );
+      const options = ["--strict", "--noEmit", "--module", "nodenext", "--pretty", "false", "program.mts"];
+      const { stdout } = spawnSync(join(checkout, "node_modules/.bin/tsc"), options, {
+        cwd: project,
+        encoding: "utf8",
+      });
+      expect(stdout.match(/^\S.*?TS\d+/gm)).toEqual([expect.stringMatching(/^program\.mts\(3,\d+\): error TS2322$/)]);
+    });
+
+    it("has no link to a file that it lacks", () => {
+      expect(deadLinks(join(project, "node_modules/@berth/policy"))).toEqual([]);
+    });
+  });
+
+  it.each(["node-libvirt", "policy"])("refuses to pack the sources of %s, and names the built package", (name) => {
+    const args = ["pack", "--dry-run", `./packages/${name}`];
+    const { status, stderr } = spawnSync("npm", args, { cwd: checkout, encoding: "utf8" });
+    expect(status).not.toBe(0);
+    expect(stderr).toContain(`npm pack ./packages/${name}/dist`);
   });
 });
 
@@ -98,7 +185,7 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     expect(listed).not.toContain(locked("vitest"));
   });
 
-  it("installs everything including Node, keeps state on removal, and deletes it on purge", () => {
+  it("installs everything including Node and the manual, keeps state on removal, and deletes it on purge", () => {
     const installation = dpkg("-i", file);
     expect(installation, installation.output).toMatchObject({ status: 0 });
     const berth = join(root, "usr/lib/berth/current/packages/cli/bin/berth.js");
@@ -108,6 +195,8 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     expect(readdirSync(join(root, "etc/systemd/system/multi-user.target.wants"))).toContain("berth-agent.path");
     const manPage = join(root, "usr/share/man/man1/berth.1.gz");
     expect(execFileSync("gzip", ["-dc", manPage], { encoding: "utf8" })).toContain(".TH BERTH 1");
+    expectCompleteManual(join(root, "usr/lib/berth/package"));
+    expectCompleteManual(join(root, "usr/lib/berth/current"));
     writeFileSync(join(root, "var/lib/berth/host.key"), "key");
 
     writeFileSync(join(root, "var/lib/berth/owned-guests"), '["web1"]\n');

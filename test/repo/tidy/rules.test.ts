@@ -9,7 +9,7 @@ import {
   checkManifests,
   type Manifest,
 } from "./imports.ts";
-import { checkLinks } from "./links.ts";
+import { checkLinks, checkNamedSources, checkPackagedLinks } from "./links.ts";
 import { checkPurity } from "./purity.ts";
 import { type Finding, type SourceFile, sourceFile } from "./source-file.ts";
 
@@ -151,6 +151,22 @@ describe("tidy rules on violating code", () => {
     ["packages/cli/src/a.ts", `// why: ${"docs"}/b.md`, "docs/b.md is not there"],
   ])("report a dead link in %s: %s", (path, text, problem) => {
     expect(checkLinks([{ path, text }], ["docs/a.md"])).toMatchObject([{ at: `${path}:1`, problem }]);
+  });
+
+  it("report a link from a packaged page to a file that the package lacks", () => {
+    const text = "![a](a.png), [the notes](../packages/cli/README.md), [the code](../packages/cli/src/a.ts)";
+    const pages = [
+      { path: "docs/a.md", text },
+      { path: "test/a.md", text },
+    ];
+    expect(checkPackagedLinks(pages, ["docs", "packages/*/README.md"])).toMatchObject([
+      { at: "docs/a.md:1", problem: "the installed manual lacks packages/cli/src/a.ts" },
+    ]);
+  });
+
+  it("report a source file that a page names, but that does not exist", () => {
+    const page = { path: "packages/cli/README.md", text: "`src/a.ts`, `packages/cli/src/a.ts` and `src/b.ts`" };
+    expect(checkNamedSources([page], ["packages/cli/src/a.ts"])).toMatchObject([{ problem: "src/b.ts is not there" }]);
   });
 
   it("give a remedy for every finding", () => {
