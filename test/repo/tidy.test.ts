@@ -70,6 +70,11 @@ describe("the repository", () => {
     expect(new Set(documented)).toEqual(new Set(actual));
   });
 
+  it("documents the directories of the agent in the order of their layers", () => {
+    const [table = ""] = readFileSync(`${root}/packages/agent/README.md`, "utf8").split("\n## ");
+    expect([...table.matchAll(/^\| `([\w-]+)` \|/gm)].map(([, directory]) => directory)).toEqual(imports.agentLayers);
+  });
+
   it("assigns every package to a layer", () => {
     const found = new Set(paths.flatMap((path) => /^packages\/([^/]+)\/package\.json$/.exec(path)?.[1] ?? []));
     expect([...found].sort()).toEqual(Object.keys(imports.layers).sort());
