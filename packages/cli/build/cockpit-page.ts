@@ -3,6 +3,8 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { assetFiles, componentStyles, pageStyle } from "@berth/agent/api/page/page-assets";
+import { guestCommands } from "@berth/agent/jobs/commands/command-table";
+import { newGuestDefaults } from "@berth/agent/jobs/commands/new-guest-request";
 import { rolldown } from "rolldown";
 import { writeSbom } from "./sbom.ts";
 
@@ -15,6 +17,13 @@ const bundle = await rolldown({
   input: { berth: join(page, "main.ts") },
   platform: "browser",
   logLevel: "warn",
+  // The command table itself needs Node, so the page gets only its facts.
+  transform: {
+    define: {
+      commandRights: JSON.stringify(Object.fromEntries([...guestCommands].map(([kind, { right }]) => [kind, right]))),
+      newGuestDefaults: JSON.stringify(newGuestDefaults),
+    },
+  },
 });
 const { output } = await bundle.write({ dir: directory, format: "esm", minify: true });
 await bundle.close();

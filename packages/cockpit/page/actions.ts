@@ -1,4 +1,4 @@
-import { berth, items, messageOf } from "./agent.ts";
+import { berth, items, job, messageOf } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import { box, button, dialog, element } from "./elements.ts";
 
@@ -16,7 +16,7 @@ export async function showSnapshots(guest: string): Promise<void> {
   const change = (label: string, title: string, action: string, nameOf: () => string) =>
     button(label, () => {
       shown.close();
-      confirmCommand(title, () => ({ words: ["snapshot", action, "--yes"], operands: [guest, nameOf()], isJob: true }));
+      confirmCommand(title, () => job(`${action}-snapshot`, ["snapshot", action], guest, nameOf()));
     });
   const field = element("input", { value: new Date().toISOString().replaceAll(/:|\.\d+/g, "") });
   const list = element("div", { role: "status" }, "Loading…");

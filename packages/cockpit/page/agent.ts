@@ -48,7 +48,16 @@ export interface Invocation {
   readonly operands: readonly string[];
   readonly input?: string | undefined;
   readonly isJob?: true;
-  readonly needsRoot?: true;
+  readonly needsRoot?: boolean;
+}
+
+/** @param kind the name of a guest command in the agent's table */
+export function needsRoot(kind: string): boolean {
+  return commandRights[kind] !== "socket";
+}
+
+export function job(kind: string, words: readonly string[], ...operands: readonly string[]): Invocation {
+  return { words: [...words, "--yes"], operands, isJob: true, needsRoot: needsRoot(kind) };
 }
 
 /**

@@ -1,11 +1,7 @@
-/** The forms of the commands that change the policy. Each starts a job of the agent, and needs root. */
-import { type Invocation, items } from "./agent.ts";
+/** The forms of the commands that change the policy. Each starts a job of the agent. */
+import { items, job } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import type { Field, Values } from "./fields.ts";
-
-function job(words: readonly string[], ...operands: readonly string[]): Invocation {
-  return { words: [...words, "--yes"], operands, isJob: true, needsRoot: true };
-}
 
 /** @param without what happens if no pool is chosen */
 async function poolField(without: string, appliesTo: (values: Values) => boolean = () => true): Promise<Field[]> {
@@ -26,9 +22,14 @@ const path = { required: true, placeholder: "A path that every host has" } as co
 const bridge: Field = { name: "--bridge", label: "Bridge", required: true };
 
 export async function createGuest(): Promise<void> {
+  const defaults = newGuestDefaults;
   const appliesTo = ({ source }: Values) => source === "--image";
   const invocation = ({ guest = "", source, key }: Values) => ({
-    ...job(["new", "--push", ...(source === "--pxe" ? [source] : []), ...(key ? ["--ssh-key=/dev/stdin"] : [])], guest),
+    ...job(
+      "new",
+      ["new", "--push", ...(source === "--pxe" ? [source] : []), ...(key ? ["--ssh-key=/dev/stdin"] : [])],
+      guest,
+    ),
     input: key,
   });
   const sources = [
@@ -38,32 +39,32 @@ export async function createGuest(): Promise<void> {
   confirmCommand("Create guest", invocation, [
     { name: "guest", label: "Name", required: true },
     ...oneOf("source", "Install from", sources, { "--pxe": "Network (PXE)" }),
-    { name: "--user", label: "Login", placeholder: "berth", appliesTo },
+    { name: "--user", label: "Login", placeholder: defaults.user, appliesTo },
     { name: "key", label: "Public SSH key", placeholder: "ssh-ed25519 AAAA…", appliesTo },
-    { name: "--memory", label: "Memory", placeholder: "2G" },
-    { name: "--cpus", label: "CPUs", placeholder: "2" },
-    { name: "--disk", label: "Disk size", placeholder: "20G" },
+    { name: "--memory", label: "Memory", placeholder: `${defaults.memoryMib / 1024}G` },
+    { name: "--cpus", label: "CPUs", placeholder: String(defaults.cpus) },
+    { name: "--disk", label: "Disk size", placeholder: `${defaults.diskMib / 1024}G` },
     ...(await poolField("None: the hosts' volume_dir")),
     ...oneOf("link", "Connect to", [{ name: "--network", label: "Virtual network", placeholder: "default" }, bridge]),
     { name: "--address", label: "Address/prefix", placeholder: "DHCP", appliesTo },
     { name: "--gateway", label: "Gateway", appliesTo: (values) => "--address" in values },
     { name: "--dns", label: "DNS server", appliesTo: (values) => "--address" in values },
-    { name: "--host", label: "Host class", placeholder: "any" },
+    { name: "--host", label: "Host class", placeholder: defaults.hostClass },
     { name: "--uefi", label: "UEFI and TPM", type: "checkbox" },
   ]);
 }
 
 export async function changeGuest(guest: string): Promise<void> {
-  confirmCommand(`Change ${guest}`, () => job(["set"], guest), [
+  confirmCommand(`Change ${guest}`, () => job("set", ["set"], guest), [
     { name: "--memory", label: "Memory", placeholder: "Unchanged, or such as 4G" },
     { name: "--cpus", label: "CPUs", placeholder: "Unchanged" },
-    { name: "--disk", label: "Disk size", placeholder: "Unchanged, or such as 50G or vdb=100G" },
+    { name: "--disk", label: "Disk size", placeholder: "Unchanged, or such as 50G, +10G or vdb=100G" },
     ...(await poolField("Unchanged")),
   ]);
 }
 
 export async function attachDevice(guest: string): Promise<void> {
-  confirmCommand(`Attach to ${guest}`, () => job(["attach"], guest), [
+  confirmCommand(`Attach to ${guest}`, () => job("attach", ["attach"], guest), [
     ...oneOf("device", "Device", [
       { name: "--disk", label: "Disk", required: true, placeholder: "A size such as 20G, or the path of an image" },
       { name: "--network", label: "Virtual network", required: true },
@@ -75,7 +76,7 @@ export async function attachDevice(guest: string): Promise<void> {
 }
 
 export async function cloneGuest(guest: string): Promise<void> {
-  confirmCommand(`Clone ${guest}`, ({ clone = "" }) => job(["clone"], guest, clone), [
+  confirmCommand(`Clone ${guest}`, ({ clone = "" }) => job("clone", ["clone"], guest, clone), [
     { name: "clone", label: "Name", required: true },
     { name: "--host", label: "Host class", placeholder: "That of the original" },
     ...(await poolField("Beside the original")),
@@ -84,7 +85,7 @@ export async function cloneGuest(guest: string): Promise<void> {
 }
 
 export function deleteGuest(guest: string): void {
-  confirmCommand(`Delete ${guest}`, () => job(["delete"], guest), [
+  confirmCommand(`Delete ${guest}`, () => job("delete", ["delete"], guest), [
     { name: "--disks", label: "Delete its disks", type: "checkbox" },
   ]);
 }

@@ -1,7 +1,7 @@
 /** Shows the agent's own status page inside Cockpit, and adds the buttons that the user may use. */
 import { followTheme, keepFresh } from "@berth/agent/api/page/script";
 import { cancelJob, migrate, showSnapshots } from "./actions.ts";
-import { findAccess, read } from "./agent.ts";
+import { findAccess, needsRoot, read } from "./agent.ts";
 import { confirmCommand } from "./command-dialog.ts";
 import { openDisplay, openSerial } from "./consoles.ts";
 import { button, element } from "./elements.ts";
@@ -12,19 +12,21 @@ const retryMs = 3_000;
 const command = (label: string) => (name: string) =>
   confirmCommand(`${label} ${name}`, () => ({ words: [label.toLowerCase()], operands: [name] }));
 
-const rootActions = {
-  Create: createGuest,
-  Change: changeGuest,
-  Attach: attachDevice,
-  Clone: cloneGuest,
-  Delete: deleteGuest,
+/** Each has the name of its guest command. */
+const jobActions: Readonly<Record<string, readonly [kind: string, open: (name: string) => unknown]>> = {
+  Create: ["new", createGuest],
+  Change: ["set", changeGuest],
+  Attach: ["attach", attachDevice],
+  Clone: ["clone", cloneGuest],
+  Delete: ["delete", deleteGuest],
+  Snapshots: ["create-snapshot", showSnapshots],
 };
+const rootActions = Object.entries(jobActions).flatMap(([name, [kind]]) => (needsRoot(kind) ? name : []));
 const actions: Readonly<Record<string, (name: string) => unknown>> = {
   ...Object.fromEntries(["Start", "Stop", "Reboot", "Drain", "Undrain"].map((label) => [label, command(label)])),
-  ...rootActions,
+  ...Object.fromEntries(Object.entries(jobActions).map(([name, [, open]]) => [name, open])),
   Cancel: cancelJob,
   Migrate: migrate,
-  Snapshots: showSnapshots,
   Console: openSerial,
   Display: openDisplay,
 };
@@ -45,7 +47,7 @@ async function load(query: string): Promise<Document> {
   for (const slot of isMember || isRoot ? page.querySelectorAll<HTMLElement>("[data-actions]") : []) {
     const names = slot.dataset.actions
       ?.split(",")
-      .filter((name) => name in actions && (isRoot || !(name in rootActions)));
+      .filter((name) => name in actions && (isRoot || !rootActions.includes(name)));
     slot.append(...(names ?? []).map((name) => actionButton(name, slot.dataset.subject ?? "")));
   }
   const limit = isMember

@@ -98,14 +98,6 @@ export function nicDevice(type: "bridge" | "network", name: string, mac: string,
   ]);
 }
 
-/** libvirt 9 tags a guest's traffic only on Open vSwitch and on SR-IOV functions. */
-export function canTagVlans(network: XmlElement): boolean {
-  const mode = descend(network, "forward")?.attributes.get("mode");
-  const defaults = childrenNamed(network, "portgroup").filter((group) => attributeOf(group, "default") === "yes");
-  const ports = [network, ...defaults].map((each) => descend(each, "virtualport")?.attributes.get("type"));
-  return mode === "hostdev" || mode === "passthrough" || ports.includes("openvswitch");
-}
-
 /** libvirt chooses the model that suits the guest's architecture. */
 export function tpmDevice(): XmlElement {
   return newElement("tpm", {}, [newElement("backend", { type: "emulator", version: "2.0" })]);

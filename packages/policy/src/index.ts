@@ -46,7 +46,7 @@ export { contradictionOf, environmentKey } from "./guest-environments/contradict
 export { dependenciesOf } from "./guest-environments/dependencies.ts";
 export { parseMetaTag } from "./guest-environments/meta-tags.ts";
 export { isIntactKey, isPublicKey } from "./guest-environments/public-key.ts";
-export { addressProblem } from "./guest-environments/static-addresses.ts";
+export { addressBits, addressProblem, isInSubnet } from "./guest-environments/static-addresses.ts";
 export { canonify } from "./hard-classes/canonify.ts";
 export { hardClasses, hostNames } from "./hard-classes/hard-classes.ts";
 export type { BrokenDownTime, HostFacts, InterfaceFacts, UserFacts } from "./hard-classes/host-facts.ts";

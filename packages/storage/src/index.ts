@@ -35,6 +35,14 @@ export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";
 export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";
 export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts";
 export { GuestStorage } from "./guest-storage.ts";
+export {
+  type ImageRequest,
+  type ImageVerdict,
+  imageUses,
+  inspectImage,
+  type RefusedImage,
+  type UsableImage,
+} from "./image-check.ts";
 export { ImageDigests } from "./image-digests.ts";
 export * as imageFiles from "./image-files.ts";
 export {

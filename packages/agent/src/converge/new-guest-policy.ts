@@ -4,7 +4,7 @@ import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { canonify, deviceTag, firmwareTag, formatPolicy, quoted, tagValues } from "@berth/policy";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type Appending, freeLabel, selfStarting, shortDigest } from "./generated-policy.ts";
-import type { NewGuest } from "./new-guest-schema.ts";
+import { hasLogin, type NewGuest } from "./new-guest-schema.ts";
 import { inspectUserData } from "./user-data.ts";
 
 /** Each class with the tags that a release without it would ignore, newest first. */
@@ -13,6 +13,7 @@ const guards = [
   ["berth_guest_tags", [deviceTag, "cloud_password", "cloud_user_data"]],
 ] as const;
 
+/** @throws UserDataError */
 export function newGuestPolicy(guest: NewGuest, appending?: Appending): string {
   const { name, image, network, devices = [] } = guest;
   const label = freeLabel(
@@ -58,11 +59,11 @@ ${nic}`;
 }
 
 function cloudTags({ user, keys, password, userData, hotplug, ip }: NewGuest): readonly string[] {
-  const hasLogin = keys.length > 0 || password !== undefined;
-  const keepsDefaultUser =
-    hasLogin && userData !== undefined && inspectUserData(Buffer.from(userData, "base64"), true).needsDefaultUser;
+  const createsLogin = hasLogin({ keys, password });
+  const facts = userData === undefined ? undefined : inspectUserData(Buffer.from(userData, "base64"), createsLogin);
+  const keepsDefaultUser = createsLogin && facts?.needsDefaultUser;
   return [
-    ...(hasLogin ? [`cloud_user=${user}`] : []),
+    ...(createsLogin ? [`cloud_user=${user}`] : []),
     ...keys.map((key) => `cloud_key=${key}`),
     ...(password === undefined ? [] : [`cloud_password=${password}`]),
     ...(userData === undefined ? [] : [`cloud_user_data=${userData}`]),

@@ -1,6 +1,8 @@
-/** What `berth new` and the API accept as a new guest. The field names are part of the API. */
+/**
+ * The complete definition of a new guest, as a job stores it. The field names are part of the API. Voters apply the
+ * schema to every job, so it leaves the contents of user data and device XML to the checks of the command.
+ */
 
-import { parseXml } from "@berth/domain-xml";
 import {
   addressProblem,
   isBuildTag,
@@ -11,7 +13,6 @@ import {
 } from "@berth/policy";
 import { poolName } from "@berth/runtime/config/pool";
 import { z } from "zod";
-import { inspectUserData, UserDataError } from "./user-data.ts";
 
 export const guestLimits = { cpusMax: 240, memoryMibMin: 64, mibMax: 64 * 1024 ** 2 } as const;
 
@@ -31,7 +32,7 @@ const literal = z
   .refine(isLiteral, "must contain no variable's syntax or control character");
 const listOf = <Item extends z.ZodType>(item: Item) => z.array(item).max(1024).readonly();
 
-const fields = z.strictObject({
+export const newGuestFields = z.strictObject({
   name: newGuestName,
   hostClass: z
     .string()
@@ -51,7 +52,7 @@ const fields = z.strictObject({
     .regex(/^[^/]+$/, "must be a network name")
     .optional()
     .describe("A virtual network."),
-  devices: listOf(literal.refine((xml) => /^<\w.*>$/.test(xml) && parseXml(xml).ok, "must be the XML of one device"))
+  devices: listOf(literal.regex(/^<\w.*>$/, "must be the XML of one device"))
     .optional()
     .describe("libvirt's XML of further devices, each on one line."),
   tags: listOf(
@@ -66,13 +67,19 @@ const fields = z.strictObject({
     .string()
     .refine(isUserName, "must be a user name of lower-case letters, digits, _ and -")
     .describe("The login, which is created if it has a key or a password."),
-  keys: listOf(z.string().max(16_384).refine(isIntactKey, "must be one complete SSH public key")),
+  keys: listOf(z.string().trim().max(16_384).refine(isIntactKey, "must be one complete SSH public key")),
   password: z
     .string()
+    .trim()
     .max(1024)
     .regex(passwordHashPattern, "must be a hash, as `openssl passwd -6` prints it")
     .optional(),
-  userData: z.base64().optional().describe("User data for cloud-init, of up to 16 KiB."),
+  userData: z
+    .string()
+    .overwrite((text) => text.replaceAll(/\s/g, ""))
+    .check(z.base64())
+    .optional()
+    .describe("User data for cloud-init, of up to 16 KiB."),
   hotplug: z.literal(true).optional().describe("Makes the guest use CPUs and memory that are added while it runs."),
   ip: z
     .strictObject({ addresses: listOf(literal), gateways: listOf(literal), dns: listOf(literal) })
@@ -80,22 +87,25 @@ const fields = z.strictObject({
     .describe("Static addresses of the first interface, each with its prefix length. The default is DHCP."),
 });
 
-export const newGuestSchema = fields.superRefine(({ image, keys, password, userData, ip }, context) => {
-  const report = (field: string, message: string | undefined) => {
-    if (message !== undefined) context.addIssue({ code: "custom", path: [field], message });
-  };
-  const hasLogin = keys.length > 0 || password !== undefined;
-  if (image === undefined && (hasLogin || (userData ?? ip) !== undefined))
-    report("image", "is required with keys, password, userData or ip");
-  if (image !== undefined && !hasLogin && userData === undefined)
-    report("keys", "nobody could log in without keys, password or userData");
-  report("ip", ip && addressProblem(ip));
-  try {
-    if (userData !== undefined) inspectUserData(Buffer.from(userData, "base64"), hasLogin);
-  } catch (error) {
-    if (!(error instanceof UserDataError)) throw error;
-    report("userData", error.message);
-  }
-});
+export type NewGuest = Readonly<z.infer<typeof newGuestFields>>;
 
-export type NewGuest = Readonly<z.infer<typeof newGuestSchema>>;
+export function hasLogin({ keys, password }: Pick<NewGuest, "keys" | "password">): boolean {
+  return keys.length > 0 || password !== undefined;
+}
+
+/** Returns the fields that contradict others. */
+export function guestProblems(guest: Pick<NewGuest, "image" | "keys" | "password" | "userData" | "ip">) {
+  const { image, userData, ip } = guest;
+  const needsImage = image === undefined && (hasLogin(guest) || (userData ?? ip) !== undefined);
+  const needsLogin = image !== undefined && !hasLogin(guest) && userData === undefined;
+  const messages = {
+    image: needsImage && "is required with keys, password, userData or ip",
+    keys: needsLogin && "nobody could log in without keys, password or userData",
+    ip: ip && addressProblem(ip),
+  };
+  return Object.entries(messages).flatMap(([field, message]) => (message ? { field, message } : []));
+}
+
+export const newGuestSchema = newGuestFields.superRefine((guest, context) => {
+  for (const { field, message } of guestProblems(guest)) context.addIssue({ code: "custom", path: [field], message });
+});

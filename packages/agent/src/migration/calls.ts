@@ -9,6 +9,7 @@
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
 import { guestCalls } from "../guests/guest-calls.ts";
+import { inspectionCalls } from "../guests/inspection-calls.ts";
 import { signRequestSchema } from "../policy/rollout/sign-request.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
@@ -129,6 +130,7 @@ export const moveCalls = {
   ],
   ...operatorCalls,
   ...guestCalls,
+  ...inspectionCalls,
   // Calls from the source to the destination.
   examine: [
     z.object({ guest, xml: text.optional(), disks: z.array(disk) }),

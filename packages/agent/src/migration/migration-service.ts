@@ -9,6 +9,7 @@ import type { RpcHandlers } from "../core/rpc.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
 import type { ActionResult } from "../guests/action-executor.ts";
 import type { GuestCall } from "../guests/guest-calls.ts";
+import type { InspectionCall } from "../guests/inspection-calls.ts";
 import type { moveCalls } from "./calls.ts";
 import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
@@ -131,8 +132,11 @@ export class MigrationService implements Service {
     return settling;
   }
 
-  /** `Operations`, `PortMonitor`, `GuestTasks` and `PolicySigning` register the omitted calls. */
-  #callHandlers(): Omit<RpcHandlers<typeof moveCalls>, "start" | "cancel" | "probePorts" | "signPolicy" | GuestCall> {
+  /** `Operations`, `PortMonitor`, `PolicySigning` and the services of jobs register the omitted calls. */
+  #callHandlers(): Omit<
+    RpcHandlers<typeof moveCalls>,
+    "start" | "cancel" | "probePorts" | "signPolicy" | GuestCall | InspectionCall
+  > {
     const taken = () => ({});
     return {
       plan: (_from, request) => planMove(this.#context, request),

@@ -1,5 +1,6 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { GuestCall } from "../guests/guest-calls.ts";
+import type { InspectionCall } from "../guests/inspection-calls.ts";
 import type { CallRequest, CallResponse } from "../migration/calls.ts";
 import type { AgentSnapshot, RolloutSnapshot } from "../status/agent-snapshot.ts";
 import type { ClaimItem, GuestItem, HostItem } from "../status/items/status-items.ts";
@@ -7,7 +8,7 @@ import type { OperationRequest, Plan } from "./check-request.ts";
 import type { DetailsItem } from "./fleet-details.ts";
 import type { PolicySigning } from "./policy-signing.ts";
 
-/** What guest commands need of an agent. The API of release 0.3.0 offers all of it, so the CLI can run them there. */
+/** What guest commands need of an agent. The API of release 0.3.0 offers all but `inspect`, so the CLI can run them there. */
 export interface FleetAccess {
   snapshot(): Promise<AgentSnapshot>;
   rollout(): Promise<RolloutSnapshot>;
@@ -16,6 +17,12 @@ export interface FleetAccess {
   claims(): Promise<readonly ClaimItem[]>;
   details(guest: GuestId): Promise<readonly DetailsItem[]>;
   guestCall<Name extends GuestCall>(host: HostId, call: Name, request: CallRequest<Name>): Promise<CallResponse<Name>>;
+  /** Rejects if the host cannot be asked, as when its release or that of the local agent lacks the call. */
+  inspect<Name extends InspectionCall>(
+    host: HostId,
+    call: Name,
+    request: CallRequest<Name>,
+  ): Promise<CallResponse<Name>>;
   operate(request: OperationRequest): Promise<Plan>;
   signPolicy: PolicySigning["request"];
 }

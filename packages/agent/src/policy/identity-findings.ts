@@ -18,8 +18,10 @@ import {
   type GuestPromise,
   type SourcePosition,
 } from "@berth/model";
+import { addressBits } from "@berth/policy";
 import { classifyDisk, type DiskHost } from "@berth/storage";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
+import { firstLink } from "./guest-links.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 
 export const identityFindingCodes: ReadonlySet<string> = new Set([
@@ -47,7 +49,9 @@ export function identityFindings(
   const guests = promises.filter((one): one is GuestPromise => one.kind === "guest" && one.state !== "delete");
   const uuids = guests.flatMap((promise) => uuidUse(promise) ?? []);
   const disks = guests.flatMap((promise) => (promise.state === "down" ? [] : diskUses(promise, host)));
-  const others = guests.flatMap((promise) => (promise.state === "down" ? [] : resourceUses(promise)));
+  const others = guests.flatMap((promise) =>
+    promise.state === "down" ? [] : [...resourceUses(promise), ...addressUses(promise)],
+  );
   return [
     ...duplicates(uuids, "GUEST_UUID_TWICE", sources),
     ...duplicates(disks, "GUEST_DISK_TWICE", sources),
@@ -106,6 +110,15 @@ function uuidUse(promise: GuestPromise): Use | undefined {
 function resourceUses(promise: GuestPromise): readonly Use[] {
   return (effectiveDefinition(promise, {}).exclusive ?? []).map(({ what, isLocal }, index) => {
     return { promise, what, key: what, isLocal, isByClass: true, find: (domain) => exclusiveResources(domain)[index] };
+  });
+}
+
+/** Guests on different bridges, networks or VLANs may have the same address. */
+function addressUses(promise: GuestPromise): readonly Use[] {
+  return (promise.login?.ip?.addresses ?? []).map((stated) => {
+    const [address = ""] = stated.split("/");
+    const key = JSON.stringify([addressBits(address) ?? address, firstLink(promise)]);
+    return { promise, what: `IP address, ${address}`, key, isLocal: false, find: () => undefined };
   });
 }
 

@@ -1,6 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { z } from "zod";
+import { newGuestPolicy } from "../../src/converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../src/converge/new-guest-schema.ts";
 
 const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"C".repeat(43)}`;
@@ -19,7 +20,15 @@ const problems = (changes: object) =>
     .safeParse({ ...guest, ...changes })
     .error?.issues.map(({ path, message }) => `${String(path[0])} ${message}`)
     .join();
-const ofUserData = (data: string | Buffer) => problems({ userData: Buffer.from(data).toString("base64") });
+
+function ofUserData(data: string | Buffer): string | undefined {
+  try {
+    newGuestPolicy({ ...guest, userData: Buffer.from(data).toString("base64") });
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
 
 test("the schema is strict, also as JSON Schema", () => {
   expect(problems({})).toBeUndefined();
@@ -38,7 +47,7 @@ test.each([
   ["image", undefined],
   ["memoryMib", 63],
   ["network", "a\nb"],
-  ["devices", ["<disk>"]],
+  ["devices", ["disk"]],
   ["tags", ["cloud_key=none"]],
   ["keys", []],
   ["keys", [key.replace("ed25519", "rsa")]],

@@ -1,13 +1,17 @@
 import { resolve } from "node:path";
-import type { CommandOf } from "@berth/agent/jobs/commands/guest-command";
+import type { CommandOf } from "@berth/agent/jobs/commands/command-table";
+import { literalField } from "@berth/agent/jobs/commands/guest-command";
+import { imageError } from "@berth/agent/jobs/commands/image-checks";
+import { inspectImage } from "@berth/storage";
 import type { Command } from "commander";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addChangeOptions, oneOf } from "../guests/change-options.ts";
-import { parseMib, requireLiteral } from "../guests/guest-options.ts";
-import { checkAttachedImage } from "../guests/image-checks.ts";
-import { usage } from "../guests/option-errors.ts";
+import { asOwnError } from "../guests/fleet-access.ts";
+import { requirePath } from "../guests/guest-options.ts";
+import { requireValid, usage } from "../guests/option-errors.ts";
 import { runJob } from "../guests/run-job.ts";
+import { parseMib } from "../guests/sizes.ts";
 import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
@@ -39,16 +43,17 @@ async function attach(guest: string, options: Options, session: Session): Promis
 async function deviceOf(options: Options): Promise<CommandOf<"attach">["device"]> {
   const kind = oneOf(options, "disk", "bridge", "network", "cdrom");
   const value = options[kind] ?? "";
-  requireLiteral(value);
-  if (kind === "bridge" || kind === "network") return { kind, name: value };
+  if (kind === "bridge" || kind === "network") {
+    requireValid(literalField, value, `${JSON.stringify(value)} cannot be written in policy`, "Check the name.");
+    return { kind, name: value };
+  }
   const path = resolve(value);
+  requirePath(path);
   if (kind === "cdrom") return { kind, path };
-  if (!/\/|\.[a-z]/i.test(value)) return { kind, size_mib: parseMib("--disk", value), pool: options.pool };
-  const named = (["qcow2", "raw"] as const).find((extension) => path.endsWith(`.${extension}`));
-  const format = (await checkAttachedImage(path))?.format ?? named;
-  if (format !== undefined) return { kind: "image", path, format };
-  throw usage(
-    `--disk ${path} cannot be read on this host, so its format is unknown`,
-    "Run this on a host that has the file, or name it *.qcow2 or *.raw.",
-  );
+  if (!/\/|\.[a-z]/i.test(value)) return { kind, size_mib: await parseMib("--disk", value), pool: options.pool };
+  // The agent checks the whole image. One of release 0.4.0 needs to be told its format.
+  const verdict = await inspectImage({ path, use: "disk" }, 0);
+  if (verdict.is === "refused") asOwnError(imageError(`--disk ${path}`, verdict));
+  const isOf = (format: string) => (verdict.is === "usable" ? verdict.format === format : path.endsWith(`.${format}`));
+  return { kind: "image", path, format: (["qcow2", "raw"] as const).find(isOf) };
 }

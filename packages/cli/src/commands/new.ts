@@ -1,10 +1,9 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
 import type { NewGuest } from "@berth/agent/converge/new-guest-schema";
-import { refuseKeptDisks, requireOnHosts } from "@berth/agent/jobs/commands/remote-guest";
+import { addressHolders, checkLinks, newGuestNotes } from "@berth/agent/jobs/commands/new-guest-checks";
+import { refuseKeptDisks } from "@berth/agent/jobs/commands/remote-guest";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
-import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { Command } from "commander";
@@ -14,12 +13,14 @@ import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { creationTags } from "../guests/creation-tags.ts";
 import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
-import { addGuestOptions, type GuestOptions, noteNextSteps, readNewGuest } from "../guests/guest-options.ts";
+import { noteSentence } from "../guests/follow-job.ts";
+import { addGuestOptions, type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
+import { localLinkFacts } from "../guests/local-inspection.ts";
 import { runJob } from "../guests/run-job.ts";
 import { wantsData } from "../output/outcomes.ts";
 import { addSignOptions, type SignOptions } from "../policy/sign.ts";
 
-type NewOptions = GuestOptions & SignOptions & { readonly push?: true; readonly pool?: string };
+type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
 
 export function define(command: Command, session: Session): void {
   addGuestOptions(command)
@@ -30,49 +31,41 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(name: string, options: NewOptions, session: Session): Promise<void> {
-  const guest = await readNewGuest(name, options, session);
+  const guest = await readNewGuest(name, options, session).catch(asOwnError);
   const { config } = await readDaemonConfig(options, session);
-  if (options.push === true) return push({ ...guest, pool: options.pool }, config, options, session);
+  if (options.push !== true) return print(guest, config, options, session).catch(asOwnError);
+  await runJob({ kind: "new", definition: guest }, options, session, async () => refuseLocalDisk(guest, config));
+}
+
+/** Makes those checks of the command that need no fleet. */
+async function print(guest: NewGuest, config: BerthConfig, options: NewOptions, session: Session): Promise<void> {
   if (options.pool !== undefined)
     throw new CliError("USAGE", "--pool needs --push, because only a job creates a volume");
   const { refuseConflicts } = await import("@berth/agent/jobs/policy-edits/guest-conflicts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
   const followed = withFollowedPolicy(config);
-  if (existsSync(followed.policyPath))
-    await refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config).catch(asOwnError);
-  checkStorage(guest, config, session);
-  await checkName(guest, options, session);
-  noteNextSteps(guest, options, session);
-  session.data(newGuestPolicy({ ...guest, tags: await creationTags(name, config.stateDir) }));
-}
-
-async function push(guest: NewGuest, config: BerthConfig, options: NewOptions, session: Session): Promise<void> {
-  await runJob({ kind: "new", definition: guest }, options, session, async () => {
-    if (guest.pool === undefined) checkStorage(guest, config, session);
-    await checkHosts(guest.name, options, session).catch(asOwnError);
-    noteNextSteps(guest, options, session);
+  const load = existsSync(followed.policyPath) ? await loadPolicy({ files: [], config: followed }) : undefined;
+  const promised = [...(load?.promises ?? []), ...(load?.guarded ?? [])].filter((each) => each.kind === "guest");
+  const warnings = await checkLinks(guest, addressHolders(promised), async (link) => {
+    const facts = await localLinkFacts(link, config);
+    return new Map(facts && [["this host", facts]]);
   });
-  if (options.dryRun !== true) await noteInactiveNetwork(guest, options, session);
+  if (load !== undefined) await refuseConflicts(guest, load, config);
+  refuseLocalDisk(guest, config);
+  await checkName(guest, options, session);
+  for (const sentence of [...warnings, ...newGuestNotes(guest, config)]) noteSentence(sentence, session);
+  session.data(newGuestPolicy({ ...guest, tags: await creationTags(guest.name, config.stateDir) }));
 }
 
-function checkStorage({ name, image }: NewGuest, { volumeDir }: BerthConfig, session: Session): void {
+/** An agent of this release checks that on every host, but there may be none, or an older one. */
+function refuseLocalDisk({ name, image, pool }: NewGuest, { volumeDir }: BerthConfig): void {
   const disk = `${volumeDir}/${name}.qcow2`;
-  if (existsSync(disk))
-    throw new CliError(
-      "REFUSED",
-      `${disk} already exists, and ${name} would start from it instead of ${image === undefined ? "the installer" : "the image"}`,
-      {
-        remedy: "Choose another name, or move that file away.",
-      },
-    );
-  if (!isSharedPath(disk))
-    session.note(
-      `The disk ${disk} will be local, so ${name} cannot fail over. To change that, put volume_dir on shared storage.`,
-    );
-  if (image === undefined) return;
-  if (!isSharedPath(image)) session.note(`${image} is not on shared storage: copy it to that path on every host.`);
-  session.note(`The disk depends on ${image}: never change or remove it.`);
+  if (pool !== undefined || !existsSync(disk)) return;
+  const instead = image === undefined ? "the installer" : "the image";
+  throw new CliError("REFUSED", `${disk} already exists, and ${name} would start from it instead of ${instead}`, {
+    remedy: "Choose another name, or move that file away.",
+  });
 }
 
 /** Policy can be written without a fleet or its agent, so only a refusal counts. */
@@ -80,31 +73,6 @@ async function checkName(guest: NewGuest, options: NewOptions, session: Session)
   try {
     await refuseKeptDisks(guest, fleetAccess(await connect(options, session)));
   } catch (error) {
-    if (error instanceof AgentError && error.code === "REFUSED") asOwnError(error);
+    if (error instanceof AgentError && error.code === "REFUSED") throw error;
   }
-}
-
-async function checkHosts(name: string, options: NewOptions, session: Session): Promise<void> {
-  const guest = { name, fleet: fleetAccess(await connect(options, session)) };
-  const { bridge, iso } = options;
-  const warnings = [
-    ...(bridge === undefined ? [] : await requireOnHosts({ kind: "bridge", name: bridge }, guest)),
-    ...(iso === undefined ? [] : await requireOnHosts({ kind: "file", name: resolve(iso) }, guest)),
-  ];
-  for (const warning of warnings) session.note(warning, "yellow");
-}
-
-/** Warns if the guest's network is inactive. Debian installs the network `default` without starting it. */
-async function noteInactiveNetwork(guest: NewGuest, options: SignOptions, session: Session) {
-  const { name, network } = guest;
-  if (network === undefined) return;
-  const client = await connect(options, session);
-  if ((await client.snapshot()).policy.promises.some((each) => each.kind === "network" && each.name === network))
-    return;
-  const { items, asSeenBy } = await client.list("networks");
-  if (!items.some((each) => each.name === network && each.state === "active"))
-    session.note(
-      `warning: network ${network} is not active on ${asSeenBy}; ${name} starts only where it is.`,
-      "yellow",
-    );
 }

@@ -1,11 +1,14 @@
+import { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import type { Command } from "commander";
+import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { repeated } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { addChangeOptions } from "../guests/change-options.ts";
-import { parseCpus, parseMemoryMib, parseMib } from "../guests/guest-options.ts";
+import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { runJob } from "../guests/run-job.ts";
+import { mibOf, parseCpus, parseMemoryMib, parseMib } from "../guests/sizes.ts";
 import type { SignOptions } from "../policy/sign.ts";
 
 interface Options extends SignOptions {
@@ -18,20 +21,41 @@ interface Options extends SignOptions {
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
-    .option("--memory <size>", "memory, such as 4G")
+    .option("--memory <size>", "memory, such as 4G or +1G")
     .option("--pool <name>", "move its disks to this pool while it runs, and keep the old ones")
     .option("--cpus <count>", "virtual CPUs")
-    .option("--disk <size>", "the size of its first disk, or of another as in vdb=100G; can be repeated", repeated);
+    .option(
+      "--disk <size>",
+      "the size of its first disk, or of another as in vdb=100G or vdb=+10G; can be repeated",
+      repeated,
+    );
   addChangeOptions(command).action((text: string, options: Options) => set(parseGuest(text), options, session));
 }
 
 async function set(guest: string, options: Options, session: Session): Promise<void> {
   const cpus = options.cpus === undefined ? undefined : parseCpus(options.cpus);
-  const memory_mib = options.memory === undefined ? undefined : parseMemoryMib(options.memory);
-  const disks = options.disk?.map((text) => {
+  const details = async () => {
+    const fleet = fleetAccess(await connect(options, session));
+    return RemoteGuest.find(guest, fleet)
+      .then((found) => found.details())
+      .catch(asOwnError);
+  };
+  const memoryMib = () => details().then((now) => mibOf((now.next_start ?? now).memory_bytes));
+  const diskMib = async (target: string | undefined) => {
+    const disk = (await details()).disks.find((each) =>
+      target === undefined ? each.writable : each.target === target,
+    );
+    if (disk?.size_bytes !== undefined) return mibOf(disk.size_bytes);
+    throw new CliError("REFUSED", `the present size of ${target ?? "the first disk"} of ${guest} is unknown`, {
+      remedy: "Give the whole size, without the plus. `berth describe` lists the guest's disks.",
+    });
+  };
+  const readDisk = async (text: string) => {
     const [, target, size = ""] = text.match(/^(?:(\w+)=)?(.*)$/s) ?? [];
-    return { target, size_mib: parseMib("--disk", size) };
-  });
+    return { target, size_mib: await parseMib("--disk", size, () => diskMib(target)) };
+  };
+  const memory_mib = options.memory === undefined ? undefined : await parseMemoryMib(options.memory, memoryMib);
+  const disks = options.disk && (await Promise.all(options.disk.map(readDisk)));
   if ((cpus ?? memory_mib ?? disks ?? options.pool) === undefined)
     throw new CliError("USAGE", "give --memory, --cpus, --disk or --pool");
   await runJob({ kind: "set", guest, cpus, memory_mib, disks, pool: options.pool }, options, session);

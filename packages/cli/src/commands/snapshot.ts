@@ -1,5 +1,6 @@
 import type { SnapshotItem } from "@berth/agent/guests/guest-calls";
 import { asRefusal, RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
+import { snapshotName } from "@berth/agent/jobs/commands/snapshot";
 import { guestWord } from "@berth/model";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
@@ -11,6 +12,7 @@ import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { asOwnError, fleetAccess } from "../guests/fleet-access.ts";
 import { awaitStart } from "../guests/guest-power.ts";
+import { requireValid } from "../guests/option-errors.ts";
 import { runJob } from "../guests/run-job.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
@@ -56,10 +58,13 @@ async function change(
   options: Options,
   session: Session,
 ): Promise<void> {
-  if (action === "create" && named !== undefined && !/^(?!\d+$)\w[\w.-]{0,62}$/.test(named))
-    throw new CliError("USAGE", `${JSON.stringify(named)} cannot be a snapshot's name`, {
-      remedy: "Use up to 63 ASCII letters, digits, dots and dashes. QEMU would take a mere number for an ID.",
-    });
+  if (action === "create" && named !== undefined)
+    requireValid(
+      snapshotName,
+      named,
+      `${JSON.stringify(named)} cannot be a snapshot's name`,
+      "Use up to 63 ASCII letters, digits, dots and dashes. QEMU would take a mere number for an ID.",
+    );
   const name = named ?? (await defaultName(action, guestName, options, session));
   const confirm = async () => {
     if (options.dryRun !== true && action !== "create")

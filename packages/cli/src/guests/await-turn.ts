@@ -1,7 +1,6 @@
 /** A command that changes only the policy waits for its guest's other job, and is planned once that has ended. */
 import { setTimeout as delay } from "node:timers/promises";
-import { waitsForOtherJobs } from "@berth/agent/jobs/commands/command-rights";
-import type { GuestCommand } from "@berth/agent/jobs/commands/guest-command";
+import { type GuestCommand, waitsForOtherJobs } from "@berth/agent/jobs/commands/command-table";
 import { isUnderWay, type JobItem, shortId } from "@berth/agent/status/items/job-items";
 import { conditionOf } from "@berth/runtime/agent-error";
 import { connect } from "../core/agent-session.ts";

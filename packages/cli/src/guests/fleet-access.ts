@@ -10,6 +10,7 @@ export function fleetAccess(client: AgentClient): FleetAccess {
     hosts: async () => (await client.list("hosts")).items,
     guests: async () => (await client.list("guests")).items,
     claims: async () => (await client.list("claims")).items,
+    inspect: () => Promise.reject(oldAgentError("this call")),
     details: (guest) =>
       client.details(guest).then(
         ({ items }) => items,

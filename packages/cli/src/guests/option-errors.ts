@@ -5,6 +5,16 @@ export function usage(message: string, remedy: string): CliError {
   return new CliError("USAGE", message, { remedy });
 }
 
+/** Applies a field of the command's schema, and reports a failure in terms of the option. */
+export function requireValid(
+  field: { safeParse(value: unknown): { readonly success: boolean } },
+  value: unknown,
+  message: string,
+  remedy: string,
+): void {
+  if (!field.safeParse(value).success) throw usage(message, remedy);
+}
+
 export function reading<T>(option: string, path: string, read: () => T): T {
   try {
     return read();

@@ -7,7 +7,6 @@ import { clonedDefinition, cloudSeedOf, parseXml } from "@berth/domain-xml";
 import { redact } from "@berth/model";
 import { beforeEach, describe, expect, it } from "vitest";
 import { testDirectory } from "../../../../test/support/test-directory.ts";
-import { checkAttachedImage } from "../../src/guests/image-checks.ts";
 import { run } from "../support/terminal-double.ts";
 
 const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"C".repeat(43)} "ada" $(at) home`;
@@ -130,7 +129,7 @@ describe("berth new", () => {
     [["--address", "192.0.2.5/24", "--dns", "ns1"], "not an IP address"],
     [["--dns", "192.0.2.1"], "needs a static address"],
     [["--vlan", "4095"], "from 1 to 4094"],
-    [["--vlan", "7", "--bridge", "br0"], "Open vSwitch or SR-IOV"],
+    [["--memory", "+1G"], "there is none yet"],
     [["--disk", "2G"], "at least 3072M"],
     [["--memory", "2048"], "M, G or T"],
     [["--cpus", "0"], "from 1 to"],
@@ -142,6 +141,37 @@ describe("berth new", () => {
       stdout: "",
       stderr: expect.stringContaining(message),
     });
+  });
+
+  it.each([
+    ["4Gi", 4096],
+    ["4 GB", 4096],
+    ["4gib", 4096],
+    ["+1G", 4096],
+  ])("reads the size %s", async (size, mib) => {
+    expect((await create("web1", "--disk", size)).stdout).toMatch(new RegExp(`env_disk +=> "${mib}"`));
+  });
+
+  it("accepts a gateway outside an address that has no subnet", async () => {
+    const { stdout, stderr } = await create("web1", "--address", "192.0.2.5/32", "--gateway", "198.51.100.1");
+    expect(stdout).toContain("cloud_gateway=198.51.100.1");
+    expect(stderr).toContain("needs cloud-init 23.1");
+    expect(Object.values(await run(["check", file("web1.cf", stdout)])).join()).toContain("no findings");
+  });
+
+  it("warns of an address that another guest has on the same network, and so does berth check", async () => {
+    const address = ["--address", "192.0.2.5/24"];
+    const first = (await create("web1", ...address)).stdout;
+    file("promises.cf", first);
+    const second = await create("web2", ...address);
+    expect(second.stderr).toContain("warning: 192.0.2.5 is also an address of web1.");
+    expect(await run(["check", file("site.cf", first + second.stdout)])).toMatchObject({
+      exitCode: 0,
+      stdout: expect.stringContaining("web2 and web1 are promised with the same IP address, 192.0.2.5"),
+    });
+    const apart = await create("web2", ...address, "--network", "other");
+    expect(apart.stderr).not.toContain("also an address");
+    expect(Object.values(await run(["check", file("site.cf", first + apart.stdout)])).join()).toContain("no findings");
   });
 
   it("reads a key in UTF-16", async () => {
@@ -272,25 +302,6 @@ describe("the options of berth new", () => {
     const { stdout } = await create("web1", "--address", "192.0.2.5/24");
     const result = await run(["check", file("web1.cf", stdout.replace(before, after))]);
     expect(result).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(message) });
-  });
-});
-
-describe("an image to attach", () => {
-  it("has the format of its content, or none if it is not on this host", async () => {
-    expect(await checkAttachedImage(join(directory, "base.img"))).toEqual({ format: "qcow2" });
-    expect(await checkAttachedImage(file("data.img", Buffer.alloc(512)))).toEqual({ format: "raw" });
-    expect(await checkAttachedImage(join(directory, "none.img"))).toBeUndefined();
-  });
-
-  it.each([
-    ["data.raw", "may be a raw disk", emptyImage()],
-    ["data.img", "refers to another file", emptyImage().fill(1, 14, 15)],
-    ["data.qcow2", "is not a qcow2 image", Buffer.alloc(512)],
-    ["data.img", "qemu-img convert", "vhdxfile".padEnd(512)],
-    ["data.img", "is a web page", "<html>".padEnd(512)],
-  ])("named %s is refused with: %s", async (name, text, content) => {
-    const error = await checkAttachedImage(file(name, content)).catch((refusal) => refusal);
-    expect(`${error.message} ${error.remedy}`).toContain(text);
   });
 });
 

@@ -3,6 +3,7 @@ import { descend, newElement, parseXml, textOf, writeXml } from "@berth/domain-x
 import type { GrowthStep, VolumeStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
+import { inspectImage } from "@berth/storage";
 import type { Connection, StoragePool } from "node-libvirt";
 import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
 
@@ -42,7 +43,7 @@ export class VolumeExecutor {
     // The pool does not list a file that was put into its directory by other means until it is refreshed.
     await pools.refresh(pool);
     if (await volumeExists(this.#connection, step.path)) return;
-    await volumes.create(pool, volumeXml(step), {}, { deadlineMs: createDeadlineMs });
+    await volumes.create(pool, volumeXml(await withWholeBacking(step)), {}, { deadlineMs: createDeadlineMs });
   }
 
   /** Returns the active `dir` pool of a directory, and defines a persistent pool if there is none. */
@@ -101,6 +102,14 @@ export async function volumeCapacity({ volumes }: Connection, path: string): Pro
 }
 
 /** Source: libvirt.org/formatstorage.html. Without a capacity the volume is as large as its backing image. */
+/** A disk smaller than its backing image would hide the end of that. Without a capacity, libvirt takes the image's. */
+async function withWholeBacking(step: VolumeStep): Promise<VolumeStep> {
+  const { capacityBytes, ...withoutCapacity } = step;
+  if (step.backing === undefined || capacityBytes === undefined) return step;
+  const image = await inspectImage({ path: step.backing.path, use: "base" }, 0);
+  return image.is === "usable" && image.bytes > capacityBytes ? withoutCapacity : step;
+}
+
 function volumeXml({ path, capacityBytes, backing }: VolumeStep): string {
   return writeXml(
     newElement("volume", {}, [

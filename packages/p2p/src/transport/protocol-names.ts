@@ -60,6 +60,8 @@ const listedFeatures: readonly string[] = [
   // Accepts `hostCodes` in `troubles`, `isSuspended` in `replication`, and `condition` in `move-answer`.
   "condition-codes",
   "jobs",
+  // Serves the calls of `inspection-calls.ts`, and stores the job of a guest whose gateway is outside its subnet.
+  "inspections",
   // Accepts the field `lacksLocalData` in the notice `readiness`.
   "local-data-obstacles",
 ];

@@ -12,6 +12,10 @@ interface StepTraits {
   readonly runsAnywhere?: true;
   /** The step pushes a policy or waits for its effect, and does nothing else. */
   readonly isPolicyOnly?: true;
+  /** The step only checks a file, and changes nothing. */
+  readonly onlyChecks?: true;
+  /** Without a quorum the step can be left out, because the guest's first start does its work. */
+  readonly isDeferrable?: true;
   /** The step stops, starts or deletes the guest, which a hold forbids. */
   readonly changesPower?: true;
 }
@@ -25,9 +29,9 @@ const traits = {
   undefine: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
   /** Removes the promise of a deleted guest. */
   forget: { isPolicyOnly: true, isRepeatable: true, runsAnywhere: true },
-  "new-disk": { isReversible: true },
+  "new-disk": { isReversible: true, isDeferrable: true },
   "create-disk": { isReversible: true },
-  "use-disk": { isReversible: true },
+  "use-disk": { isReversible: true, onlyChecks: true },
   "grow-disk": {},
   clone: { isReversible: true },
   "create-snapshot": {},

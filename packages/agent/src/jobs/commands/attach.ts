@@ -1,13 +1,52 @@
 import { diskDevice, guestMac, nicDevice, writeInline } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
-import { type CommandOf, type PlanContext, type PlannedCommand, type PlannedStep, planTask } from "./guest-command.ts";
+import {
+  type CheckContext,
+  type CheckedCommand,
+  commandRow,
+  literalField,
+  onGuest,
+  type PlanContext,
+  type PlannedCommand,
+  type PlannedStep,
+  pathField,
+  planTask,
+} from "./guest-command.ts";
 import { type Effect, effectSentences } from "./hardware-effects.ts";
+import { checkImage } from "./image-checks.ts";
 import { type KnownDevices, knownDevices } from "./known-devices.ts";
 import { poolHost } from "./pools.ts";
 import { RemoteGuest, requireOnHosts } from "./remote-guest.ts";
 
-type Device = CommandOf<"attach">["device"];
+const { diskMib, pool } = newGuestFields.shape;
+const command = onGuest("attach", {
+  device: z.discriminatedUnion("kind", [
+    z.strictObject({ kind: z.literal("disk"), size_mib: diskMib, pool }),
+    z.strictObject({
+      kind: z.literal("image"),
+      path: pathField,
+      format: z.enum(["qcow2", "raw"]).optional().describe("By default, the format that the file has."),
+    }),
+    z.strictObject({ kind: z.literal("cdrom"), path: pathField }),
+    z.strictObject({ kind: z.enum(["bridge", "network"]), name: literalField }),
+  ]),
+});
+
+type Command = z.infer<typeof command.request>;
+type Device = Command["device"];
+
+export const attach = commandRow({
+  ...command,
+  summary: "Gives a guest a new disk, an existing image, a medium or an interface.",
+  right: "policy",
+  steps: ({ device: { kind } }) =>
+    kind === "disk" ? ["create-disk", "policy"] : kind === "image" ? ["use-disk", "policy"] : ["policy"],
+  check,
+  plan,
+});
 
 interface Attachment extends Effect {
   readonly edit: GuestEdit;
@@ -15,14 +54,25 @@ interface Attachment extends Effect {
   readonly hint?: string;
 }
 
-export async function planAttach(
-  { guest: name, device }: CommandOf<"attach">,
-  { fleet, id }: PlanContext,
-): Promise<PlannedCommand> {
+async function check(command: Command, { fleet }: CheckContext): Promise<CheckedCommand<Command>> {
+  const { device } = command;
+  if (device.kind === "disk") return { command, sentences: [] };
+  const guest = await RemoteGuest.find(command.guest, fleet);
+  if ("name" in device) return { command, sentences: await requireOnHosts(device, guest) };
+  const { path } = device;
+  if (device.kind === "cdrom")
+    return { command, sentences: (await checkImage({ path, use: "medium" }, guest)).warnings };
+  const { image, warnings } = await checkImage({ path, use: "disk", format: device.format }, guest);
+  const format = (["qcow2", "raw"] as const).find((each) => each === (device.format ?? image?.format));
+  if (format !== undefined) return { command: { ...command, device: { ...device, format } }, sentences: warnings };
+  throw new AgentError("USAGE", `no host could read ${path}, so its format is unknown`, {
+    remedy: "Name it *.qcow2 or *.raw, or state its format.",
+  });
+}
+
+async function plan({ guest: name, device }: Command, { fleet, id }: PlanContext): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
   const known = await knownDevices(guest);
-  const needed = "path" in device ? ({ kind: "file", name: device.path } as const) : "name" in device && device;
-  const warnings = needed ? await requireOnHosts(needed, guest) : [];
   const { edit, task, hint, ...effect } =
     "name" in device
       ? nic(name, device.kind, device.name, guestMac("", 0, id))
@@ -32,12 +82,7 @@ export async function planAttach(
   const isActive = known.running !== undefined;
   return {
     host: guest.host,
-    sentences: [
-      ...warnings,
-      ...(task?.plan.sentences ?? []),
-      ...effectSentences(name, isActive, [effect]),
-      ...(hint ? [hint] : []),
-    ],
+    sentences: [...(task?.plan.sentences ?? []), ...effectSentences(name, isActive, [effect]), ...(hint ? [hint] : [])],
     effects: isActive ? [effect] : [],
     steps: [...(task ? [task.step] : []), { kind: "policy", edit }],
   };
@@ -71,7 +116,11 @@ async function disk(
   device: Extract<Device, { kind: "disk" | "image" }>,
   id: string,
 ): Promise<Attachment> {
-  const key = freeTarget("vd", known);
+  // A disk that the guest has ignored to release gets its promise back.
+  const kept = known.running?.disks.find(
+    ({ target, source }) => device.kind === "image" && source === device.path && known.unreleased.has(target),
+  );
+  const key = kept?.target ?? freeTarget("vd", known);
   if (device.kind === "disk" && device.pool !== undefined) await poolHost(device.pool, guest.fleet, guest.host);
   const task = await planTask(
     guest,
@@ -81,13 +130,13 @@ async function disk(
   );
   const [path = ""] = task.step.paths ?? [];
   const twin = known.disks.find(({ source }) => source === path);
-  if (twin !== undefined)
+  if (twin !== undefined && kept === undefined)
     throw new AgentError("REFUSED", `${path} is already the disk ${twin.target} of ${guest.name}`);
   // The guest names its disks in the order in which it finds them, so only the serial number identifies this one.
   const serial = `berth-${key}`;
   const xml =
     task.plan.xml?.replace(/<\/disk>$/, `<serial>${serial}</serial>$&`) ??
-    writeInline(diskDevice(key, path, device.kind === "image" ? device.format : "qcow2", serial));
+    writeInline(diskDevice(key, path, (device.kind === "image" && device.format) || "qcow2", serial));
   return {
     task,
     hint: `A Linux guest finds it at /dev/disk/by-id/virtio-${serial}, whatever device name it assigns.`,

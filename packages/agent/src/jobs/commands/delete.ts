@@ -1,12 +1,28 @@
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
-import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
+import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "./guest-command.ts";
 import { knowsPools } from "./pools.ts";
 import { asRefusal, definingHosts, findKeptDisks, guestHosts, RemoteGuest } from "./remote-guest.ts";
 
-export async function planDelete(
-  { guest: name, disks = false, foreign_volumes: foreign }: CommandOf<"delete">,
+const command = onGuest("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() });
+
+export const deleteGuest = commandRow({
+  ...command,
+  summary: "Shuts a guest down and removes its promise. Its disks are kept unless `disks` is set.",
+  right: "policy",
+  steps: ({ disks }) => [
+    "retire",
+    "undefine",
+    ...(disks ? (["delete-volumes", "delete-disks"] as const) : []),
+    "forget",
+  ],
+  plan: planDelete,
+});
+
+async function planDelete(
+  { guest: name, disks = false, foreign_volumes: foreign }: z.infer<typeof command.request>,
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   // Nothing may be shut down unless every reachable host can say when its definition is gone.

@@ -1,19 +1,31 @@
 import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { CommandOf, PlanContext, PlannedCommand } from "./guest-command.ts";
+import * as z from "zod";
+import { commandRow, onGuest, type PlanContext, type PlannedCommand } from "./guest-command.ts";
 import { type Effect, effectSentences } from "./hardware-effects.ts";
 import { type KnownDevices, knownDevices } from "./known-devices.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
-type Kind = CommandOf<"detach">["device"]["kind"];
+const deviceKind = z.enum(["disk", "bridge", "network", "mac", "cdrom"]);
+const command = onGuest("detach", { device: z.strictObject({ kind: deviceKind, name: z.string().optional() }) });
+
+export const detach = commandRow({
+  ...command,
+  summary: "Removes a disk or an interface, or ejects a medium. A repetition asks a guest again that has ignored it.",
+  right: "policy",
+  steps: () => ["policy"],
+  plan,
+});
+
+type Kind = z.infer<typeof deviceKind>;
 
 interface Candidate extends Effect {
   readonly key: string;
   readonly source: string | null;
 }
 
-export async function planDetach(
-  { guest: name, device }: CommandOf<"detach">,
+async function plan(
+  { guest: name, device }: z.infer<typeof command.request>,
   { fleet }: PlanContext,
 ): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);
@@ -24,11 +36,12 @@ export async function planDetach(
       remedy: "To remove it anyway, use `berth policy edit`.",
     });
   const isActive = known.running !== undefined;
+  const edit = { kind: device.kind === "cdrom" ? "eject" : "remove-device", key } as const;
   return {
     host: guest.host,
     sentences: effectSentences(name, isActive, [{ text, wanted }]),
     effects: isActive ? [{ text, wanted }] : [],
-    steps: [{ kind: "policy", edit: { kind: device.kind === "cdrom" ? "eject" : "remove-device", key } }],
+    steps: [known.unreleased.has(key) ? { kind: "policy" } : { kind: "policy", edit }],
   };
 }
 

@@ -1,66 +1,76 @@
-/** The commands that run as jobs. The API accepts them, so their field names are fixed. */
+/** The row that declares a guest command. The API accepts the commands, so their field names are fixed. */
 import type { HostId } from "@berth/claims";
+import type { StepKind } from "@berth/records/jobs/job";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
-import { isLiteral, newGuestSchema } from "../../converge/new-guest-schema.ts";
+import { isLiteral } from "../../converge/new-guest-schema.ts";
 import type { GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { name } from "../../operations/operation.ts";
 import type { JobStep } from "../engine/job-schema.ts";
+import type { GuestEdit } from "../policy-edits/guest-edit.ts";
 import type { Effect } from "./hardware-effects.ts";
 import type { RemoteGuest } from "./remote-guest.ts";
 
-const { name: newName, hostClass, cpus, memoryMib, diskMib, pool } = newGuestSchema.shape;
-const literal = z.string().min(1).max(4096).refine(isLiteral, "must contain no variable's syntax or control character");
-const path = literal.startsWith("/");
-const snapshotName = z
+/** `socket`: access to the socket is enough. `root`: the request needs root's token. `policy`: it also needs a signer. */
+export type Right = "socket" | "root" | "policy";
+
+/** Every command responds with its job, or in a dry run with its plan (`job-plan.ts`). */
+export interface CommandRow<Request extends z.ZodObject = z.ZodObject, Checked = z.infer<Request>> {
+  /** The description in the OpenAPI document. */
+  readonly summary: string;
+  /** The agent applies it before it authorizes the request, so it must parse nothing large and open no path. */
+  readonly request: Request;
+  readonly right: Right;
+  /** The command as typed after `berth`, without options. */
+  text(command: z.infer<Request>): string;
+  /** The names that no other job may use meanwhile. The first is the job's guest. */
+  guests(command: z.infer<Request>): [string, ...string[]];
+  /** Every step that the plan can have. They decide whether the command needs a quorum, and waits for other jobs. */
+  steps(command: z.infer<Request>): readonly StepKind[];
+  /** Refuses what is unsafe, and fills in the defaults. @throws AgentError */
+  check?(command: z.infer<Request>, context: CheckContext): Promise<CheckedCommand<Checked>>;
+  /** @throws AgentError */
+  plan(command: Checked, context: PlanContext): Promise<PlannedCommand>;
+}
+
+export function commandRow<Request extends z.ZodObject, Checked = z.infer<Request>>(
+  row: CommandRow<Request, Checked>,
+): CommandRow<Request, Checked> {
+  return row;
+}
+
+/** The parts of the row of a command on an existing guest. */
+export function onGuest<Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, shape: Shape) {
+  return {
+    request: z.strictObject({ kind: z.literal(kind), guest: name, ...shape }),
+    text: ({ guest }: { readonly guest: string }) => `${kind} ${guest}`,
+    guests: ({ guest }: { readonly guest: string }): [string] => [guest],
+  };
+}
+
+export const literalField = z
   .string()
-  .regex(/^(?!\d+$)\w[\w.-]{0,62}$/, "use up to 63 ASCII letters, digits, dots and dashes, and not a mere number");
-
-const command = <Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, shape: Shape) =>
-  z.strictObject({ kind: z.literal(kind), guest: name, ...shape });
-
-export const guestCommandSchema = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("new"), definition: newGuestSchema }),
-  command("set", {
-    cpus: cpus.optional(),
-    pool: pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
-    memory_mib: memoryMib.optional(),
-    disks: z
-      .array(z.strictObject({ target: name.optional(), size_mib: diskMib }))
-      .max(26)
-      .optional(),
-  }),
-  command("attach", {
-    device: z.discriminatedUnion("kind", [
-      z.strictObject({ kind: z.literal("disk"), size_mib: diskMib, pool }),
-      z.strictObject({ kind: z.literal("image"), path, format: z.enum(["qcow2", "raw"]) }),
-      z.strictObject({ kind: z.literal("cdrom"), path }),
-      z.strictObject({ kind: z.enum(["bridge", "network"]), name: literal }),
-    ]),
-  }),
-  command("detach", {
-    device: z.strictObject({
-      kind: z.enum(["disk", "bridge", "network", "mac", "cdrom"]),
-      name: z.string().optional(),
-    }),
-  }),
-  command("clone", { name: newName, host_class: hostClass.optional(), down: z.boolean().optional(), pool }),
-  command("create-snapshot", { name: snapshotName }),
-  command("revert-snapshot", { name }),
-  command("delete-snapshot", { name }),
-  command("delete", { disks: z.boolean().optional(), foreign_volumes: z.boolean().optional() }),
-  /** `guest` is the name of the volume. */
-  command("delete-volume", { pool: name, unknown_owner: z.boolean().optional() }),
-  command("repair-replicas", {}),
-]);
-
-export type GuestCommand = z.infer<typeof guestCommandSchema>;
-export type CommandOf<Kind extends GuestCommand["kind"]> = Extract<GuestCommand, { readonly kind: Kind }>;
+  .min(1)
+  .max(4096)
+  .refine(isLiteral, "must contain no variable's syntax or control character");
+export const pathField = literalField.startsWith("/");
 
 export interface PlanContext {
   readonly fleet: FleetAccess;
   /** The job's UUID. New addresses derive from it, so that a job gets those that its dry run has shown. */
   readonly id: string;
+}
+
+export interface CheckContext extends PlanContext {
+  readConfig(): Promise<BerthConfig>;
+  /** Rejects if the policy would not accept the edit. */
+  preview(edit: GuestEdit): Promise<unknown>;
+}
+
+export interface CheckedCommand<Command> {
+  readonly command: Command;
+  readonly sentences: readonly string[];
 }
 
 export interface PlannedCommand {
@@ -82,18 +92,4 @@ export async function planTask(guest: RemoteGuest, task: GuestTask): Promise<Pla
     plan,
     step: { kind: task.kind, task, paths: plan.places ? [...(plan.paths ?? []), ...plan.places] : plan.paths },
   };
-}
-
-/** The names that no other job may use meanwhile. The first is the job's guest. */
-export function guestsOf(command: GuestCommand): [string, ...string[]] {
-  if (command.kind === "new") return [command.definition.name];
-  return command.kind === "clone" ? [command.guest, command.name] : [command.guest];
-}
-
-/** As typed after `berth`, without options. */
-export function commandText(command: GuestCommand): string {
-  if (command.kind === "delete-volume") return `pool delete-volume ${command.pool} ${command.guest}`;
-  if (command.kind === "repair-replicas") return `pool repair ${command.guest}`;
-  const words = [...command.kind.split("-").reverse(), guestsOf(command)[0]];
-  return [...words, ...("name" in command ? [command.name] : [])].join(" ");
 }

@@ -1,17 +1,19 @@
+import * as z from "zod";
 import type { Hardware } from "../../guests/guest-calls.ts";
 
 /** What `set`, `attach` or `detach` does to a guest. Sent in API responses, so its field names are fixed. */
-export interface Effect {
-  /** A sentence without its period. */
-  readonly text: string;
-  /** Why a running guest cannot take the change. */
-  readonly later?: string | undefined;
-  readonly wanted:
-    | { readonly vcpus: number }
-    | { readonly memory_bytes: number }
-    | { readonly mac: string; readonly present: boolean }
-    | { readonly target: string; readonly present: boolean; readonly source?: string };
-}
+export const effectSchema = z.object({
+  text: z.string().describe("A sentence without its period."),
+  later: z.string().optional().describe("Why a running guest cannot take the change."),
+  wanted: z.union([
+    z.object({ vcpus: z.number() }),
+    z.object({ memory_bytes: z.number() }),
+    z.object({ mac: z.string(), present: z.boolean() }),
+    z.object({ target: z.string(), present: z.boolean(), source: z.string().optional() }),
+  ]),
+});
+
+export type Effect = Readonly<z.infer<typeof effectSchema>>;
 
 export function hasEffect(hardware: Hardware, { wanted }: Effect): boolean {
   if ("vcpus" in wanted) return hardware.vcpus === wanted.vcpus;

@@ -1,28 +1,17 @@
 /** Turns a guest command into the steps of a job, without changing anything. */
 
 import { randomUUID } from "node:crypto";
-import type { HostId } from "@berth/claims";
-import type { StepKind } from "@berth/records/jobs/job";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { hasQuorum, refusal } from "../../operations/host-checks.ts";
+import { refusal } from "../../operations/host-checks.ts";
 import { text } from "../../operations/operation.ts";
-import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
 import type { JobItem } from "../../status/items/job-items.ts";
-import type { WantedGuest } from "../../status/views/push-capacity.ts";
 import { type GuestJob, newJob } from "../engine/job-schema.ts";
 import { editInWorker } from "../policy-edits/edit-worker.ts";
 import type { GuestEdit } from "../policy-edits/guest-edit.ts";
-import { planAttach } from "./attach.ts";
-import { planClone, planNew, refuseExisting } from "./create.ts";
-import { planDelete } from "./delete.ts";
-import { planDetach } from "./detach.ts";
-import { commandText, guestCommandSchema, guestsOf } from "./guest-command.ts";
-import type { Effect } from "./hardware-effects.ts";
-import { planRepair, planVolumeDeletion } from "./pools.ts";
-import { planSet } from "./set.ts";
-import { planSnapshot } from "./snapshot.ts";
+import { guestCommandSchema, rowOf } from "./command-table.ts";
+import type { JobPlan } from "./job-plan.ts";
 
 export const jobRequestSchema = z.strictObject({
   command: guestCommandSchema,
@@ -40,29 +29,12 @@ export const jobRequestSchema = z.strictObject({
   operator: text.optional(),
   policy_token: text
     .optional()
-    .describe("The file jobs/policy-token of the state directory. Commands that change the policy need it."),
+    .describe(
+      "The file jobs/policy-token of the state directory. A command needs it unless its `x-right` is `socket`.",
+    ),
 });
 
 export type JobRequest = z.infer<typeof jobRequestSchema>;
-
-/** Sent in API responses, so its field names are fixed. */
-export interface JobPlan {
-  readonly id: string;
-  /** The host that has the guest. */
-  readonly host: HostId | null;
-  readonly steps: readonly StepKind[];
-  readonly sentences: readonly string[];
-  /** The files that the job creates or deletes. */
-  readonly paths: readonly string[];
-  readonly effects: readonly Effect[];
-  /** The policy that the job would push, unless it changes none. */
-  readonly policy?: PolicyContent & {
-    readonly unchanged: boolean;
-    readonly notes: readonly string[];
-    /** The changed guests that need a host. Absent if the policy may affect other guests too. */
-    readonly guests?: readonly WantedGuest[] | undefined;
-  };
-}
 
 /** The agent's API for jobs. */
 export interface JobApi {
@@ -78,40 +50,20 @@ export interface JobApi {
   ): Promise<JobItem>;
 }
 
-const planners = {
-  new: planNew,
-  set: planSet,
-  attach: planAttach,
-  detach: planDetach,
-  clone: planClone,
-  "create-snapshot": planSnapshot,
-  "revert-snapshot": planSnapshot,
-  "delete-snapshot": planSnapshot,
-  delete: planDelete,
-  "delete-volume": planVolumeDeletion,
-  "repair-replicas": planRepair,
-};
-
 /** @throws AgentError */
 export async function planJob(
   { command, id = randomUUID(), paths: confirmed, operator }: JobRequest & { readonly operator: string },
   fleet: FleetAccess,
   readConfig: () => Promise<BerthConfig>,
 ): Promise<{ readonly plan: JobPlan; readonly job: GuestJob }> {
-  const [guests, { self, rollout }] = [guestsOf(command), await fleet.snapshot()];
+  const row = rowOf(command);
+  const [guests, commandText, { self, rollout }] = [row.guests(command), row.text(command), await fleet.snapshot()];
   const preview = async (edit: GuestEdit) =>
-    editInWorker({ command: commandText(command), config: await readConfig(), guest: guests[0], edit }, fleet);
-  if (command.kind === "new") {
-    // A name that is taken explains more than its disk, which exists too.
-    await preview({ kind: "new", guest: command.definition });
-    await refuseExisting(guests[0], fleet);
-  }
-  const planned = await planners[command.kind](command as never, { fleet, id });
-  const { host, sentences, effects = [] } = planned;
-  // Work on storage needs a quorum. Outside a pool, the guest's first start can create its disk instead.
-  const defersDisk =
-    command.kind === "new" && command.definition.pool === undefined && !hasQuorum(await fleet.snapshot());
-  const steps = planned.steps.filter(({ kind }) => !defersDisk || kind !== "new-disk");
+    editInWorker({ command: commandText, config: await readConfig(), guest: guests[0], edit }, fleet);
+  const checked = (await row.check?.(command, { fleet, id, preview, readConfig })) ?? { command, sentences: [] };
+  const { host, effects = [], steps, ...planned } = await row.plan(checked.command, { fleet, id });
+  const undeclared = steps.find(({ kind }) => !row.steps(command).includes(kind));
+  if (undeclared !== undefined) throw new TypeError(`the row of ${command.kind} lacks the step ${undeclared.kind}`);
   const paths = steps.flatMap((step) => step.paths ?? []);
   const unconfirmed = paths.filter((path) => confirmed?.includes(path) === false);
   if (unconfirmed.length > 0)
@@ -126,22 +78,25 @@ export async function planJob(
     notes: edited.notes,
     guests: edited.sizes,
   };
+  // An unchanged policy causes no convergence, so the guest's host is told to ask the guest again.
+  const repeatsOn = effects.some(({ later }) => later === undefined) && policy?.unchanged !== false ? host : undefined;
   return {
     plan: {
       id,
       host: host ?? null,
       steps: steps.map(({ kind }) => kind),
-      sentences,
+      sentences: [...checked.sentences, ...planned.sentences],
       paths,
       effects,
+      checked: true,
       ...(policy && { policy }),
     },
     job: newJob({
       id,
       guests,
-      steps,
+      steps: steps.map((step) => (step.kind === "policy" && repeatsOn !== undefined ? { ...step, repeatsOn } : step)),
       operator,
-      command: commandText(command),
+      command: commandText,
       origin: self,
       afterPolicy: rollout?.newest?.number ?? 0,
     }),

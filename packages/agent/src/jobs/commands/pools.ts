@@ -1,8 +1,10 @@
 import { isPoolHost } from "@berth/runtime/config/pool";
+import * as z from "zod";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { notFound, refusal } from "../../operations/host-checks.ts";
 import { membersWithout } from "../../operations/member-checks.ts";
-import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
+import { name } from "../../operations/operation.ts";
+import { commandRow, onGuest, type PlannedCommand, planTask } from "./guest-command.ts";
 import { guestHosts, RemoteGuest } from "./remote-guest.ts";
 
 /** Whether the host can work on volumes. An older release would ignore the pool in a task, and create a file. */
@@ -24,28 +26,40 @@ export async function poolHost(name: string, fleet: FleetAccess, wanted?: string
   return host;
 }
 
-export async function planVolumeDeletion(
-  { pool, guest: name, unknown_owner: foreign }: CommandOf<"delete-volume">,
-  { fleet }: PlanContext,
-): Promise<PlannedCommand> {
-  const creator = (await fleet.snapshot()).jobs?.find(
-    ({ id, state }) => state !== "failed" && name.includes(id.slice(0, 8)),
-  );
-  if (creator !== undefined)
-    throw refusal(`\`berth ${creator.command}\` is still working on ${name}`, "See `berth get jobs`.");
-  const host = await poolHost(pool, fleet);
-  const { plan, step } = await planTask(new RemoteGuest(name, host, fleet), { kind: "delete-volumes", pool, foreign });
-  return { host, sentences: plan.sentences, steps: [step] };
-}
+export const deleteVolume = commandRow({
+  ...onGuest("delete-volume", { pool: name, unknown_owner: z.boolean().optional() }),
+  summary: "Deletes a volume that no guest uses. `guest` is the name of the volume.",
+  right: "root",
+  text: ({ pool, guest }) => `pool delete-volume ${pool} ${guest}`,
+  steps: () => ["delete-volumes"],
+  async plan({ pool, guest: name, unknown_owner: foreign }, { fleet }) {
+    const creator = (await fleet.snapshot()).jobs?.find(
+      ({ id, state }) => state !== "failed" && name.includes(id.slice(0, 8)),
+    );
+    if (creator !== undefined)
+      throw refusal(`\`berth ${creator.command}\` is still working on ${name}`, "See `berth get jobs`.");
+    const host = await poolHost(pool, fleet);
+    const { plan, step } = await planTask(new RemoteGuest(name, host, fleet), {
+      kind: "delete-volumes",
+      pool,
+      foreign,
+    });
+    return { host, sentences: plan.sentences, steps: [step] };
+  },
+});
 
-export async function planRepair(
-  { guest: name }: CommandOf<"repair-replicas">,
-  { fleet }: PlanContext,
-): Promise<PlannedCommand> {
-  const guest = await RemoteGuest.find(name, fleet);
-  const { plan, step } = await planTask(guest, { kind: "repair-replicas" });
-  return { host: guest.host, sentences: plan.sentences, steps: [step] };
-}
+export const repairReplicas = commandRow({
+  ...onGuest("repair-replicas", {}),
+  summary: "Overwrites the other host's replicas of a guest's volumes with those of the guest's host.",
+  right: "root",
+  text: ({ guest }) => `pool repair ${guest}`,
+  steps: () => ["repair-replicas"],
+  async plan({ guest: name }, { fleet }) {
+    const guest = await RemoteGuest.find(name, fleet);
+    const { plan, step } = await planTask(guest, { kind: "repair-replicas" });
+    return { host: guest.host, sentences: plan.sentences, steps: [step] };
+  },
+});
 
 export async function planMove(guest: RemoteGuest, pool: string, id: string): Promise<PlannedCommand> {
   await poolHost(pool, guest.fleet, guest.host);

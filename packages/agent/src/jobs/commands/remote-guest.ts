@@ -3,8 +3,10 @@ import { disksOf } from "@berth/records/written-disks";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { NewGuest } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails, GuestTask, TaskPlan } from "../../guests/guest-calls.ts";
+import type { InspectionCall } from "../../guests/inspection-calls.ts";
+import type { CallRequest, CallResponse } from "../../migration/calls.ts";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
-import { notFound } from "../../operations/host-checks.ts";
+import { notFound, refusal } from "../../operations/host-checks.ts";
 
 /** The hosts that run guests. */
 export async function guestHosts(fleet: FleetAccess): Promise<Readonly<Record<"up" | "away", readonly string[]>>> {
@@ -69,24 +71,51 @@ export class RemoteGuest {
   }
 }
 
+export async function refuseExisting(name: string, fleet: FleetAccess): Promise<void> {
+  if ((await fleet.guests()).some((each) => each.name === name))
+    throw refusal(`the fleet already has a guest named ${name}`, "Choose another name.");
+}
+
+/** Returns the responses of the reachable hosts that run guests, or of one. A host that cannot respond is left out. */
+export async function askHosts<Name extends InspectionCall>(
+  fleet: FleetAccess,
+  call: Name,
+  request: CallRequest<Name>,
+  only?: string,
+): Promise<ReadonlyMap<string, CallResponse<Name>>> {
+  const ask = (host: string) =>
+    fleet.inspect(host, call, request).then(
+      (response) => [[host, response] as const],
+      () => [],
+    );
+  const hosts = only === undefined ? (await guestHosts(fleet)).up : [only];
+  return new Map((await Promise.all(hosts.map(ask))).flat());
+}
+
+type Needed = CallRequest<"hostHas">;
+
+/** A host that does not respond is `unknown`. */
+export async function hostsLacking(needed: Needed, fleet: FleetAccess) {
+  const { up, away } = await guestHosts(fleet);
+  const answers = await Promise.all(up.map((each) => fleet.guestCall(each, "hostHas", needed).catch(() => undefined)));
+  const hostsWith = (has: boolean | undefined) => up.filter((_, index) => answers[index]?.has === has);
+  return { having: hostsWith(true), lacking: hostsWith(false), unknown: [...hostsWith(undefined), ...away] };
+}
+
 /**
  * Refuses something that the guest's host lacks, because the guest could not start again.
  * Returns a warning of other such hosts.
- * @param host undefined for a new guest, which needs any one host that has it
+ * @param host undefined for a new guest, which needs any one host that may have it
  */
 export async function requireOnHosts(
-  needed: { readonly kind: "file" | "bridge" | "network"; readonly name: string },
+  needed: Needed,
   { name: guest, host, fleet }: { readonly name: string; readonly host?: string; readonly fleet: FleetAccess },
 ): Promise<readonly string[]> {
-  const { up, away } = await guestHosts(fleet);
-  const answers = await Promise.all(up.map((each) => fleet.guestCall(each, "hostHas", needed).catch(() => undefined)));
-  const lacking = up.filter((_, index) => answers[index]?.has !== true);
+  const { having, lacking, unknown } = await hostsLacking(needed, fleet);
   const what = `the ${needed.kind === "network" ? "active network" : needed.kind} ${needed.name}`;
-  if (host === undefined ? lacking.length === up.length : lacking.includes(host))
-    throw new AgentError("REFUSED", `${what} was not found on ${host ?? "any host"}`, {
-      remedy: `Provide it on every host that may run ${guest}.`,
-    });
-  const others = [...lacking, ...away].join(", ");
+  if (host === undefined ? having.length + unknown.length === 0 : !having.includes(host))
+    throw refusal(`${what} was not found on ${host ?? "any host"}`, `Provide it on every host that may run ${guest}.`);
+  const others = [...lacking, ...unknown].join(", ");
   return others === "" ? [] : [`warning: ${what} was not found on ${others}; ${guest} can run only where it exists.`];
 }
 

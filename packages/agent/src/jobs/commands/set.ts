@@ -1,15 +1,38 @@
 import { formatBytes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { newGuestFields } from "../../converge/new-guest-schema.ts";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
-import { type CommandOf, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
+import { name } from "../../operations/operation.ts";
+import { commandRow, onGuest, type PlanContext, type PlannedCommand, planTask } from "./guest-command.ts";
 import { type Effect, effectSentences, hasEffect } from "./hardware-effects.ts";
 import { planMove } from "./pools.ts";
 import { RemoteGuest } from "./remote-guest.ts";
 
 const mebibyte = 1024 ** 2;
 
-export async function planSet(
-  { guest: name, cpus, memory_mib, disks = [], pool }: CommandOf<"set">,
+const { shape } = newGuestFields;
+const command = onGuest("set", {
+  cpus: shape.cpus.optional(),
+  pool: shape.pool.describe("Moves the disks to this pool. It cannot be combined with other changes."),
+  memory_mib: shape.memoryMib.optional(),
+  disks: z
+    .array(z.strictObject({ target: name.optional(), size_mib: shape.diskMib }))
+    .max(26)
+    .optional(),
+});
+
+export const set = commandRow({
+  ...command,
+  summary: "Changes a guest's CPUs or memory, grows its disks, or moves them to a pool.",
+  right: "policy",
+  steps: ({ pool, disks = [] }) =>
+    pool !== undefined ? ["move-disk", "policy"] : disks.length > 0 ? ["grow-disk", "policy"] : ["policy"],
+  plan,
+});
+
+async function plan(
+  { guest: name, cpus, memory_mib, disks = [], pool }: z.infer<typeof command.request>,
   { fleet, id }: PlanContext,
 ): Promise<PlannedCommand> {
   const guest = await RemoteGuest.find(name, fleet);

@@ -11,9 +11,9 @@ import { notFound, refusal } from "../../operations/host-checks.ts";
 import { membersWithout } from "../../operations/member-checks.ts";
 import { anonymous, type Operations } from "../../operations/operations.ts";
 import { type JobItem, shortId } from "../../status/items/job-items.ts";
-import { neededRight, waitsForOtherJobs } from "../commands/command-rights.ts";
-import { commandText, guestsOf } from "../commands/guest-command.ts";
-import { type JobApi, type JobPlan, type JobRequest, planJob } from "../commands/plan-job.ts";
+import { commandText, guestsOf, mayOnlyPush, rowOf, waitsForOtherJobs } from "../commands/command-table.ts";
+import type { JobPlan } from "../commands/job-plan.ts";
+import { type JobApi, type JobRequest, planJob } from "../commands/plan-job.ts";
 import { requireDeliverable, whyOutdated } from "../policy-edits/push-checks.ts";
 import { authorizeTasks } from "../tasks/guest-tasks.ts";
 import { taskText } from "../tasks/plan-task.ts";
@@ -123,14 +123,13 @@ export class JobRequests implements JobApi {
     const { config, fleet, home, jobSigning } = this.#deps;
     const { command, operator = anonymous } = request;
     return this.#auditingRefusal(operator, commandText(command), home.self, async () => {
-      const signer = await jobSigning.authorize(request.policy_token, neededRight(command));
+      const signer = await jobSigning.authorize(request.policy_token, rowOf(command).right);
       await this.#refresh(guestsOf(command));
       const id = this.#sameDeletion(request)?.id ?? request.id;
       if (!isDryRun || !waitsForOtherJobs(command)) await this.#refuseDuringOthers(guestsOf(command), id);
       const snapshot = await fleet.snapshot();
       // Without a quorum, a job is accepted only where `berth policy edit` would succeed now.
-      const mayOnlyPush = waitsForOtherJobs(command) || command.kind === "new";
-      if (!mayOnlyPush || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
+      if (!mayOnlyPush(command) || whyOutdated(home.stateDir, snapshot) !== undefined) requireJobQuorum(snapshot);
       const { plan, job } = await planJob({ ...request, id, operator }, fleet, async () => config);
       checkJob(job, snapshot, plan.effects.length > 0);
       if (plan.policy === undefined) return { plan, job };

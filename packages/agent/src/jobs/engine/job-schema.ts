@@ -43,6 +43,8 @@ const stepSchema = z.object({
   edit: guestEditSchema.optional(),
   /** The hosts that were unreachable when a deletion was accepted, and for which it does not wait. */
   without: z.array(text).readonly().optional(),
+  /** The host that is to ask the running guest again for a change that policy already has. Release 0.4.0 drops it. */
+  repeatsOn: text.optional(),
   /** What the step has noted for its own recovery. */
   intent: z.unknown().optional(),
 });

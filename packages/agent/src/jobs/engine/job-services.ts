@@ -12,8 +12,9 @@ import { guestItems } from "../../status/views/fleet-guests.ts";
 import { claimItems, hostItems } from "../../status/views/fleet-hosts.ts";
 import type { RecordStore } from "../../store/record-store.ts";
 import { authorizeTasks, type GuestTasks } from "../tasks/guest-tasks.ts";
+import { type InspectionDependencies, serveInspections } from "../tasks/inspections.ts";
 import { taskText } from "../tasks/plan-task.ts";
-import { refusal, type TaskDependencies } from "../tasks/task-context.ts";
+import { refusal } from "../tasks/task-context.ts";
 import { JobEngine } from "./job-engine.ts";
 import { JobList } from "./job-list.ts";
 import { JobRequests } from "./job-requests.ts";
@@ -22,7 +23,7 @@ import { newJob } from "./job-schema.ts";
 import { JobSigning } from "./job-signing.ts";
 import { JobStore } from "./job-store.ts";
 
-interface Dependencies extends TaskDependencies, Pick<HostContext, "network" | "clock"> {
+interface Dependencies extends InspectionDependencies, Pick<HostContext, "network" | "clock"> {
   readonly machine: Host;
   readonly store: Pick<RecordStore, "load">;
   readonly jobRpc: JobRpc;
@@ -39,6 +40,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
   const jobEngine = new JobEngine(parts, source);
   const requests = new JobRequests({ ...parts, jobEngine });
   serveTaskCalls(deps, requests, jobEngine);
+  serveInspections(deps);
   return {
     requests,
     engine: jobEngine,
@@ -48,7 +50,7 @@ export function createJobServices(deps: Dependencies, source: SnapshotSource) {
 }
 
 function ownFleetAccess(
-  { details, guestTasks, operations, policySigning }: Dependencies,
+  { details, guestTasks, moves, operations, policySigning }: Dependencies,
   source: SnapshotSource,
 ): FleetAccess {
   return {
@@ -60,7 +62,11 @@ function ownFleetAccess(
     details: (guest) => details.of([guest], source.snapshot(), { maxAgeMs: 0, waitMs: 0 }),
     async guestCall(host, call, request) {
       authoriseCallTo(host, source.snapshot());
-      return guestTasks.call(host, call, request);
+      return guestTasks.send(host, call, request);
+    },
+    async inspect(host, call, request) {
+      authoriseCallTo(host, source.snapshot());
+      return moves.rpc.call(host, call, request);
     },
     operate: (request) => operations.submit(request),
     signPolicy: (policy) => policySigning.request(policy),
@@ -73,7 +79,7 @@ function serveTaskCalls(deps: Dependencies, requests: JobRequests, engine: JobEn
   moves.rpc.register({
     async startTask(origin, { guest, task, operator }) {
       authorizeTasks(deps, origin);
-      // This call carries no token, and release 0.3.0 has no such task.
+      // Release 0.4.0 passes this call on without a token, and release 0.3.0 has no such task.
       if (task.kind === "delete-volumes")
         throw new AgentError("NOT_AUTHORISED", "only a job deletes volumes; use `berth pool delete-volume` as root");
       const plan = await moves.rpc.call(home.self, "planTask", { guest, task });

@@ -14,7 +14,7 @@ import type { FleetAccess } from "../../operations/fleet-access.ts";
 import type { PushedPolicy } from "../../status/items/job-items.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { policyTokenPath } from "../../store/jobs-path.ts";
-import type { Right } from "../commands/command-rights.ts";
+import type { Right } from "../commands/guest-command.ts";
 import { EditPusher } from "./edit-pusher.ts";
 import { writeDurably } from "./job-files.ts";
 import type { JobRpc } from "./job-rpc.ts";
@@ -69,7 +69,7 @@ export class JobSigning implements JobPusher {
     await this.start();
     throw new AgentError(
       "NOT_AUTHORISED",
-      `this command ${right === "policy" ? "changes the policy" : "deletes a disk"}, for which access to the socket is not enough`,
+      `this command ${right === "policy" ? "changes the policy" : "can destroy the data on a disk"}, for which access to the socket is not enough`,
       {
         remedy: `Run it as root. A client of the API sends the contents of ${policyTokenPath(this.#deps.home.stateDir)} as policy_token.`,
       },

@@ -1,6 +1,7 @@
 /** The steps that change a guest's promise, and the wait between the two changes of a deletion. */
 import type { HostId } from "@berth/claims";
 import { guestWord } from "@berth/model";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { FleetAccess } from "../../operations/fleet-access.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { rolloutStates } from "../../policy/rollout/rollout-states.ts";
@@ -31,7 +32,13 @@ export function policySteps(
     turn.log(await pusher.push(host, turn.job));
   };
   return {
-    policy: { perform },
+    policy: {
+      async perform(turn) {
+        const { edit, repeatsOn } = turn.step;
+        if (edit !== undefined) await perform(turn);
+        if (repeatsOn !== undefined) await askAgain(turn, repeatsOn, fleet);
+      },
+    },
     retire: {
       perform,
       async recover(turn) {
@@ -72,6 +79,19 @@ export function policySteps(
       },
     },
   };
+}
+
+async function askAgain(turn: JobTurn, host: HostId, fleet: FleetAccess): Promise<void> {
+  const { guest, step } = turn;
+  const response = await fleet.inspect(host, "retryLiveChanges", { guest }).catch((error: unknown) => {
+    turn.log(`warning: ${guest} could not be asked again: ${reasonOf(error)}`);
+  });
+  if (response?.hasAny) turn.log(`The policy already has that change, so ${guest} is asked again.`);
+  else if (response !== undefined && step.edit === undefined)
+    throw refusal(
+      `the promise of ${guest} never had that device`,
+      `Detach it with virsh on ${host}, as it was attached.`,
+    );
 }
 
 /** A removed host does not follow the policy, but keeps running the guests that are pinned to it. */

@@ -2,11 +2,13 @@
 import { deviceKey, disksByTarget, driveDevice, withImageOf, withMedium } from "@berth/domain-xml";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { isBuildTag, NotEditable, type PromiseEditor } from "@berth/policy";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import * as z from "zod";
 import { importedPolicy } from "../../converge/imported-policy.ts";
 import { newGuestPolicy } from "../../converge/new-guest-policy.ts";
 import { newGuestSchema } from "../../converge/new-guest-schema.ts";
+import { UserDataError } from "../../converge/user-data.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { creationTagName } from "../../policy/creation-tag.ts";
 import { tagForNewGuest } from "../../policy/current-creation-tag.ts";
@@ -42,7 +44,13 @@ export async function applyEdit(
   if (edit.kind === "new") {
     if (draft.load !== undefined) await refuseConflicts(edit.guest, draft.load, config);
     const tags = [...(edit.guest.tags ?? []), created(guest)];
-    return draft.append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending));
+    // User data can unpack to megabytes of YAML, so it is checked only here, outside the agent's main thread.
+    return draft
+      .append([guest], (appending) => newGuestPolicy({ ...edit.guest, tags }, appending))
+      .catch((error: unknown) => {
+        if (!(error instanceof UserDataError)) throw error;
+        throw new AgentError("USAGE", `userData ${error.message}`, { remedy: error.remedy });
+      });
   }
   if (edit.kind === "clone") {
     const { name, xml, isDown } = edit;

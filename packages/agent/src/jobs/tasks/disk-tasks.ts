@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { formatBytes } from "@berth/model";
 import { baselineFormat } from "@berth/planner";
-import { imageFiles } from "@berth/storage";
+import { imageFiles, inspectImage } from "@berth/storage";
 import { isSharedPath } from "../../policy/shared-path.ts";
 import { fleetImageUsers } from "./image-users.ts";
 import { planCreation } from "./job-files.ts";
@@ -14,6 +14,7 @@ export async function newDisk(
 ): Promise<PlannedTask> {
   const { deps, guest } = subject;
   const { bytes, image, pool } = task;
+  if (image !== undefined) await requireFitting(image, pool === undefined ? "base" : "copy", bytes);
   if (pool !== undefined) return createVolume(subject, await deps.pools.named(pool), task);
   if (guest.includes("/")) throw refusal(`${guest} cannot be part of a file name`);
   const path = `${deps.config.volumeDir}/${guest}.qcow2`;
@@ -30,6 +31,14 @@ export async function newDisk(
       write: (draftOf) => imageFiles.createVolume(draftOf(path), bytes, backing),
     })),
   };
+}
+
+/** The image may have changed since the command was checked, and a host of release 0.4.0 has checked nothing. */
+async function requireFitting(path: string, use: "base" | "copy", bytes: number): Promise<void> {
+  const image = await inspectImage({ path, use }, 0);
+  if (image.is === "refused") throw refusal(`${path} ${image.problem}`);
+  if (image.is === "usable" && image.bytes > bytes)
+    throw refusal(`a disk of ${formatBytes(bytes)} is smaller than the ${formatBytes(image.bytes)} in ${path}`);
 }
 
 export async function createDisk(subject: DiskGuest, task: TaskOf<"create-disk">): Promise<PlannedTask> {

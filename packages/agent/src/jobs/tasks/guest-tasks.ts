@@ -7,7 +7,7 @@ import { isFound } from "@berth/records/disks";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readHypervisor } from "../../converge/import-guests.ts";
 import { definedXml, firstDefinition } from "../../guests/definitions/next-definition.ts";
-import { type GuestCall, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
+import { type GuestCall, type GuestTask, guestCalls, type SnapshotItem } from "../../guests/guest-calls.ts";
 import { LocalDetails } from "../../guests/guest-details.ts";
 import { appendAuditAsync } from "../../membership/audit-trail.ts";
 import type { CallRequest, CallResponse } from "../../migration/calls.ts";
@@ -17,6 +17,17 @@ import { keptDisks } from "./kept-disks.ts";
 import { taskText, withPlannedTask } from "./plan-task.ts";
 import { listSnapshots, SnapshotCheck } from "./snapshot-integrity.ts";
 import { guestHosts, inspect, openImages, refusal, type TaskDependencies } from "./task-context.ts";
+
+/** The tasks that a client of release 0.3.0 starts itself, apart from the deletion of disks. */
+const tasksWithoutToken: readonly GuestTask["kind"][] = [
+  "grow-disk",
+  "create-disk",
+  "use-disk",
+  "clone",
+  "create-snapshot",
+  "revert-snapshot",
+  "delete-snapshot",
+];
 
 /** Serves the calls of `guest-calls.ts` that change nothing, and sends all of them for this host's commands. */
 export class GuestTasks {
@@ -49,7 +60,21 @@ export class GuestTasks {
     });
   }
 
+  /** Sends a call of the API's client, which carries no token and therefore may not destroy data. */
   async call<Name extends GuestCall>(
+    host: HostId,
+    call: Name,
+    request: CallRequest<Name>,
+  ): Promise<CallResponse<Name>> {
+    const kind = call === "startTask" ? (request as CallRequest<"startTask">).task.kind : undefined;
+    if (kind !== undefined && !tasksWithoutToken.includes(kind))
+      throw new AgentError("NOT_AUTHORISED", `the task ${kind} needs root's token, so only a job can perform it`, {
+        remedy: "Use the guest command, or POST /v1/jobs.",
+      });
+    return this.send(host, call, request);
+  }
+
+  async send<Name extends GuestCall>(
     host: HostId,
     call: Name,
     request: CallRequest<Name>,

@@ -1,0 +1,42 @@
+/**
+ * The calls with which an agent checks a guest command on the hosts. They open paths, so the API offers them only as
+ * part of a command that it has authorized. Hosts without the feature `inspections` lack them.
+ */
+import { guestId as guest } from "@berth/p2p/schemas/common-schema";
+import { type ImageVerdict, imageUses } from "@berth/storage";
+import { z } from "zod";
+
+const text = z.string();
+
+const imageVerdict: z.ZodType<ImageVerdict> = z.discriminatedUnion("is", [
+  z.object({ is: z.literal("usable"), format: text, bytes: z.number(), isVerified: z.boolean() }),
+  z.object({ is: z.literal("refused"), problem: text, remedy: text }),
+  z.object({ is: z.literal("unreadable"), why: text }),
+]);
+
+/** A bridge or a virtual network. */
+const link = z.object({ kind: z.enum(["bridge", "network"]), name: text });
+
+const linkFacts = z.object({
+  /** `unfiltered`: libvirt would accept the VLAN, but the bridge would ignore it. */
+  vlans: z.enum(["tagged", "unsupported", "unfiltered"]),
+  /** The host's own addresses on the link, each with its prefix length. */
+  addresses: z.array(text).readonly(),
+  /** The addresses that libvirt's DHCP server gives out. A reservation is a range of one address. */
+  dhcp: z.array(z.object({ start: text, end: text })).readonly(),
+});
+
+export const inspectionCalls = {
+  inspectImage: [
+    z.object({ path: text.startsWith("/"), use: z.enum(imageUses), format: text.optional() }),
+    imageVerdict,
+  ],
+  /** `facts` is absent if the host lacks the link. */
+  inspectLink: [link, z.object({ facts: linkFacts.optional() })],
+  /** Makes the host attempt again the changes that the running guest has rejected or ignored, if it has any. */
+  retryLiveChanges: [z.object({ guest }), z.object({ hasAny: z.boolean() })],
+} as const;
+
+export type InspectionCall = keyof typeof inspectionCalls;
+export type Link = z.infer<typeof link>;
+export type LinkFacts = z.infer<typeof linkFacts>;

@@ -1,0 +1,44 @@
+import { type StepKind, stepTraits } from "@berth/records/jobs/job";
+import * as z from "zod";
+import type { WantedGuest } from "../../status/views/push-capacity.ts";
+import { effectSchema } from "./hardware-effects.ts";
+
+const texts = z.array(z.string()).readonly();
+
+/** The response to the dry run of a guest command. Its field names are fixed. */
+export const jobPlanSchema = z.object({
+  id: z.string().describe("The id that the job gets if the request repeats it."),
+  host: z.string().nullable().describe("The host that has the guest."),
+  steps: z.array(z.enum(Object.keys(stepTraits) as StepKind[])).readonly(),
+  sentences: texts.describe("What the job would do. A warning begins with `warning: `."),
+  paths: texts.describe("The files that the job creates or deletes."),
+  effects: z.array(effectSchema).readonly().describe("The changes that the running guest is to take."),
+  checked: z
+    .literal(true)
+    .optional()
+    .describe("Absent if the agent, of release 0.4.0, has not checked images and links."),
+  policy: z
+    .object({
+      entry: z.string().nullable(),
+      bundle: z.string(),
+      digest: z.string(),
+      unchanged: z.boolean(),
+      notes: texts,
+      guests: z
+        .array(
+          z.object({
+            guest: z.string(),
+            placementKey: z.string(),
+            wishes: z.object({}).loose() as z.ZodType<WantedGuest["wishes"]>,
+            memoryKib: z.number().optional(),
+          }),
+        )
+        .readonly()
+        .optional()
+        .describe("The changed guests that need a host. Absent if the policy may affect other guests too."),
+    })
+    .optional()
+    .describe("The policy that the job would push, unless it changes none."),
+});
+
+export type JobPlan = Readonly<z.infer<typeof jobPlanSchema>>;
