@@ -133,7 +133,7 @@ async function* releaseCase({ size }: CaseInit, commit: string, disk?: GuestDisk
 function peerCase(peer: Peer): FleetCase {
   return {
     name: peer.name,
-    limitSeconds: peer.name === "pacemaker" ? 480 : 150,
+    limitSeconds: peer.name.startsWith("pacemaker") ? 480 : 150,
     async *measure({ directory: folder, size }) {
       install(peer);
       for await (const figures of peer.measure(folder, bySize(size, 1, 1, 3))) yield { figures };

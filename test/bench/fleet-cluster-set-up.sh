@@ -2,6 +2,10 @@
 # Runs inside a private host that has its own /run. Gives Corosync and Pacemaker private directories and a fake fence
 # device.
 set -e
+# Pacemaker and sbd fence their own host through the sysrq trigger, which no namespace confines, and sbd enables sysrq.
+for path in /proc/sysrq-trigger /proc/sys/kernel; do
+  [ ! -e $path ] || mount -o bind,ro $path $path
+done
 for folder in /dev/shm /var/lib/pacemaker /var/lib/corosync /var/log/pacemaker /var/log/corosync /etc/corosync; do
   mkdir -p "$folder"
   mount -t tmpfs -o mode=0755 tmpfs "$folder"

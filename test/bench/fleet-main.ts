@@ -15,6 +15,7 @@ import type { Target } from "./figures.ts";
 import { fleetCases, longCases } from "./fleet-cases.ts";
 import { type FleetFigure, median, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
+import { sbdProgram } from "./fleet-sbd.ts";
 import { markdown } from "./markdown.ts";
 import { scaleCases } from "./scale-cases.ts";
 import type { Size } from "./size.ts";
@@ -132,15 +133,22 @@ function summaryOf(result: CaseResult | undefined): string {
   return lines.map((line) => `  ${line}\n`).join("");
 }
 
+/** Every profile is compared with Pacemaker. The one with a watchdog is also compared with SBD, which waits for one too. */
+const failoverPeers = [
+  { peer: "pacemaker + corosync", prefix: "berth", unit: "x pacemaker" },
+  { peer: sbdProgram, prefix: "berth, profile lan-watchdog", unit: "x pacemaker with sbd" },
+];
+
 function failoverTargets(figures: readonly FleetFigure[]): readonly Target[] {
-  const pacemaker = figures.find(({ program: name }) => name === "pacemaker + corosync");
-  if (pacemaker === undefined) return [];
-  return figures
-    .filter(({ group, program: name }) => group === "failover" && name.startsWith("berth"))
-    .map(({ program: name, ms }) => {
-      const seen = median(ms) / median(pacemaker.ms);
-      return { what: `power cut to failover, ${name}`, limit: 1, seen, unit: "x pacemaker" };
-    });
+  return failoverPeers.flatMap(({ peer, prefix, unit }) => {
+    const theirs = figures.find(({ program: name }) => name === peer);
+    if (theirs === undefined) return [];
+    return figures
+      .filter(({ group, program: name }) => group === "failover" && name.startsWith(prefix))
+      .map(({ program: name, ms }) => {
+        return { what: `power cut to failover, ${name}`, limit: 1, seen: median(ms) / median(theirs.ms), unit };
+      });
+  });
 }
 
 export function renderCosts(costs: readonly IdleCost[]): string {

@@ -20,10 +20,12 @@ export const pacemakerPackages = {
   corosync: "/usr/sbin/corosync",
 };
 
+/** pacemakerd exits immediately if corosync is not responding yet. */
+export const awaitCorosync = "until corosync-cmapctl runtime.members >/dev/null 2>&1; do sleep 0.1; done";
+
 export const clusterDaemons: readonly (readonly [string, ...string[]])[] = [
   ["corosync", "-f"],
-  // pacemakerd exits immediately if corosync is not responding yet.
-  ["sh", "-c", "until corosync-cmapctl runtime.members >/dev/null 2>&1; do sleep 0.1; done; exec pacemakerd"],
+  ["sh", "-c", `${awaitCorosync}; exec pacemakerd`],
 ];
 
 type ClusterNode = Pick<PeerHost, "name" | "address">;
@@ -47,6 +49,8 @@ export async function* measurePacemaker(
       for (const host of rack.hosts) startCluster(host, pacemakerCase.tokenMs);
       await allOnline(rack);
       await createResource(rack);
+      const fence = fenceResource(bareNodes.map(({ name }) => name));
+      await rack.hosts[0]?.run("cibadmin", "--create", "--scope", "resources", "--xml-text", fence);
     }
     await applyCase(rack, pacemakerCase);
     const times: number[] = [];
@@ -89,7 +93,7 @@ function startCluster(host: PeerHost, tokenMs: number): void {
   for (const daemon of clusterDaemons) host.start(...daemon);
 }
 
-async function allOnline(rack: PeerRack): Promise<void> {
+export async function allOnline(rack: PeerRack): Promise<void> {
   const areOnline = async () =>
     (await Promise.all(rack.hosts.map((host) => host.run("crm_mon", "-1").catch(() => "")))).every((text) =>
       text.includes("Online: [ p1 p2 p3 ]"),
@@ -97,7 +101,7 @@ async function allOnline(rack: PeerRack): Promise<void> {
   await until("every host is online in Pacemaker", areOnline, 90_000, 250);
 }
 
-async function createResource(rack: PeerRack): Promise<void> {
+export async function createResource(rack: PeerRack): Promise<void> {
   const [host] = rack.hosts as [PeerHost];
   // Pacemaker fences unseen nodes at startup, but here they are only slow to boot.
   await host.run("crm_attribute", "--name", "startup-fencing", "--update", "false");
@@ -112,14 +116,6 @@ async function createResource(rack: PeerRack): Promise<void> {
     `<primitive id="guest" class="ocf" provider="pacemaker" type="Dummy"><instance_attributes id="guest-a">
       <nvpair id="guest-a-state" name="state" value="${takenFile}"/></instance_attributes></primitive>`,
   );
-  await host.run(
-    "cibadmin",
-    "--create",
-    "--scope",
-    "resources",
-    "--xml-text",
-    fenceResource(bareNodes.map(({ name }) => name)),
-  );
 }
 
 async function applyCase(rack: PeerRack, { tokenMs, stonith }: PacemakerCase): Promise<void> {
@@ -129,10 +125,14 @@ async function applyCase(rack: PeerRack, { tokenMs, stonith }: PacemakerCase): P
   await host.run("crm_attribute", "--name", "stonith-enabled", "--update", String(stonith));
 }
 
-async function timeFailover(rack: PeerRack, { tokenMs }: PacemakerCase): Promise<number> {
+export async function activeHost(rack: PeerRack): Promise<PeerHost> {
   const active = () => rack.hosts.filter((host) => host.has(takenFile));
   await until("the resource runs on one host", () => active().length === 1, 60_000, 50);
-  const [victim] = active() as [PeerHost];
+  return active()[0] as PeerHost;
+}
+
+async function timeFailover(rack: PeerRack, { tokenMs }: PacemakerCase): Promise<number> {
+  const victim = await activeHost(rack);
   // The fake fence device confirms immediately, because the victim is already dead.
   const confirmFence = () => {
     for (const host of rack.others(victim)) {

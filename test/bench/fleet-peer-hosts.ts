@@ -13,6 +13,9 @@ import { until } from "../support/until.ts";
 const run = promisify(execFile);
 const script = fileURLToPath(new URL("./fleet-peer-host.sh", import.meta.url));
 
+/** Without these capabilities, a measured program can neither reboot this machine nor undo its host's mounts. */
+export const droppedCapabilities = ["sys_boot", "sys_admin", "sys_module", "sys_rawio", "sys_time", "mknod"];
+
 /** Path inside a host of the file that the measured system creates when it takes over. */
 export const takenFile = "/run/bench/taken";
 
@@ -79,7 +82,9 @@ export class PeerHost {
   }
 
   get #nsenterArgs(): readonly string[] {
-    return ["-t", String(this.pid), "-m", "-u", "-i", "-n", "-p", "--"];
+    const dropped = droppedCapabilities.map((name) => `-${name}`).join();
+    const setpriv = ["setpriv", `--bounding-set=${dropped}`, "--inh-caps=-all", "--"];
+    return ["-t", String(this.pid), "-m", "-u", "-i", "-n", "-p", "--", ...setpriv];
   }
 }
 

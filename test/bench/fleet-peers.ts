@@ -9,6 +9,7 @@ import { measureEtcd } from "./fleet-etcd.ts";
 import type { FleetFigure } from "./fleet-figures.ts";
 import { measureKeepalived } from "./fleet-keepalived.ts";
 import { debianTokenMs, measurePacemaker, type PacemakerCase, pacemakerPackages } from "./fleet-pacemaker.ts";
+import { measureSbd, sbdProgram } from "./fleet-sbd.ts";
 import { measureSerf } from "./fleet-serf.ts";
 
 export interface Peer {
@@ -36,6 +37,13 @@ export const peers: readonly Peer[] = [
       for await (const times of measurePacemaker(directory, pacemakerCases, runs)) {
         yield times.flatMap((ms, index) => takeovers(pacemakerCases[index]?.name ?? "", ms));
       }
+    },
+  },
+  {
+    name: "pacemaker-sbd",
+    packages: { ...common, ...pacemakerPackages },
+    async *measure(directory, runs) {
+      for await (const ms of measureSbd(directory, runs)) yield takeovers(sbdProgram, ms);
     },
   },
   {
