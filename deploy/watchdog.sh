@@ -5,6 +5,7 @@
 set -eu
 umask 022
 seconds=5 class=/sys/class/watchdog ipmi=/sys/module/ipmi_watchdog softdog_identity='Software Watchdog'
+bad_options='its module has the option soft_noboot or soft_reboot_cmd'
 config=/etc/berth/conf.d/watchdog.yaml record=/etc/berth/watchdog/device
 # The unit runs a copy of this script, so that the links are also made after a downgrade.
 copy=/etc/berth/watchdog/watchdog.sh
@@ -55,13 +56,26 @@ is_foreign() {
   [ "$(attribute "$1" state)" = active ] && ! is_linked "$1"
 }
 
-# Intel's TCO timer resets the host only at its second expiry, and cannot be set to half of $seconds. The firmware's
-# WDAT table may describe the same timer.
-expires_twice() {
-  case $(attribute "$1" identity) in
-    iTCO_wdt | wdat_wdt) return 0 ;;
-    *) return 1 ;;
+# reset_ms IDENTITY: the longest time from a feed to the reset. The dead-man has the same table, with the reasons, in
+# watchdog-reset-time.ts.
+reset_ms() {
+  case $1 in
+    iTCO_wdt | wdat_wdt | 'SBSA Generic Watchdog') echo $((seconds * 2000)) ;;
+    'i6300ESB timer') echo $((seconds * 1024)) ;;
+    *) echo $((seconds * 1000)) ;;
   esac
+}
+
+expires_twice() { [ "$(reset_ms "$(attribute "$1" identity)")" -ge $((seconds * 2000)) ]; }
+
+is_punctual() { [ -n "$1" ] && [ "$(reset_ms "$(attribute "$1" identity)")" = $((seconds * 1000)) ]; }
+
+# soft_noboot makes softdog ignore its expiry, and soft_reboot_cmd lets the host run for up to another minute. Sysfs
+# shows neither. The module logs both when it loads; once the log has lost those lines, its configuration must do.
+softdog_has_bad_options() {
+  options=$(dmesg 2> /dev/null | grep -E 'softdog: .*soft_(noboot|reboot_cmd)=' | tail -n 2)
+  [ -n "$options" ] || options=$(modprobe -c 2> /dev/null | grep '^options softdog ') || true
+  echo "$options" | grep -qE 'soft[_-]noboot=[^0]|soft[_-]reboot[_-]cmd=[^<]'
 }
 
 set_timeout() {
@@ -96,9 +110,16 @@ find_device() {
   return 1
 }
 
+load_softdog() { [ -e /sys/module/softdog ] || modprobe softdog soft_margin=$seconds soft_noboot=0 || true; }
+
 find_softdog() {
-  [ -e /sys/module/softdog ] || modprobe softdog soft_margin=$seconds soft_noboot=0 || true
-  find_device "$softdog_identity"
+  load_softdog
+  find_device "$softdog_identity" || return 1
+  softdog_has_bad_options || return 0
+  # The options change only with a new load, which fails while the dead-man has the device open.
+  if disarm "$found" && rmmod softdog 2> /dev/null; then load_softdog; fi
+  why=$bad_options
+  ! softdog_has_bad_options && find_device "$softdog_identity"
 }
 
 # Sets $hardware to the best device, or to nothing.
@@ -123,7 +144,7 @@ assign_roles() {
     if [ -z "$hardware" ] || expires_twice "$hardware"; then main=$found second=$hardware; else second=$found; fi
   fi
   # link_devices must be able to disarm the second device.
-  [ "$(attribute "$second" nowayout)" = 0 ] || second=
+  if [ -n "$second" ] && [ "$(attribute "$second" nowayout)" != 0 ]; then second='' why="its module has nowayout"; fi
 }
 
 link_additional() { ln -sf "/dev/$1" "$link.d/$1"; }
@@ -162,8 +183,9 @@ link_devices_in_use() {
 
 print_choice() {
   name=$(attribute "$main" identity)
-  if expires_twice "$main"; then
-    echo "warning: the watchdog device ($name) can take $((2 * seconds)) s to reset this host, which only the profile wan allows."
+  if ! is_punctual "$main" && ! is_punctual "$second"; then
+    late=$(reset_ms "$name" | sed -E 's/...$/.&/; s/\.?0*$//')
+    echo "warning: the watchdog device ($name) can take $late s to reset this host, which only the profile wan allows."
     echo "Softdog cannot be used, because $why. Correct that, and run $0 install."
     return
   fi
@@ -210,6 +232,18 @@ wait_for_hardware() {
   return 1
 }
 
+# Sets $problem if the device is a softdog that would not reset the host in time.
+check_softdog() {
+  if [ "$(attribute "$1" identity)" = "$softdog_identity" ] && softdog_has_bad_options; then
+    problem="softdog does not reset the host in time, because $bad_options"
+  fi
+}
+
+# report_problem PATH: leaves $problem for the dead-man that feeds PATH.
+report_problem() {
+  if [ -n "$problem" ]; then echo "$problem" > "$1.problem" && echo "$problem" >&2; else rm -f "$1.problem"; fi
+}
+
 prepare_recorded() {
   mkdir -p $link.d
   hardware='' problem=''
@@ -223,13 +257,19 @@ prepare_recorded() {
   fi
   assign_roles
   link_devices
-  if [ -n "$problem" ]; then echo "$problem" > $link.problem && echo "$problem" >&2; else rm -f $link.problem; fi
+  for device in $(devices); do
+    if is_linked "$device"; then check_softdog "$device"; fi
+  done
+  report_problem $link
   [ -n "$main" ] || fail "softdog cannot be used, because $why"
 }
 
 # A host that release 0.4.0 has set up keeps its device and timeout until `install` runs again.
 prepare_first_device() {
   [ -e $class/watchdog0 ] || modprobe softdog soft_margin=$seconds || fail "the host has no watchdog device, and softdog cannot be loaded"
+  problem=
+  check_softdog watchdog0
+  report_problem /dev/watchdog0
   [ "$(attribute watchdog0 timeout)" = $seconds ] || set_up watchdog0 || fail "/dev/watchdog0 cannot be used, because $why"
 }
 

@@ -15,6 +15,8 @@ const forgetBoot = "modprobe -ra softdog i6300esb iTCO_wdt lpc_ich ipmi_watchdog
 const setUpByNumber =
   "mkdir -p /etc/berth/conf.d && echo 'watchdog: /dev/watchdog0' > /etc/berth/conf.d/watchdog.yaml && watchdog.sh prepare";
 const startDeadMan = "start_feeder $(configured) && echo $feeder > /run/dead-man.pid";
+const configureSoftdog = (options: string) =>
+  `mkdir -p /etc/modprobe.d && echo options softdog ${options} > /etc/modprobe.d/softdog.conf`;
 
 describe("the reset", { timeout }, () => {
   it.each([
@@ -43,6 +45,29 @@ describe("the reset", { timeout }, () => {
     expect(seconds).toBeLessThanOrEqual(10);
     expect(seconds).toBeGreaterThan(allowedSeconds);
   });
+
+  it("takes slightly longer than the timeout with the i6300ESB alone, and the set-up warns of that", async () => {
+    const { run, secondsUntilReset } = await bootMachine();
+    const text = await run("rm /lib/modules/*/softdog.ko* && modprobe i6300esb && watchdog.sh install");
+    expect(text).toMatch(/warning: .*i6300ESB.* can take 5\.12 s/);
+    const seconds = await secondsUntilReset();
+    process.stdout.write(`i6300ESB alone: ${seconds} s\n`);
+    expect(seconds).toBeLessThanOrEqual(5.12);
+    expect(seconds).toBeGreaterThan(allowedSeconds);
+  });
+
+  it("comes in time although softdog was loaded with soft_noboot", async () => {
+    const { run, secondsUntilReset } = await bootMachine();
+    await run(`modprobe softdog soft_noboot=1 && watchdog.sh install && ${forgetBoot}`);
+    // This time only the module's configuration shows the option, and an earlier dead-man has left the device armed.
+    await run(
+      `before_start && rmmod softdog && ${configureSoftdog("soft_noboot=1")} && modprobe softdog soft_margin=5`,
+    );
+    await run(
+      "dmesg -c > /dev/null && printf 1 > $(configured) && before_start && [ ! -e $(configured).problem ] && printf V > $(configured)",
+    );
+    expect(await secondsUntilReset()).toBeLessThanOrEqual(allowedSeconds);
+  });
 });
 
 describe("the set-up", { timeout }, () => {
@@ -58,6 +83,30 @@ describe("the set-up", { timeout }, () => {
     expect(text).toMatch(/iTCO_wdt .*another program feeds it/);
     expect(await run("identities")).toBe(softdog);
     expect(await run("cat /sys/class/watchdog/watchdog1/state")).toBe("inactive");
+  });
+
+  it("leaves a first device disarmed whose driver refuses the timeout, as Intel AMT's does", async () => {
+    const { run } = await bootMachine();
+    // No driver of this machine has AMT's minimum, so wdctl asks for a timeout above the i6300ESB's maximum.
+    const wdctl = String.raw`#!/bin/sh\nexec /wdctl --settimeout 9999 $3\n`;
+    await run(`mv /bin/wdctl / && printf '${wdctl}' > /bin/wdctl && chmod +x /bin/wdctl`);
+    expect(await run("modprobe i6300esb heartbeat=120 && watchdog.sh install")).toMatch(/120 s cannot be set/);
+    expect(await run("sleep 150; identities")).toBe(softdog);
+    expect(await run("cat /sys/class/watchdog/watchdog0/state")).toBe("inactive");
+  });
+
+  it("refuses a softdog that would first shut the kernel down", async () => {
+    const { run } = await bootMachine();
+    const text = await run(`${configureSoftdog("soft_reboot_cmd=recovery")} && watchdog.sh install`, "1");
+    expect(text).toMatch(/softdog cannot be used, because .*soft_reboot_cmd/);
+  });
+
+  it("reports a softdog of release 0.4.0 that never resets the host, and leaves it unchanged", async () => {
+    const { run } = await bootMachine();
+    await run(`${configureSoftdog("soft_noboot=1")} && ${setUpByNumber} && ${startDeadMan}`);
+    expect(await run("cat $(configured).problem")).toMatch(/softdog does not reset the host .*soft_noboot/);
+    expect(await run("watchdog.sh install", "1")).toContain("stop berth-dead-man first");
+    expect(await run("stop_feeder; sleep 30; watchdog.sh install")).toContain(`resets this host ${allowedSeconds} s`);
   });
 
   it("finds its device under another number, and falls back to softdog once it is gone", async () => {
