@@ -48,6 +48,7 @@ export { brokenRules } from "./placement/broken-rules.ts";
 export * from "./placement/obstacles.ts";
 export * from "./placement/plan.ts";
 export { hashText } from "./placement/rendezvous.ts";
+export * from "./placement/rules-of-moves.ts";
 export * from "./placement/snapshot.ts";
 export { type JobRules, jobRules } from "./rules/job-rules.ts";
 export * from "./rules/lifetimes.ts";

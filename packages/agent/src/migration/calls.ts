@@ -81,6 +81,8 @@ const plan = z.object({
   memory_bytes: amount,
   disk_bytes: amount,
   transport,
+  /** The placement rules that the move breaks, which `reason` names too. Absent if it breaks none. */
+  broken_rules: z.array(z.object({ guest, host, rule: text, reason: text })).optional(),
 });
 
 const item = z.object({
@@ -102,8 +104,17 @@ const item = z.object({
 
 /** Calls that operators send to a guest's owner. */
 export const operatorCalls = {
-  /** `among` lists other guests that leave at the same time and also need capacity. */
-  plan: [z.object({ guest, to: host.optional(), among: z.array(guest).optional() }), plan],
+  plan: [
+    z.object({
+      guest,
+      to: host.optional(),
+      /** Other guests that leave at the same time and also need capacity. */
+      among: z.array(guest).optional(),
+      /** Other moves at the same time whose destinations are chosen already. */
+      alongside: z.array(z.object({ guest, to: host })).optional(),
+    }),
+    plan,
+  ],
   start: [
     z.object({
       moves: z.array(z.object({ guest, to: host.optional(), boots: z.boolean() })),

@@ -4,6 +4,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { guestHold, holdAgainst, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
+import { rulesOfChosenHosts } from "./chosen-hosts.ts";
 import { type Command, operationOf } from "./command-table.ts";
 import { hasQuorum, refusal } from "./host-checks.ts";
 import type { Effect } from "./operation.ts";
@@ -55,7 +56,7 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
       remedy: "`berth fleet shutdown --cancel` ends the shutdown",
     });
   for (const step of effect.steps) refuseHeld(holdAgainst(step, host, claims));
-  return { fleet, asSeenBy: self, host, ...effect };
+  return { fleet, asSeenBy: self, host, ...effect, ...rulesOfChosenHosts(command, effect, host, snapshot) };
 }
 
 /**

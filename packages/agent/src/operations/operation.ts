@@ -1,4 +1,4 @@
-import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
+import type { GuestId, HostId, OperatorCommand, RuleBrokenByMove } from "@berth/claims";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import * as z from "zod";
 import { type MovePlan, operatorCalls } from "../migration/calls.ts";
@@ -39,6 +39,8 @@ export interface Effect {
   /** `balance`: the guests that should move but cannot, and why each source host gives up guests. */
   readonly staying?: readonly MovePlan[];
   readonly reasons?: readonly string[];
+  /** For a command that chooses a guest's host. Absent if the responding host's policy does not have the guest. */
+  readonly broken_rules?: readonly RuleBrokenByMove[];
   /** `accept-data`: the next start of this guest here is exempt from the check against its state record. */
   readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
   /** `reboot`: the request for the hypervisor of the executing host. */

@@ -32,9 +32,10 @@ export async function ifSupported<Result>(call: Promise<Result>): Promise<Result
 /** Asks each guest's owner how the guest would move, without changing anything. */
 export function planMoves(port: MovePort, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
   const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
+  const alongside = wanted.flatMap(({ guest, to }) => (to === undefined ? [] : { guest, to }));
   const limiter = new Semaphore(concurrentPlansMax);
   const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
-    (await ifSupported(port.move(from, "plan", { guest, to, among }))) ??
+    (await ifSupported(port.move(from, "plan", { guest, to, among, alongside }))) ??
     bootPlan({ guest, from, to }, `the release on ${from} does not support live migration`, `upgrade Berth on ${from}`);
   return Promise.all(wanted.map((move) => limiter.run(() => plan(move))));
 }

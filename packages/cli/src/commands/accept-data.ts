@@ -4,6 +4,7 @@ import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/co
 import { addOperatorOption, operatorName, prepare } from "../core/operation.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
+import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
@@ -22,6 +23,7 @@ export function define(command: Command, session: Session): void {
       const operator = operatorName(options.operator, session);
       const request = { command: { kind: "accept-data", guest, overlay: options.overlay === true }, operator } as const;
       const { plan, send } = await prepare(await connect(options, session), request);
+      warnOfBrokenRules(plan, session);
       await confirmAction([`${guest} starts on ${plan.host} and may lack data that it has written.`], options, session);
       await send();
       session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data on that host.`);

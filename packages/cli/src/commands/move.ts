@@ -13,6 +13,7 @@ import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
 import { listMoves, showPlans } from "../migration/plan-moves.ts";
+import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
@@ -52,6 +53,7 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
     .plan;
   const plans = await planMoves(client, [{ guest, from, to }]);
   await showPlans(plans, options, session);
+  for (const plan of plans) warnOfBrokenRules(plan, session);
   if (options.dryRun === true) return;
   for (const plan of plans) requireAllowed(plan, options);
   await confirmAction([], options, session);

@@ -7,6 +7,7 @@ import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
+import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
@@ -37,6 +38,9 @@ async function release(guest: string, options: Options, session: Session): Promi
   } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
+  // A witness has no policy, so the owner is asked for the rules. Its failure must not prevent the release.
+  const asksOwner = to !== undefined && plan.broken_rules === undefined && host !== plan.asSeenBy;
+  warnOfBrokenRules(asksOwner ? await client.move(host, "plan", { guest, to }).catch(() => ({})) : plan, session);
   const destination = to ?? "the best other host";
   await confirmAction([`${guest} will be shut down on ${host} and restarted on ${destination}.`], options, session);
   await send();

@@ -10,6 +10,7 @@ import {
 import { operatorName, prepare } from "../core/operation.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
+import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
@@ -38,6 +39,7 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
   const others = plan.guests?.filter((name) => name !== guest) ?? [];
   const danger = `If ${from} is still running, ${[guest, ...others].length === 1 ? "it runs" : "they run"} on two hosts.`;
   const also = others.length === 0 ? "" : ` ${abbreviateList(others)} may start elsewhere too.`;
+  warnOfBrokenRules(plan, session);
   await confirmAction([`${guest} of ${from} starts on ${plan.asSeenBy}.${also} ${danger}`], options, session);
   await send();
   session.note(

@@ -1,4 +1,4 @@
-import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
+import { type GuestId, type HostId, migratingLive, type PlacementSnapshot, planLeaving, rulesBrokenByMoves } from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Uplinks } from "../../core/host-facts/uplinks.ts";
@@ -14,9 +14,12 @@ const triedMax = 4;
 export async function planMove(context: MigrationContext, request: CallRequest<"plan">): Promise<MovePlan> {
   const plan = await choose(context, request);
   if (plan.how === "stay" || plan.to === null) return plan;
-  const { drawbacks = [] } = context.ownership.placement().guests.find(({ guest }) => guest === plan.guest) ?? {};
+  const placement = context.ownership.placement();
+  const broken = rulesBrokenByMoves(placement, [{ guest: plan.guest, to: plan.to }], otherMoves(placement, request));
+  const { drawbacks = [] } = placement.guests.find(({ guest }) => guest === plan.guest) ?? {};
   const remarks = [
     plan.reason,
+    ...broken.map(({ reason }) => reason),
     ...(await sharedIsolatedBridges(context, plan.guest)).map(
       (name) => `bridge ${name} has no uplink, so it reaches only the guests that are on ${plan.to} too`,
     ),
@@ -24,7 +27,15 @@ export async function planMove(context: MigrationContext, request: CallRequest<"
       .filter(({ host }) => host === plan.to || (request.to === undefined && host !== plan.from))
       .map(({ host, why }) => `${host === plan.to ? "on" : "not to"} ${host}: ${why}`),
   ];
-  return { ...plan, reason: remarks.filter(Boolean).join("; ") || null };
+  return { ...plan, reason: remarks.filter(Boolean).join("; ") || null, ...(broken.length > 0 && { broken_rules: broken }) };
+}
+
+/** Predicts the destinations of the guests that leave at the same time. A guest that cannot migrate may go elsewhere. */
+function otherMoves(placement: PlacementSnapshot, { guest, among = [], alongside = [] }: CallRequest<"plan">) {
+  const { apart, with: together } = placement.guests.find((each) => each.guest === guest)?.wishes ?? {};
+  if ((apart ?? together) === undefined || among.length === 0) return alongside;
+  const leaving = planLeaving({ ...placement, guests: placement.guests.map(migratingLive) }, [guest, ...among]);
+  return [...alongside, ...[...leaving].flatMap(([other, { host }]) => (host === null ? [] : { guest: other, to: host }))];
 }
 
 /** The host's bridges without an uplink that connect the guest to other guests. */
