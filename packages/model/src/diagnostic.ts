@@ -19,6 +19,8 @@ export interface Diagnostic {
   readonly harms?: "promise";
   /** The guest that a finding about storage concerns. */
   readonly guest?: string;
+  /** The path or volume of the disk that such a finding concerns. */
+  readonly disk?: string;
   /** Other positions involved, such as the first of two contradictory promises. */
   readonly related?: readonly RelatedPosition[];
 }

@@ -31,6 +31,8 @@ export interface ReportedEvent {
   readonly text: string;
   readonly guest?: GuestId;
   readonly host?: HostId;
+  readonly epoch?: number;
+  readonly command?: string;
 }
 
 /** Operator commands that only the owner of a claim can execute, and that are therefore forwarded to it. */

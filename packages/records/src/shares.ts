@@ -11,6 +11,7 @@ type Ports = Pick<DiskPorts, "inspectDisks">;
 
 export interface ShareObstacle {
   readonly why: string;
+  readonly source: string;
   readonly isUnknown: boolean;
   readonly isShare: true;
 }
@@ -42,11 +43,11 @@ export function* shareObstacle(
   for (const { path, here } of yield* inspectShares(ports, parse.root)) {
     const [recorded, subject] = [recordedAt(record, path), `its shared directory ${path}`];
     if (here.status.is === "unknown")
-      return { why: `${subject} cannot be checked: ${here.status.why}`, isUnknown: true, isShare: true };
+      return { why: `${subject} cannot be checked: ${here.status.why}`, source: path, isUnknown: true, isShare: true };
     if (hasFiles(recorded, here, record.host === versionHost(ports.self))) continue;
     const what = isFound(here) ? "is not the one that it last wrote to" : "is missing";
     const where = recorded?.shared ? `on storage that ${record.host} has` : `on ${record.host}`;
-    return { why: `${subject} ${what}; the data is ${where}`, isUnknown: false, isShare: true };
+    return { why: `${subject} ${what}; the data is ${where}`, source: path, isUnknown: false, isShare: true };
   }
   return undefined;
 }

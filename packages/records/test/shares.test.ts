@@ -34,7 +34,9 @@ test.each([
 ])("checks the shared directory for a start on %s", (_, recorded, self, found, problem) => {
   const held = record({ xml: xmlWith(), extension: { shares: recorded ? [recorded] : [] } });
   const { value } = shareObstacle(host(self, found), held).next();
-  expect(value).toEqual(problem && { why: expect.stringContaining(problem), isUnknown: found === hung, isShare: true });
+  expect(value).toEqual(
+    problem && { why: expect.stringContaining(problem), source: "/files", isUnknown: found === hung, isShare: true },
+  );
 });
 
 test("a read-only share may be any directory", () => {

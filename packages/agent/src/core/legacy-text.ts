@@ -1,6 +1,6 @@
 /**
- * Recognizes conditions in the messages of releases up to b746111, which send no codes. No other file may branch on
- * Berth's own wording. These texts are history: do not update them when a message is reworded.
+ * Recognizes what the messages and stored events of earlier releases state without a code or field. No other file may
+ * branch on Berth's own wording. These texts are history: do not update them when a message is reworded.
  *
  * Those releases match the same texts in what this one sends, so after a rewording they miss the condition.
  */
@@ -31,6 +31,26 @@ export function legacyIsSuspended(replicaSummary: string): boolean {
 
 export function legacyIsNowhere(guestState: string): boolean {
   return !guestState.startsWith("unknown");
+}
+
+export function legacyClaimEpoch(claimedText: string): number | undefined {
+  const epoch = / claimed, epoch (\d+)$/.exec(claimedText)?.[1];
+  return epoch === undefined ? undefined : Number(epoch);
+}
+
+export function legacyJobCommand(jobText: string): string | undefined {
+  return /\bjob \w+, `berth (.*?)`/.exec(jobText)?.[1];
+}
+
+const warningPrefix = "warning: ";
+
+/** Released jobs store and send their log as plain sentences, so this prefix remains the format of a warning there. */
+export function encodeWarning(sentence: string): string {
+  return isWarning(sentence) ? sentence : `${warningPrefix}${sentence}`;
+}
+
+export function isWarning(sentence: string): boolean {
+  return sentence.startsWith(warningPrefix);
 }
 
 /** The join protocol is strict and negotiates no features, so this sentence remains its wire format for the role. */

@@ -44,6 +44,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     acts: [...guests.actions].map(([act, bootMs]) => ({ what: act, ageMs: age(bootMs) })),
     draining: services.operations.draining,
     jobs: services.jobs.list.open,
+    moves: () => services.moves.items,
     places: managedPlaces(services.config),
     troubles: peerStatus.problems.values(),
     ...peerStatus.snapshotReports(),

@@ -10,7 +10,7 @@ import type { NoticeHandlers, Service } from "../core/service.ts";
 import type { ActionResult } from "../guests/action-executor.ts";
 import type { GuestCall } from "../guests/guest-calls.ts";
 import type { InspectionCall } from "../guests/inspection-calls.ts";
-import type { moveCalls } from "./calls.ts";
+import type { MoveItem, moveCalls } from "./calls.ts";
 import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
 import { examine } from "./destination/examine.ts";
@@ -51,6 +51,10 @@ export class MigrationService implements Service {
     };
     this.arrivals = new Arrivals(this.#context);
     this.departures = new Departures(this.#context);
+  }
+
+  get items(): readonly MoveItem[] {
+    return this.#context.board.items;
   }
 
   /** Every action passes through here; `performDefault` executes those that no migration affects. Never rejects. */

@@ -25,7 +25,7 @@ interface Settings extends ProtectionSettings, Pick<AgentConfig, "guestDefaults"
 
 interface Fault {
   readonly index: number;
-  readonly finding: Pick<Diagnostic, "severity" | "code" | "message">;
+  readonly finding: Pick<Diagnostic, "severity" | "code" | "message" | "disk">;
 }
 
 /** Returns at most one finding per code and guest. Outside a fleet (`isMember` is false) there is no failover. */
@@ -76,7 +76,7 @@ function unsafeCache({ name }: GuestPromise, disks: Disks): Fault | undefined {
   const message =
     `${name} has cache='unsafe' on ${describe(found)}, which is shared: writes from before a failover can reach the disk after it; ` +
     "use cache='none', or mode=gossip if its data does not matter";
-  return { index, finding: { severity: "error", code: "DISK_UNSAFE_CACHE", message } };
+  return { index, finding: { severity: "error", code: "DISK_UNSAFE_CACHE", message, disk: found.disk.place } };
 }
 
 function noFence({ name }: GuestPromise, disks: Disks, agent: Settings, coverage: FenceCoverage): Fault | undefined {
@@ -100,7 +100,7 @@ function noFence({ name }: GuestPromise, disks: Disks, agent: Settings, coverage
   const message =
     `${name} writes to ${describe(found)}: ${risk}, its last writes can land after a failover${cached}; ` +
     `${useless.join("")}set up ${reservations}a watchdog device, power fencing or \`disk_fence\``;
-  return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message } };
+  return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message, disk: found.disk.place } };
 }
 
 interface Fences {

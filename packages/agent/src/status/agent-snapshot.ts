@@ -10,6 +10,7 @@ import type { StateRecord } from "@berth/records/state-record";
 import type { Pool } from "@berth/runtime/config/pool";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
+import type { MoveItem } from "../migration/calls.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
 import type { JobItem } from "./items/job-items.ts";
@@ -64,6 +65,8 @@ export interface AgentSnapshot extends SnapshotReports {
   readonly draining: boolean;
   /** The jobs that are unfinished or have failed. Agents up to release 0.3.0 have no such list. */
   readonly jobs?: readonly JobItem[];
+  /** The latest migration of each guest from this host. They can be many, so they are not in this snapshot's JSON. */
+  readonly moves?: () => readonly MoveItem[];
   /** The location of managed guests by guest type, such as `ec2:eu-central-1`. Absent if unknown. */
   readonly places?: ReadonlyMap<GuestType, string>;
   /** The health conditions that each host reports, including this one. */

@@ -71,6 +71,11 @@ describe("outage timelines", () => {
       [entry("h3", 1, "MAINTENANCE", { host: "h3" }), ...migrated, { ...down, level: "info" }],
     ],
     ["Job: berth clone a b", false, [entry("h1", 1, "JOB", { text: "job 1, `berth clone a b`, begins" }), created]],
+    [
+      "Job: berth clone a c",
+      false,
+      [entry("h1", 1, "JOB", { command: "clone a c", text: "reworded" }), { ...created, epoch: 1, text: "reworded" }],
+    ],
     ["Live migration; 1 guest moved", false, migrated],
     ["Restart of the agent on h3", false, [down, started]],
     ["h3 became unreachable", true, [down, started, entry("h3", 12, "UNCLEAN_STOP", { level: "warning" })]],
@@ -107,6 +112,8 @@ it("reports a missing fence once per store, without the path of the pushed polic
     code: "DISK_NO_FENCE",
     place: "/var/lib/berth/pushed-policy/files/c846b9cf79fdde68/site.cf:3:1",
     message: `${guest} writes to ${store}/${guest}.qcow2: it is unsafe`,
+    guest,
+    disk: `${store}/${guest}.qcow2`,
   });
   expect(policyCauses([warning("a", "/srv/nas"), warning("b", "/srv/san"), warning("c", "/srv/nas")])).toEqual([
     {

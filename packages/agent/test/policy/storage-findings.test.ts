@@ -138,7 +138,9 @@ describe("a guest without env_spec", () => {
     ["its recorded disk", guestPromise("db1", { resources: {} }), { recordedXml: recorded("/nfs4/d") }],
   ])("is checked with %s", (_what, promise, sources) => {
     const context = { ...host, ...sources };
-    expect(storageFindings([promise], agent, true, context)).toMatchObject([{ code: "DISK_NO_FENCE", guest: "db1" }]);
+    expect(storageFindings([promise], agent, true, context)).toMatchObject([
+      { code: "DISK_NO_FENCE", guest: "db1", disk: "/nfs4/d" },
+    ]);
     expect(
       storageOf([promise], context)
         .map(({ text }) => text)

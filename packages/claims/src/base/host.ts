@@ -85,6 +85,17 @@ export interface ReceivedEntry {
   readonly ageMs: number;
 }
 
+/** The reasons in a guest's view that code reacts to. */
+export type ReasonCode =
+  /** A copy is on this host without a claim. */
+  | "UNCLAIMED_COPY"
+  /** Another guest holds the guest's UUID or one of its disks. */
+  | "RESOURCE_TAKEN"
+  /** This host's readiness check objects to the start, as when it lacks the data. */
+  | "START_OBSTACLE"
+  | "START_FAILED"
+  | "MEMORY_SHORT";
+
 export type GuestPhase =
   | "idle"
   | "claiming"
@@ -143,6 +154,7 @@ export interface GuestView {
   readonly formerIncarnations?: readonly { readonly host: HostId; readonly inc: number }[];
   /** One sentence that explains why the guest does or does not run on this host. */
   readonly reason: string;
+  readonly reasonCode?: ReasonCode;
   /** What keeps an owned guest from running as promised. Absent if nothing does, and in the result of `Host.guest`. */
   readonly trouble?: string;
   /** Absent if no other machine can be running the guest, and in the result of `Host.guest`. */

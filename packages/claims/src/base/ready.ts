@@ -91,6 +91,10 @@ export interface LogEvent {
   readonly text: string;
   readonly guest?: GuestId;
   readonly host?: HostId;
+  /** `CLAIMED`: the epoch of the new claim. */
+  readonly epoch?: number;
+  /** `JOB`: the job's command, as typed after `berth`. */
+  readonly command?: string;
 }
 
 /** Executed in the order given above. `keeper` holds the lease extender's commands, and `notes` the log events. */

@@ -44,7 +44,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     retainPromise(g, substitutePromise(g, isStray));
   const promise = effectivePromise(g);
   if (promise === undefined) {
-    setPhase(g, "idle", unpromisedText(g, "not promised"));
+    setUnpromised(g, "not promised");
     suspendRenamedCopy(context, g, now);
     proposeRelease(context, g, now);
     return;
@@ -67,7 +67,7 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     return;
   }
   if (g.promise === undefined && g.claim.is !== "released" && !isStray) {
-    setPhase(g, "idle", unpromisedText(g, "no longer promised"));
+    setUnpromised(g, "no longer promised");
     return;
   }
   if (isActive(g)) evaluateUnowned(context, g, promise, now);
@@ -79,9 +79,11 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
 }
 
 /** An agent that ends during an incoming migration leaves a paused copy, which may be outdated. */
-function unpromisedText(g: GuestState, text: string): string {
+function setUnpromised(g: GuestState, text: string): void {
   const isLeftOver = g.observed?.state === "paused" && g.earlierFeedEntry !== undefined;
-  return isLeftOver ? `${text}; it is paused here without a claim, so Berth will not resume it` : text;
+  if (isLeftOver)
+    setPhase(g, "idle", `${text}; it is paused here without a claim, so Berth will not resume it`, "UNCLAIMED_COPY");
+  else setPhase(g, "idle", text);
 }
 
 /** Checked once, when both policy and observation are known. */

@@ -24,6 +24,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
   const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
+  const reasonCode: GuestView["reasonCode"] = g.reasonCode ?? (failed ? "START_FAILED" : undefined);
   const expected = arrival !== undefined &&
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
   const version = claimedVersion(g);
@@ -35,6 +36,7 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
     guest,
     phase,
     reason,
+    ...(reasonCode !== undefined && { reasonCode }),
     owned: claim.is === "owned",
     ...(version && { record: { version, isPending: g.isVersionPending } }),
     ...(g.knownVersion !== undefined && g.promise?.mode !== "gossip" && { requiredRecord: g.knownVersion }),

@@ -4,7 +4,6 @@ import { abbreviateList, addConfirmOption, type ConfirmOptions, confirmAction } 
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import {
@@ -14,6 +13,7 @@ import {
   printOutcomes,
   wantsData,
 } from "../output/outcomes.ts";
+import { followMoves } from "../waiting/moves.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly boot?: true;

@@ -40,7 +40,7 @@ async function cancel(id: string, options: Options, session: Session): Promise<v
       session,
     );
   }
-  const job = await cancelJob(jobs, before.id, options.operator ?? requesterName(session), force);
+  const job = await cancelJob(jobs, before.id, options.operator ?? requesterName(session), force, session);
   if (isUnderWay(job))
     throw new CliError("NOT_DONE_YET", `${name} cannot be canceled in its step ${job.step}, and continues`, {
       remedy: "See `berth get jobs`. If the job waits in vain, --force gives it up.",

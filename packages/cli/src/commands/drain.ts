@@ -7,10 +7,10 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { guestsWithDataOnlyOn } from "../guests/local-data.ts";
-import { awaitDrain } from "../migration/await-drain.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { awaitDrain } from "../waiting/moves.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly bootAfter?: string;

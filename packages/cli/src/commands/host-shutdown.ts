@@ -9,7 +9,7 @@ import { migrationSecondsAtShutdown } from "../core/host-config.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
 import { MoveProgress } from "../migration/move-progress.ts";
-import { agentAwayMs, awaitShutdown } from "../shutdown/await-shutdown.ts";
+import { agentAwayMs, awaitShutdown } from "../waiting/shutdown.ts";
 
 const operator = "host-shutdown";
 

@@ -141,7 +141,7 @@ async function release(options: Options, session: Session): Promise<void> {
         options,
         session,
       );
-    await new Slot(client, { operator, run: slot.run, holder: slot.host }).write("free");
+    await new Slot(client, { operator, run: slot.run, holder: slot.host }, session).write("free");
   }
   session.note(
     slot

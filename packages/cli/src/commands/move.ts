@@ -9,12 +9,12 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
-import { followMoves } from "../migration/follow-moves.ts";
+import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
 import { listMoves, showPlans } from "../migration/plan-moves.ts";
-import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { followMoves } from "../waiting/moves.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly to?: string;

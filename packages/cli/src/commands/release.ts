@@ -6,9 +6,9 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { warnOfBrokenRules } from "../migration/broken-rules.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly to?: string;

@@ -2,7 +2,7 @@ import { type Effect, hasEffect } from "@berth/agent/jobs/commands/hardware-effe
 import type { RemoteGuest } from "@berth/agent/jobs/commands/remote-guest";
 import { guestWord } from "@berth/model";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 
 /** How long a running guest gets to take a change that needs its cooperation, such as the removal of a disk. */
 const cooperationMs = 20_000;

@@ -1,18 +1,18 @@
-import { setTimeout as delay } from "node:timers/promises";
+import { isWarning } from "@berth/agent/core/legacy-text";
 import type { JobApi, JobRequest } from "@berth/agent/jobs/commands/plan-job";
 import { isUnderWay, type JobItem, type PushedPolicy, shortId } from "@berth/agent/status/items/job-items";
-import { formatDuration } from "@berth/model";
+import { jobOperation } from "@berth/agent/status/views/operations";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
-import { CliError } from "../core/cli-error.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { repeatWhileLate } from "../core/wait-until.ts";
 import { printOutcomes } from "../output/outcomes.ts";
 import { firstEditNote, reportPush, type SignOptions } from "../policy/sign.ts";
+import { progressOf } from "../waiting/operation-progress.ts";
+import { uninterrupted, waitUntil } from "../waiting/wait.ts";
 
-const pollMs = 200;
+const periodMs = 200;
 /** How long a cancellation may take before the command stops following the job. */
-const cancellationMs = 15_000;
+const cancellationSeconds = 15;
 /** The steps, in percent, in which the progress of a copy is shown. */
 const progressStep = 5;
 /** `--timeout` applies to these steps, and to a job that waits. Work on images takes as long as it takes. */
@@ -30,34 +30,25 @@ export async function followJob(
   session: Session,
 ): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
-  const interrupt = session.terminal.interruptSignal();
+  const signal = session.terminal.interruptSignal();
   let job = await jobs.submit(request);
-  const continues = `job ${shortId(job)} continues; see \`berth get jobs\``;
-  let [printed, shown, step, sinceMs] = [0, "", job.step, performance.now()];
-  for (;;) {
+  let [printed, isFirst] = [0, true];
+  const poll = async () => {
+    const { step } = job;
+    if (!isFirst && isUnderWay(job)) job = await jobs.get(job.id);
+    const restartsTimeout = isFirst || job.step !== step || !isTimed(job);
+    isFirst = false;
     for (; printed < job.log.length; printed += 1) await printEntry(job, printed, options, session);
-    if (!isUnderWay(job)) return requireDone(job);
-    if (interrupt.aborted) {
-      job = await cancelJob(jobs, job.id, request.operator).catch(() => job);
-      if (isUnderWay(job)) throw new CliError("NOT_DONE_YET", `stopped waiting; ${continues}`);
-      continue;
-    }
-    const left = progressText(job);
-    if (left !== undefined && left !== shown) session.note(left);
-    if (job.step !== step || !isTimed(job)) sinceMs = performance.now();
-    [shown, step] = [left ?? shown, job.step];
-    if (performance.now() - sinceMs > 1_000 * timeoutSeconds + pollMs)
-      throw new CliError(
-        "NOT_DONE_YET",
-        `not done within ${formatDuration(timeoutSeconds)}: ${job.reason ?? "the policy is being signed"}; ${continues}`,
-      );
-    await delay(pollMs);
-    job = await repeatWhileLate(() => jobs.get(job.id), interrupt, 1_000 * timeoutSeconds).catch((error: unknown) => {
-      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE")
-        session.note(`The agent is gone, but ${continues}.`);
-      throw error;
-    });
-  }
+    const left = job.reason ?? "the policy is being signed";
+    return progressOf(jobOperation(job), { left, note: progressText(job) ?? null, restartsTimeout });
+  };
+  const cancel = async () => {
+    job = await cancelJob(jobs, job.id, request.operator, false, session).catch(() => job);
+  };
+  const what = `job ${shortId(job)}`;
+  const afterwards = `${what} continues; see \`berth get jobs\``;
+  await waitUntil({ poll, timeoutSeconds, what, afterwards, periodMs, signal, cancel }, session);
+  requireDone(job);
 }
 
 /** Returns the job once it has ended, or as it is after a short wait. */
@@ -65,18 +56,21 @@ export async function cancelJob(
   jobs: JobApi,
   id: string,
   operator: string | undefined,
-  force = false,
+  force: boolean,
+  session: Session,
 ): Promise<JobItem> {
   let job = await jobs.cancel(id, { operator, force });
-  for (const endMs = performance.now() + cancellationMs; isUnderWay(job) && performance.now() < endMs; ) {
-    await delay(pollMs);
-    job = await jobs.get(job.id);
-  }
+  const poll = async () => {
+    if (isUnderWay(job)) job = await jobs.get(job.id);
+    return progressOf(jobOperation(job));
+  };
+  const wait = { poll, timeoutSeconds: cancellationSeconds, what: "the cancellation", periodMs };
+  await waitUntil({ ...wait, quiet: true, mayTimeOut: true, signal: uninterrupted }, session);
   return job;
 }
 
 export function noteSentence(sentence: string, session: Session): void {
-  session.note(sentence, sentence.startsWith("warning: ") ? "yellow" : undefined);
+  session.note(sentence, isWarning(sentence) ? "yellow" : undefined);
 }
 
 function progressText({ state, step, host, progress, reason }: JobItem): string | undefined {

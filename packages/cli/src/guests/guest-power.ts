@@ -6,8 +6,8 @@ import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
 import { addOperatorOption } from "../core/operation.ts";
 import { addDryRunOption } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, type Wait, waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
+import { type Progress, type Wait, waitUntil } from "../waiting/wait.ts";
 
 export interface PowerOptions extends AgentOptions, OutcomeOptions {
   readonly wait: boolean;
@@ -46,7 +46,7 @@ export async function awaitGuest(
     const states = copies.map(({ state, host }) => (host === null ? state : `${state} on ${host}`));
     return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}` };
   };
-  await waitUntil({ ...wait, poll }, session);
+  await waitUntil({ ...wait, poll, listedBy: client }, session);
   return copies;
 }
 

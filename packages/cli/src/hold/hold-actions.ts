@@ -7,8 +7,8 @@ import { CliError } from "../core/cli-error.ts";
 import { abbreviateList, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { prepare } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { CommandOutcome } from "../output/outcomes.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 
 export interface HoldContext {
   readonly client: AgentClient;

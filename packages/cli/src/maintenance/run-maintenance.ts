@@ -1,14 +1,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
 import { prepare } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
-import { awaitDrain } from "../migration/await-drain.ts";
 import { showPlans } from "../migration/plan-moves.ts";
 import { switchHost } from "../shutdown/systemctl.ts";
+import { awaitDrain } from "../waiting/moves.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { type Allowances, planMaintenance } from "./plan-maintenance.ts";
 import { currentSlot, releaseRemedy, Slot } from "./slot.ts";
 
@@ -33,12 +33,12 @@ export async function runMaintenance(
   session: Session,
 ): Promise<"rebooting" | "done"> {
   const { operator, stepSeconds } = run;
-  const slot = new Slot(client, { operator, seconds: stepSeconds });
+  const slot = new Slot(client, { operator, seconds: stepSeconds }, session);
   // Without a quorum the slot would never come. While another host has the slot, it explains what is missing.
   await prepare(client, { command: { kind: "plan-maintenance" }, operator }).catch(async (error: unknown) => {
     if ((await currentSlot(client)) === undefined) throw error;
   });
-  const hasWaited = await slot.take(run.waitSeconds, session);
+  const hasWaited = await slot.take(run.waitSeconds);
   const { host, moves, drain } = await settledPlan(client, run, hasWaited, session).catch(async (error: unknown) => {
     await slot.write("free");
     throw error;
@@ -66,22 +66,29 @@ export async function runMaintenance(
     await slot.write("failed", reasonOf(error)).catch((unwritten: unknown) => session.note(reasonOf(unwritten)));
     throw new CliError("MAINTENANCE_FAILED", reasonOf(error), { remedy: releaseRemedy(host), cause: error });
   }
-  await slot.awaitCheck(session);
+  await slot.awaitCheck();
   return "done";
 }
 
 async function settledPlan(client: AgentClient, run: MaintenanceRun, hasWaited: boolean, session: Session) {
-  const endMs = performance.now() + (hasWaited ? settleSeconds * 1_000 : 0);
-  const interrupt = session.terminal.interruptSignal();
-  for (;;) {
+  const plan = () => planMaintenance(client, run.operator, run);
+  let settled: Awaited<ReturnType<typeof plan>> | undefined;
+  const signal = session.terminal.interruptSignal();
+  let refusal: unknown;
+  const poll = async (): Promise<Progress> => {
+    if (signal.aborted) throw refusal;
     try {
-      return await planMaintenance(client, run.operator, run);
+      settled = await plan();
+      return { done: true };
     } catch (error) {
-      if (performance.now() >= endMs || interrupt.aborted) throw error;
-      session.note(`Not yet: ${reasonOf(error)}.`);
-      await delay(5_000);
+      if (signal.aborted) throw error;
+      refusal = error;
+      return { done: false, left: `Not yet: ${reasonOf(error)}.` };
     }
-  }
+  };
+  const wait = { poll, timeoutSeconds: settleSeconds, what: "the wait for the fleet", periodMs: 5_000 };
+  if (hasWaited) await waitUntil({ ...wait, signal, mayTimeOut: true }, session);
+  return settled ?? plan();
 }
 
 /** The command is never killed, because an interrupted package manager does more harm than a slow one. */

@@ -1,15 +1,15 @@
-import { setTimeout as delay } from "node:timers/promises";
 import type { FleetSetting } from "@berth/runtime/config/fleet-settings";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
 import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { type Progress, uninterrupted, waitUntil } from "../waiting/wait.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { recordDone } from "./preconditions.ts";
 
 export type SettingOptions = FleetOptions & OutcomeOptions;
 
-const spreadMs = 10_000;
+const spread = { what: "the distribution", timeoutSeconds: 10, periodMs: 100 };
 
 /** @param value null removes the setting @throws CliError USAGE, or AgentError without the fleet key */
 export async function signed(
@@ -49,8 +49,11 @@ export async function distribute(
   let { lacking } = await client.putSetting(setting);
   await recordDone(`${act} ${target.split("/")[1]}`, {}, options, session);
   const isAwaited = () => peers.some(({ member, state }) => state === "up" && lacking.includes(member.hostId));
-  for (const endMs = performance.now() + spreadMs; isAwaited() && performance.now() < endMs; await delay(100))
-    ({ lacking } = await client.putSetting(setting));
+  const poll = async (): Promise<Progress> => {
+    if (isAwaited()) ({ lacking } = await client.putSetting(setting));
+    return isAwaited() ? { done: false, left: `${lacking.join(", ")} lack the setting`, note: null } : { done: true };
+  };
+  await waitUntil({ ...spread, poll, mayTimeOut: true, signal: uninterrupted }, session);
   if (lacking.length > 0) session.note(`warning: ${lacking.join(", ")} will get the change on reconnecting.`, "yellow");
   await printOutcomes([{ act, target, outcome: "done", details: { lacking } }], options, session, self);
 }

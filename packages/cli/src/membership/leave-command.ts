@@ -9,8 +9,8 @@ import { fleetPresence } from "../core/fleet-presence.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
-import { waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { waitUntil } from "../waiting/wait.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { type ForceOptions, recordDone, recordForced } from "./preconditions.ts";
 

@@ -6,9 +6,9 @@ import { addOperatorOption, prepare, requesterName } from "../core/operation.ts"
 import { addOutputOptions, choiceArgument, outputChoice } from "../core/options.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printOutcomes } from "../output/outcomes.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 
 export const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const;
 type ProfileName = (typeof profileNames)[number];

@@ -1,11 +1,12 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
 import { ifSupported } from "@berth/agent/operations/plan-moves";
+import { isSending, isTransferring } from "@berth/agent/status/views/operations";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
 import type { MoveOptions } from "./move-options.ts";
-import { isTransferring, moveDetails } from "./move-views.ts";
+import { moveDetails } from "./move-views.ts";
 
 /** Interval between progress lines when stderr is not a terminal. */
 const logMs = 5_000;
@@ -46,7 +47,7 @@ export class MoveProgress {
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
     this.#unconfirmed = [];
     try {
-      return (await this.poll(plans)).some((item) => isTransferring(item) || item.phase === "preparing");
+      return (await this.poll(plans)).some(isSending);
     } catch (error) {
       if (!(error instanceof AgentError) || error.code !== "AGENT_UNREACHABLE") throw error;
       this.#unconfirmed = plans

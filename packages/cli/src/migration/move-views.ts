@@ -1,4 +1,5 @@
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import { isTransferring } from "@berth/agent/status/views/operations";
 import { formatBytes, formatDuration } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
@@ -46,10 +47,6 @@ function planDetails({ how, reason, remedy, memory_bytes, disk_bytes, transport 
     disk_bytes > 0 && `${formatBytes(disk_bytes)} of local disks`,
   ];
   return parts.filter((text) => text !== false).join(", ") + (reason === null ? "" : `; ${reason}`);
-}
-
-export function isTransferring({ phase }: MoveItem): boolean {
-  return phase === "disks" || phase === "memory" || phase === "post-copy";
 }
 
 export function moveDetails(item: MoveItem): string {

@@ -11,9 +11,9 @@ import { addConfirmOption } from "../core/confirm.ts";
 import { requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addFleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { type Candidate, confirmPush, type PreviewOptions, showPush } from "./push-preview.ts";
 import { statesOf } from "./rollout-status.ts";
 
@@ -175,6 +175,6 @@ async function waitForHosts(
       ? { done: true }
       : { done: false, left: `waiting for ${behind.join(", ")} to follow policy ${signed}` };
   };
-  await waitUntil({ poll, timeoutSeconds, what: "the rollout" }, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the rollout", listedBy: await connect(options, session) }, session);
   session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }

@@ -9,10 +9,10 @@ import { exitCodes } from "../core/exit-code.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
-import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { awaitShutdown } from "./await-shutdown.ts";
+import { awaitShutdown } from "../waiting/shutdown.ts";
+import { type Progress, waitUntil } from "../waiting/wait.ts";
 import { reportForcedGuests } from "./forced-guests.ts";
 import { requireRealHost, switchHost } from "./systemctl.ts";
 

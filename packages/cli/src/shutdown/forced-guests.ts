@@ -1,11 +1,10 @@
-import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Session } from "../core/session.ts";
+import { type Progress, uninterrupted, waitUntil } from "../waiting/wait.ts";
 
 /** Peers send their events every second, so the last ones arrive after the shutdown is complete. */
-const peerEventsMs = 2_000;
-const pollMs = 250;
+const peerEvents = { what: "the delivery of events", timeoutSeconds: 2, periodMs: 250 };
 
 /** Warns of those of `guests` that were destroyed since this wall-clock time. Returns them, or null if that is unknown. */
 export async function reportForcedGuests(
@@ -14,7 +13,7 @@ export async function reportForcedGuests(
   sinceMs: number,
   session: Session,
 ): Promise<readonly string[] | null> {
-  const forced = await forcedGuests(client, guests, sinceMs).catch((error: unknown) => {
+  const forced = await forcedGuests(client, guests, sinceMs, session).catch((error: unknown) => {
     session.note(`warning: it is unknown whether a guest was powered off by force: ${reasonOf(error)}`, "yellow");
     return null;
   });
@@ -27,11 +26,11 @@ async function forcedGuests(
   client: AgentClient,
   guests: readonly string[],
   sinceMs: number,
+  session: Session,
 ): Promise<readonly string[]> {
-  const endMs = performance.now() + peerEventsMs;
+  if (guests.length === 0) return [];
   const [forced, open] = [new Set<string>(), new Set(guests)];
-  while (open.size > 0) {
-    const isLast = performance.now() >= endMs;
+  const poll = async (): Promise<Progress> => {
     const { items: own } = await client.events({ since: new Date(sinceMs).toISOString() });
     const { journals } = await client.snapshot();
     const ofPeers = [...(journals?.values() ?? [])].flat().filter(({ atMs }) => atMs >= sinceMs);
@@ -39,8 +38,8 @@ async function forcedGuests(
       if (code === "GUEST_DESTROYED") forced.add(guest);
       if (code === "GUEST_DESTROYED" || code === "GUEST_STOPPED") open.delete(guest);
     }
-    if (isLast || open.size === 0) break;
-    await delay(pollMs);
-  }
+    return open.size === 0 ? { done: true } : { done: false, left: "events are missing", note: null };
+  };
+  await waitUntil({ ...peerEvents, poll, mayTimeOut: true, signal: uninterrupted }, session);
   return guests.filter((guest) => forced.has(guest));
 }

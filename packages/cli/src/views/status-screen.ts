@@ -1,10 +1,13 @@
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
+import { operationItems } from "@berth/agent/status/views/operations";
 import { formatCount, formatDuration } from "@berth/model";
 import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { renderTable } from "../output/table.ts";
 import { fleetHostView } from "./fleet-views.ts";
+
+const operationsMax = 8;
 
 export interface StatusWithFindings {
   readonly status: StatusItem;
@@ -62,7 +65,7 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
   ];
   if (status.replication !== undefined) rows.push(["Replicas", replicationText(status.replication)]);
   if (status.acts.length > 0) rows.push(["In progress", actionsText(status)]);
-  return rows;
+  return [...rows, ...operationLines(status).map((line, at) => [at === 0 ? "Operations" : "", line] as const)];
 }
 
 function othersText({ up, total }: StatusItem["peers"]): string {
@@ -104,6 +107,16 @@ function guestsText({ guests }: StatusItem): string {
 function replicationText(items: readonly ReplicationItem[]): string {
   const inSync = items.filter(({ state }) => state === "in-sync");
   return `${inSync.length} of ${formatCount(items.length, "DRBD resource")} in sync`;
+}
+
+function operationLines(status: StatusItem): readonly string[] {
+  // An agent of an earlier release lists none, but its status has the jobs, the maintenance and the shutdown.
+  const { operations = operationItems(status, [], []) } = status;
+  const lines = operations.slice(0, operationsMax).map(({ command, host, state, progress, detail }) => {
+    const percent = state === "running" && progress !== null ? `, ${Math.floor(100 * progress)}%` : "";
+    return `${command} on ${host}: ${state}${percent}${detail === "" ? "" : ` (${detail})`}`;
+  });
+  return operations.length > operationsMax ? [...lines, `and ${operations.length - operationsMax} more`] : lines;
 }
 
 function actionsText({ acts }: StatusItem): string {

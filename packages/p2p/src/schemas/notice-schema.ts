@@ -26,6 +26,8 @@ const event: z.ZodType<ReportedEvent> = z.strictObject({
   text,
   guest: guestId.exactOptional(),
   host: hostId.exactOptional(),
+  epoch: counter.exactOptional(),
+  command: text.exactOptional(),
 });
 
 /** An unknown kind is refused, as is an unknown key of a strict notice, so either needs a protocol feature. */

@@ -125,6 +125,8 @@ export function noticeFor(peer: { can(feature: string): boolean }, notice: Agent
   if (notice.kind === "stores" && !peer.can("store-stamps")) return without(notice, "stamp");
   if (notice.kind === "readiness" && !peer.can("local-data-obstacles"))
     return { ...notice, obstacles: notice.obstacles.map((obstacle) => without(obstacle, "lacksLocalData")) };
+  if (notice.kind === "journal" && !peer.can("event-fields"))
+    return { ...notice, events: notice.events.map((event) => without(without(event, "epoch"), "command")) };
   if (peer.can("condition-codes")) return notice;
   if (notice.kind === "troubles") return without(notice, "hostCodes");
   if (notice.kind === "move-answer") return without(notice, "condition");

@@ -64,6 +64,8 @@ const listedFeatures: readonly string[] = [
   "inspections",
   // Accepts the field `lacksLocalData` in the notice `readiness`.
   "local-data-obstacles",
+  // Accepts the fields `epoch` and `command` of the events in the notice `journal`.
+  "event-fields",
 ];
 
 export const protocolFeatures: readonly string[] = [

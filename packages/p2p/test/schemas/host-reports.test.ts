@@ -70,3 +70,10 @@ it("tells only a peer that accepts it that an obstacle includes local data", () 
   const sent = noticeFor({ can: (name) => name !== "local-data-obstacles" }, notice);
   expect(sent).toStrictEqual({ kind: "readiness", obstacles: [obstacle] });
 });
+
+it("sends an event's epoch and command only to a peer that accepts them", () => {
+  const event = { id: 1, atMs: 0, level: "info", code: "JOB", text: "a job begins" } as const;
+  const notice = { kind: "journal", wallClockMs: 0, events: [{ ...event, epoch: 2, command: "set db" }] } as const;
+  expect(noticeSchema.parse(noticeFor({ can: (name) => protocolFeatures.includes(name) }, notice))).toEqual(notice);
+  expect(noticeFor({ can: (name) => name !== "event-fields" }, notice)).toStrictEqual({ ...notice, events: [event] });
+});

@@ -27,7 +27,7 @@ const lineMax = 600;
 
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
-  const isNamed = ({ source }: Shortfall) => source !== undefined && data?.why.includes(`${source} `) === true;
+  const isNamed = ({ source }: Shortfall) => source !== undefined && source === data?.source;
   const others = shortfalls.filter((each) => !isNamed(each)).map(({ why }) => why);
   const why = oneLine([...new Set([...(data === undefined ? [] : [data.why]), ...others])]);
   const isUnknown = (data?.isUnknown ?? true) && shortfalls.every((each) => each.isUnknown);

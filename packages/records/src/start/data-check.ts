@@ -31,8 +31,23 @@ export function staleRecord(held: StateVersion | undefined, required: StateVersi
 
 /** Names the host that has the guest's data. Undefined if the data is available here. */
 export function dataObstacle(facts: StartFacts): string | undefined {
+  return dataFault(facts)?.why;
+}
+
+interface DataFault {
+  readonly why: string;
+  /** The path or volume of the disk or backing image. */
+  readonly source?: string;
+  /** The backing image could not be checked. */
+  readonly isUnknown?: boolean;
+}
+
+export function dataFault(facts: StartFacts): DataFault | undefined {
   const { record, disks, firmware } = facts;
-  const ofDisks = (facts.expected ?? record.disks).map((disk, index) => diskObstacle(disk, disks[index], facts));
+  const ofDisks = (facts.expected ?? record.disks).flatMap((disk, index) => {
+    const why = diskObstacle(disk, disks[index], facts);
+    return why === undefined ? [] : { why, source: disk.source.place };
+  });
   const ofFirmware = record.firmware.map((recorded, index) => {
     const here = firmware[index];
     if (hasOriginal(recorded, here) || canInstall(recorded, here)) return undefined;
@@ -46,8 +61,10 @@ export function dataObstacle(facts: StartFacts): string | undefined {
       (disk) =>
         disk.backing.includes(path) && isInUse(disk, facts.starting) && !facts.moves?.sources.has(disk.source.place),
     );
-  const ofBases = facts.bases?.find(({ path }) => isBelow(path))?.why;
-  return [...ofDisks, ofBases, ...ofFirmware].find((obstacle) => obstacle !== undefined);
+  const base = facts.bases?.find(({ path }) => isBelow(path));
+  const ofBase = base && { why: base.why, source: base.path, isUnknown: base.isUnknown };
+  const why = ofFirmware.find((obstacle) => obstacle !== undefined);
+  return ofDisks[0] ?? ofBase ?? (why === undefined ? undefined : { why });
 }
 
 /** Whether the start uses the recorded disk, even below an overlay. An operator may have detached or replaced it. */

@@ -15,7 +15,7 @@ import { all, attempt, type Task, unwrap } from "../task.ts";
 import { disksOf } from "../written-disks.ts";
 import { type BaseObstacle, baseObstacles, withUnrecordedChains } from "./base-check.ts";
 import { type ChainPorts, checkChain, isAboveRecord, isBarrier, type Overlay } from "./chain-check.ts";
-import { dataObstacle, type StartFacts } from "./data-check.ts";
+import { dataFault, dataObstacle, type StartFacts } from "./data-check.ts";
 import { type DiskMoves, diskMoves } from "./disk-moves.ts";
 import { type LeftoverPorts, type Leftovers, leftoversOf } from "./leftovers.ts";
 import { type MetadataPorts, metadataObstacle } from "./metadata-check.ts";
@@ -48,6 +48,8 @@ export type Acquire = (xml: string) => Task;
 
 export interface DataObstacle {
   readonly why: string;
+  /** The disk, backing image or shared directory that `why` is about. */
+  readonly source?: string | undefined;
   /** Whether the storage did not respond, so that the data may still be there. */
   readonly isUnknown: boolean;
   /** Set if the data is in a shared directory, which a live migration does not copy. */
@@ -216,11 +218,9 @@ export class StartCheck {
     const decisive = new Map([...blocked, ...moved].map((facts) => [facts.record.guest, facts]));
     const obstacles = new Map<GuestId, DataObstacle>(
       [...decisive].flatMap(([guest, facts]) => {
-        const why = dataObstacle({ ...facts, isForecast: true });
-        const isUnknown =
-          facts.disks.some(({ status }) => status.is === "unknown") ||
-          facts.bases?.some((base) => base.isUnknown && base.why === why) === true;
-        return why === undefined ? [] : [[guest, { why, isUnknown }]];
+        const fault = dataFault({ ...facts, isForecast: true });
+        const isUnknown = facts.disks.some(({ status }) => status.is === "unknown") || fault?.isUnknown === true;
+        return fault === undefined ? [] : [[guest, { ...fault, isUnknown }]];
       }),
     );
     for (const { guest } of records) {

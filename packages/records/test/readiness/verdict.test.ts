@@ -13,7 +13,7 @@ it("distinguishes missing local data, which a live migration copies, from other 
   const found = {
     guest: "db1",
     record: record({ disks: [disk("/top")] }),
-    data: { why: data, isUnknown: false },
+    data: { why: data, source: "/top", isUnknown: false },
     shortfalls: [missing("/top", { disk: "vda" })],
   };
   expect(obstacleOf(found)).toEqual({ guest: "db1", why: data, kind: "local-data" });

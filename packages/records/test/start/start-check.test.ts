@@ -80,8 +80,8 @@ describe("the data check for readiness", () => {
     world.records.set("keyless", record({ guest: "keyless", firmware: [tpm({ path: "/keys" })] }));
     world.files.set("/tpm", present("t")).set("/hung", silent);
     expect([...finish(check.dataObstacles(["db1", "lost", "new", "hung", "keyless"]))]).toEqual([
-      ["lost", { why: "its disk /lost is missing; the data is on h1", isUnknown: false }],
-      ["hung", { why: "its disk /hung cannot be checked: no response", isUnknown: true }],
+      ["lost", { why: "its disk /lost is missing; the data is on h1", source: "/lost", isUnknown: false }],
+      ["hung", { why: "its disk /hung cannot be checked: no response", source: "/hung", isUnknown: true }],
       ["keyless", { why: "its TPM state (/keys) can be found only on h1", isUnknown: false }],
     ]);
     expect([seen.inspections, seen.acquired]).toEqual([2, []]);

@@ -223,7 +223,7 @@ describe("a disk whose path policy has changed", () => {
     [silent, "h2", "policy moves its disk /vm/db to /new/db, which cannot be checked: no response"],
   ])("keeps the guest off if its data may not be there (%j on %s)", (here, host, why) => {
     const { start, forecast } = moved(here, { host });
-    expect(forecast()).toEqual({ why, isUnknown: here === silent });
+    expect(forecast()).toEqual({ why, source: "/vm/db", isUnknown: here === silent });
     expect(start).toThrow(why);
   });
 

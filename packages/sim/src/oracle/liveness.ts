@@ -155,11 +155,10 @@ function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: numb
 function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
-  const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
-  const isExplained = reasons.some((reason) =>
-    /missing|(data|disk \S+) is on|newer overlay|backing image|out of date|only on|has not reached|last start here failed|not enough memory/.test(
-      reason,
-    ),
+  const views = asked.map(({ agent }) => agent?.core.guest(guest));
+  const reasons = views.map((view) => view?.reason ?? "");
+  const isExplained = views.some((view) =>
+    ["START_OBSTACLE", "START_FAILED", "MEMORY_SHORT"].includes(view?.reasonCode ?? ""),
   );
   return eligible.length === 0 || isExplained
     ? undefined
@@ -174,7 +173,8 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   if (machine === undefined || process === undefined || !isHealthy(fleet, machine)) return undefined;
   // After an interrupted handover a promised guest would boot, but Berth starts no guest that has left policy.
   const isUnconfirmed = process.executions === 0 && process.restoredFrom !== undefined;
-  if (isUnconfirmed && machine.agent?.core.guest(guest)?.reason.includes("without a claim") === true) return undefined;
+  const code = machine.agent?.core.guest(guest)?.reasonCode;
+  if (isUnconfirmed && (code === "UNCLAIMED_COPY" || code === "RESOURCE_TAKEN")) return undefined;
   const isLeftPaused =
     process.paused && !process.pausedManually && !process.unkillable && !process.isDying && !process.startedManually;
   return isLeftPaused ? `${guest} was removed from policy, and stays paused on ${owner}` : undefined;
@@ -203,7 +203,7 @@ export function isLockedByManualCopy({ machines }: Fleet, names: readonly GuestS
   return machines.some(({ hypervisor, storage, agent }) =>
     names.some(({ name }) => {
       const process = hypervisor.processes.get(name);
-      const isReported = agent?.core.guest(name)?.reason.includes("is in use by") === true;
+      const isReported = agent?.core.guest(name)?.reasonCode === "RESOURCE_TAKEN";
       return process?.startedManually === true && storage.holdsLock(process) && isReported;
     }),
   );

@@ -1,7 +1,9 @@
 import { formatBytes } from "@berth/model";
-import { isUnderWay, type JobItem, shortId } from "../../status/items/job-items.ts";
+import { shortId } from "../../status/items/job-items.ts";
+import { isOpen, type OperationItem } from "../../status/items/operation-items.ts";
 import type { PoolItem } from "../../status/items/site-items.ts";
 import type { HostItem } from "../../status/items/status-items.ts";
+import { jobOperation } from "../../status/views/operations.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
 import { compareNames, type DataTable } from "./data-table.ts";
 import { counted, formatDuration, html, type Part } from "./markup.ts";
@@ -125,27 +127,30 @@ export function poolTable({ status: { pools = [] } }: PageFacts): DataTable<Pool
   };
 }
 
-const jobTones = { running: "info", waiting: "warning", done: "success", undone: "neutral", failed: "danger" } as const;
+const tones = { running: "info", waiting: "warning", done: "success", undone: "neutral", failed: "danger" } as const;
 
-/** The page needs no login, so it does not name a job's operator. */
-export function jobTable({ jobs, status }: PageFacts): DataTable<JobItem> {
-  const age = ({ created_at }: JobItem) => (Date.parse(status.at) - Date.parse(created_at)) / 1_000;
-  const done = ({ steps, step, progress }: JobItem) =>
-    step === null ? 1 : (steps.indexOf(step) + (progress ?? 0)) / steps.length;
+/** Unlike status, it has the jobs of the last day. The page needs no login, so it names no operator. */
+export function operationTable({ jobs, status }: PageFacts): DataTable<OperationItem> {
+  const age = ({ started_at }: OperationItem) => (Date.parse(status.at) - Date.parse(started_at ?? status.at)) / 1_000;
+  const rows = [...(status.operations ?? []).filter(({ kind }) => kind !== "job"), ...jobs.map(jobOperation)];
   return {
     id: "jobs",
-    rows: jobs.toSorted((a, b) => Number(isUnderWay(b)) - Number(isUnderWay(a)) || age(a) - age(b)),
+    rows: rows.sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)) || age(a) - age(b)),
     columns: [
       { title: "Command", value: ({ command }) => `berth ${command}` },
-      { title: "State", value: ({ state }) => state, cell: ({ state }) => label(jobTones[state], state) },
+      { title: "State", value: ({ state }) => state, cell: ({ state }) => label(tones[state], state) },
       { title: "Host", value: ({ host }) => host },
-      { title: "Started", value: age, cell: (job) => `${formatDuration(age(job))} ago` },
+      {
+        title: "Started",
+        value: age,
+        cell: (row) => (row.started_at === null ? "" : `${formatDuration(age(row))} ago`),
+      },
       {
         title: "Progress",
-        value: done,
-        cell: (job) => (isUnderWay(job) ? bar(done(job), job.reason ?? `step: ${job.step}`) : (job.reason ?? "")),
+        value: ({ progress }) => progress ?? 0,
+        cell: (row) => (isOpen(row) && row.progress !== null ? bar(row.progress, row.detail) : row.detail),
       },
     ],
-    actions: (job) => actionSlot(shortId(job), [isUnderWay(job) && "Cancel"]),
+    actions: (row) => row.kind === "job" && actionSlot(shortId(row), [isOpen(row) && "Cancel"]),
   };
 }

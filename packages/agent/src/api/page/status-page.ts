@@ -5,7 +5,7 @@
 
 import { actionSlot, card } from "./components.ts";
 import { type DataTable, dataTable } from "./data-table.ts";
-import { hostTable, jobTable, poolTable } from "./fleet-tables.ts";
+import { hostTable, operationTable, poolTable } from "./fleet-tables.ts";
 import { guestPanel } from "./guest-panel.ts";
 import { guestTable } from "./guest-table.ts";
 import { html, sprite } from "./markup.ts";
@@ -34,7 +34,7 @@ ${sprite}<header><div id="top" data-part><h1 class="pf-v6-c-title pf-m-2xl">Flee
 <p id="fresh" class="pf-v6-c-alert pf-m-danger pf-m-inline" role="alert"></p></header>
 <main>${verdict(facts)}${findingList(facts)}
 <div class="columns">${guestPanel(facts)}<div class="stack">${card("guests", "Guests", dataTable(guestTable(facts), query), actionSlot("guest", ["Create"]))}
-${section("Hosts", hostTable(facts))}${section("Pools", poolTable(facts))}${section("Jobs", jobTable(facts))}
+${section("Hosts", hostTable(facts))}${section("Pools", poolTable(facts))}${section("Jobs and operations", operationTable(facts))}
 ${recentIncidents(facts)}${replication(facts)}${pendingChanges(facts)}${connectivity(facts)}</div></div></main>
 <footer><small>Berth ${release}. <code>berth status</code> on this host shows the same information.</small></footer>
 </body></html>

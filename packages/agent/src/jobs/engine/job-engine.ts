@@ -132,7 +132,7 @@ export class JobEngine implements Service {
     const { phase, waitsFor, failure } = job;
     const [guest] = job.guests;
     const name = `job ${shortId(job)}, \`berth ${job.command}\``;
-    const inform = (text: string) => eventLog.write({ level: "info", code: "JOB", guest, text });
+    const inform = (text: string) => eventLog.write({ level: "info", code: "JOB", guest, command: job.command, text });
     if (report.kind !== "turn-ends") {
       inform(report.kind === "begins" ? `${name}, begins` : `${home.self} continues ${name}`);
       return;

@@ -1,6 +1,7 @@
 /** Runs the steps that change images, on the host that has the guest. */
 
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { encodeWarning } from "../../core/legacy-text.ts";
 import type { GuestTask } from "../../guests/guest-calls.ts";
 import { refusal } from "../../operations/host-checks.ts";
 import { diskRecoveries } from "../tasks/disk-recoveries.ts";
@@ -31,7 +32,7 @@ export function taskStep(deps: TaskDependencies, task: GuestTask): StepHandler {
     onProgress: (fraction) => {
       turn.progress = { fraction };
     },
-    warn: (text) => turn.log(`warning: ${text.replace(/^warning: /, "")}`),
+    warn: (text) => turn.log(encodeWarning(text)),
     save: (intent) => turn.save(intent),
     check: () => turn.check(),
   });

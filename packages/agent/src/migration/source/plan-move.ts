@@ -1,4 +1,11 @@
-import { type GuestId, type HostId, migratingLive, type PlacementSnapshot, planLeaving, rulesBrokenByMoves } from "@berth/claims";
+import {
+  type GuestId,
+  type HostId,
+  migratingLive,
+  type PlacementSnapshot,
+  planLeaving,
+  rulesBrokenByMoves,
+} from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Uplinks } from "../../core/host-facts/uplinks.ts";
@@ -27,7 +34,11 @@ export async function planMove(context: MigrationContext, request: CallRequest<"
       .filter(({ host }) => host === plan.to || (request.to === undefined && host !== plan.from))
       .map(({ host, why }) => `${host === plan.to ? "on" : "not to"} ${host}: ${why}`),
   ];
-  return { ...plan, reason: remarks.filter(Boolean).join("; ") || null, ...(broken.length > 0 && { broken_rules: broken }) };
+  return {
+    ...plan,
+    reason: remarks.filter(Boolean).join("; ") || null,
+    ...(broken.length > 0 && { broken_rules: broken }),
+  };
 }
 
 /** Predicts the destinations of the guests that leave at the same time. A guest that cannot migrate may go elsewhere. */
@@ -35,7 +46,10 @@ function otherMoves(placement: PlacementSnapshot, { guest, among = [], alongside
   const { apart, with: together } = placement.guests.find((each) => each.guest === guest)?.wishes ?? {};
   if ((apart ?? together) === undefined || among.length === 0) return alongside;
   const leaving = planLeaving({ ...placement, guests: placement.guests.map(migratingLive) }, [guest, ...among]);
-  return [...alongside, ...[...leaving].flatMap(([other, { host }]) => (host === null ? [] : { guest: other, to: host }))];
+  return [
+    ...alongside,
+    ...[...leaving].flatMap(([other, { host }]) => (host === null ? [] : { guest: other, to: host })),
+  ];
 }
 
 /** The host's bridges without an uplink that connect the guest to other guests. */

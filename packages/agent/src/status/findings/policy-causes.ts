@@ -3,10 +3,10 @@ import { listed, verb } from "./finding.ts";
 
 /** Groups a policy's diagnostics by their cause, and names its files as the operator knows them. */
 export function policyCauses(findings: readonly PolicyFinding[]): readonly { headline: string; lines: string[] }[] {
-  const parsed = findings.map(({ code, place, severity, message }) => {
-    const [, guest = "", disk] = (code === "DISK_NO_FENCE" && /^(.+?) writes to (.+?): /s.exec(message)) || [];
+  const parsed = findings.map(({ code, place, severity, message, guest = "", disk }) => {
     const line = `${place.replace(/^.*\/pushed-policy\/files\/\w+\//, "")}: ${severity}: ${message}`;
-    return { code, message, line, guest, store: disk?.replace(/(?<!^|^\/dev)\/[^/]*$/, "") };
+    const store = code === "DISK_NO_FENCE" ? disk?.replace(/(?<!^|^\/dev)\/[^/]*$/, "") : undefined;
+    return { code, message, line, guest, store };
   });
   return [...Map.groupBy(parsed, ({ code, store }) => `${code} ${store}`).values()].map((same) => {
     const { store, message, line = "" } = same[0] ?? {};

@@ -13,11 +13,11 @@ export function timelineEntries(
   const entries: TimelineEntry[] = [];
   // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the status page.
   const add = (
-    { id = 0, level, code, guest, host, text }: Omit<TimelineEntry, "by" | "ms">,
+    { id = 0, level, code, guest, host, text, epoch, command }: Omit<TimelineEntry, "by" | "ms">,
     by: string,
     ms: number,
   ) => {
-    entries.push({ id, level, code, guest, host, text, by, ms });
+    entries.push({ id, level, code, guest, host, text, epoch, command, by, ms });
   };
   for (const event of events) if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
   for (const [by, shared] of journals ?? [])

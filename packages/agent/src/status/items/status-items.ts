@@ -8,6 +8,7 @@ import type { Unreachable } from "./envelope.ts";
 import type { HostItem, ReplicationItem } from "./fleet-items.ts";
 import type { HoldItem } from "./hold-items.ts";
 import type { JobItem } from "./job-items.ts";
+import type { OperationItem } from "./operation-items.ts";
 import type { PeerNetworkItem } from "./peer-items.ts";
 import type { SiteStatus } from "./site-items.ts";
 
@@ -61,6 +62,10 @@ export interface EventItem {
   readonly text: string;
   readonly guest?: string;
   readonly host?: string;
+  /** `CLAIMED`: the epoch of the new claim. Absent from the events of older releases, as is `command`. */
+  readonly epoch?: number;
+  /** `JOB`: the job's command, as typed after `berth`. */
+  readonly command?: string;
   /** The host that reported the event. Absent for this host's own events. */
   readonly said_by?: string;
 }
@@ -71,6 +76,9 @@ export interface PolicyFinding {
   readonly code: string;
   readonly message: string;
   readonly place: string;
+  /** The guest and the disk that a finding about storage concerns. Absent from older releases. */
+  readonly guest?: string;
+  readonly disk?: string;
 }
 
 export interface PolicyItem {
@@ -215,4 +223,6 @@ export interface StatusItem extends SiteStatus {
   readonly findings?: readonly FindingItem[];
   /** The jobs that are unfinished or have failed, if there are any. */
   readonly jobs?: readonly JobItem[];
+  /** The long operations that are in progress or have failed, if there are any. Absent from older releases. */
+  readonly operations?: readonly OperationItem[];
 }

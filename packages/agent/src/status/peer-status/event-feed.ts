@@ -43,9 +43,14 @@ export class EventFeed implements Service {
     return this.#received;
   }
 
-  add({ id, at, level, code, text, guest, host }: AgentEvent): void {
+  add({ id, at, level, code, text, guest, host, epoch, command }: AgentEvent): void {
     if (level === "info" && guest === undefined && host === undefined && !aboutSelf.test(code)) return;
-    const about = { ...(guest !== undefined && { guest }), ...(host !== undefined && { host }) };
+    const about = {
+      ...(guest !== undefined && { guest }),
+      ...(host !== undefined && { host }),
+      ...(epoch !== undefined && { epoch }),
+      ...(command !== undefined && { command: command.slice(0, textMax) }),
+    };
     const event = { id, atMs: Date.parse(at), level, code: code.slice(0, 64), text: text.slice(0, textMax), ...about };
     this.#own = [...this.#own.slice(1 - keptMax), event];
     this.#unsent.push(event);

@@ -13,6 +13,7 @@ import { holdItems } from "./holds.ts";
 import { passAgeSeconds } from "./host-views.ts";
 import { failoverObstacles } from "./lost-guests.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
+import { operationItems } from "./operations.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
@@ -26,7 +27,9 @@ const alarmsMax = 10;
 /** @param events the events of the last {@link alarmsMs} */
 export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): StatusWithFindings {
   const status = statusFacts(snapshot, events);
-  return { ...status, findings: findingsOf({ status, guests: guestItems(snapshot) }) };
+  const guests = guestItems(snapshot);
+  const operations = operationItems(status, guests, snapshot.moves?.() ?? []);
+  return { ...status, ...(operations.length > 0 && { operations }), findings: findingsOf({ status, guests }) };
 }
 
 export type StatusWithFindings = StatusItem & Required<Pick<StatusItem, "findings">>;
@@ -126,8 +129,15 @@ export function policyItem(policy: PolicyInForce): PolicyItem {
     since: policy.since ?? null,
     promises: policy.promises.length,
     bad: policy.bad,
-    findings: relevant.map(({ severity, code, message, position }) => {
-      return { severity, code, message, place: formatPosition(position) };
+    findings: relevant.map(({ severity, code, message, position, guest, disk }) => {
+      return {
+        severity,
+        code,
+        message,
+        place: formatPosition(position),
+        ...(guest && { guest }),
+        ...(disk && { disk }),
+      };
     }),
   };
 }

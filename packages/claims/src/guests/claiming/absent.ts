@@ -9,7 +9,7 @@ import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } fro
 import { holdReason } from "../orders/held-guests.ts";
 import { endAvoidance } from "../state/candidacy.ts";
 import { noteSilenceCheck } from "../state/known-claim.ts";
-import { setPhase } from "../state/phase.ts";
+import { type Reason, setPhase } from "../state/phase.ts";
 import { endVacancy, noteVacant } from "../state/vacancy.ts";
 import { type GuestState, ownerOf, whyDown } from "../state.ts";
 import { avoidsUntilMs, claimObstacle, mayClaim } from "./candidates.ts";
@@ -75,8 +75,9 @@ function isOwnedElsewhere(
     return true;
   }
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
-    const silence = silentMs > now.bootMs ? "" : `, which is silent; ${whyNot(context, g, promise, now)}`;
-    setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}${silence}`);
+    const [why, code] = silentMs > now.bootMs ? [] : whyNot(context, g, promise, now);
+    const silence = why === undefined ? "" : `, which is silent; ${why}`;
+    setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}${silence}`, code);
     if (silentMs > now.bootMs) context.ignoreDeadMan(g);
     const verifyAtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
     if (verifyAtMs <= now.bootMs) verifyClaim(context, g, now);
@@ -103,7 +104,7 @@ function awaitsPool(context: ControllerContext, g: GuestState, promise: Promised
 
 function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
   if (!mayClaim(context, g, promise, now)) {
-    setPhase(g, "idle", whyNot(context, g, promise, now));
+    setPhase(g, "idle", ...whyNot(context, g, promise, now));
     if (avoidsUntilMs(g) > now.bootMs) context.wakeGuest(g, avoidsUntilMs(g));
     return false;
   }
@@ -118,7 +119,7 @@ function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: Pro
   // A guest that ran here may return even if memory is overcommitted, because it was before too.
   const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
   if (g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
-  setPhase(g, "idle", "not enough memory here");
+  setPhase(g, "idle", "not enough memory here", "MEMORY_SHORT");
   context.wakeGuest(g, now.bootMs + memoryPollMs);
   return false;
 }
@@ -126,7 +127,9 @@ function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: Pro
 /** Returns true if a claim was proposed. */
 function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
-    setPhase(g, "idle", context.claimant.conflictOf(g.guest) ?? "no host runs it; the claim will be retried shortly");
+    const conflict = context.claimant.conflictOf(g.guest);
+    if (conflict === undefined) setPhase(g, "idle", "no host runs it; the claim will be retried shortly");
+    else setPhase(g, "idle", conflict, "RESOURCE_TAKEN");
     context.wakeGuest(g, g.nextTryMs);
     return false;
   }
@@ -224,7 +227,7 @@ function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   return `briefly reserved for ${g.known.next ?? "others"}`;
 }
 
-function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): string {
+function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): Reason {
   const obstacle = claimObstacle(context, g, promise, now);
   const texts: Partial<Record<Obstacle, string>> = {
     witness: "this host runs no guests",
@@ -237,7 +240,10 @@ function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGues
     cordoned: "this host is cordoned",
     hypervisor: "the hypervisor is not responding",
   };
-  if (obstacle !== undefined) return texts[obstacle] ?? ownObstacle(context, g) ?? obstacle;
-  if (avoidsUntilMs(g) > now.bootMs) return "released by this host; temporarily left to other hosts";
-  return "this host's lease is missing or about to expire, or its dead-man is not responding";
+  if (obstacle !== undefined) {
+    const unready = texts[obstacle] === undefined ? ownObstacle(context, g) : undefined;
+    return unready === undefined ? [texts[obstacle] ?? obstacle] : [unready, "START_OBSTACLE"];
+  }
+  if (avoidsUntilMs(g) > now.bootMs) return ["released by this host; temporarily left to other hosts"];
+  return ["this host's lease is missing or about to expire, or its dead-man is not responding"];
 }

@@ -93,14 +93,21 @@ function evaluateAbsence(
 ): void {
   const { here } = context;
   const best = survivor(g.guest, promise.keep, others);
-  const away = best === undefined ? (holdReason(context, g) ?? ownObstacle(context, g)) : `runs on ${best.host}`;
+  const excluded = best === undefined ? holdReason(context, g) : `runs on ${best.host}`;
+  const unready = excluded === undefined ? ownObstacle(context, g) : undefined;
+  const away = excluded ?? unready;
   context.wakeGuest(g, now.bootMs + pollMs);
   const obstacle = claimObstacle(context, g, promise, now);
   // A hypervisor that is down may return in a moment, so the wait before a claim does not begin again.
   if (away !== undefined || (obstacle !== undefined && obstacle !== "hypervisor")) {
     restartClaimWait(g, now);
     noteOccupied(context, g, now);
-    setPhase(g, "idle", away ?? "not eligible to run on this host");
+    setPhase(
+      g,
+      "idle",
+      away ?? "not eligible to run on this host",
+      unready === undefined ? undefined : "START_OBSTACLE",
+    );
     return;
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;

@@ -135,7 +135,13 @@ function onChosen(
   const fenced = storeLostOn === undefined || advert === undefined ? [] : [{ host: storeLostOn, inc: advert.inc }];
   noteTakeover(g, former === context.self ? undefined : former, fenced);
   scheduleRefresh(g, now);
-  context.outbox.log({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
+  context.outbox.log({
+    level: "info",
+    code: "CLAIMED",
+    guest: g.guest,
+    epoch,
+    text: `${g.guest} claimed, epoch ${epoch}`,
+  });
 }
 
 function onElsewhere(

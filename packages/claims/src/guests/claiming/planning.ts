@@ -14,7 +14,7 @@ import { shutdownMsOf } from "../actions.ts";
 import { type ControllerContext, memoryLeftKib } from "../context.ts";
 import { isClosed, noteTakenElsewhere } from "../leaving/drain-terms.ts";
 import { requestRelease } from "../state/departure.ts";
-import { setPhase } from "../state/phase.ts";
+import { type Reason, setPhase } from "../state/phase.ts";
 import {
   assignPlan,
   batchWindowMs,
@@ -65,7 +65,7 @@ export function isOwnTurn(
   const untilMs = validUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) displaceGuests(context, g, planned);
-    setPhase(g, "idle", waitText(self, planned));
+    setPhase(g, "idle", ...waitReason(self, planned));
     // The plan ends earlier if the voters become fast again.
     const checkMs = Math.min(untilMs, Math.max(untilMs - here.plans.claimMs, now.bootMs + planValidMs));
     context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : checkMs);
@@ -85,10 +85,10 @@ export function isOwnTurn(
   return false;
 }
 
-function waitText(self: HostId, { host, why, lacksMemory, stops }: Placement): string {
-  if (lacksMemory === true || (host === self && stops === undefined)) return "not enough memory here";
-  if (host === null) return why;
-  return host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`;
+function waitReason(self: HostId, { host, why, lacksMemory, stops }: Placement): Reason {
+  if (lacksMemory === true || (host === self && stops === undefined)) return ["not enough memory here", "MEMORY_SHORT"];
+  if (host === null) return [why];
+  return [host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`];
 }
 
 function displaceGuests(

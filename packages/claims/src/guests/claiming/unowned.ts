@@ -29,11 +29,13 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
     return;
   }
   if (promise.wanted === "down") {
-    setPhase(g, "stopping", `present without a claim, and ${whyDown(promise)}`);
+    setPhase(g, "stopping", `present without a claim, and ${whyDown(promise)}`, "UNCLAIMED_COPY");
     if (g.observed?.state !== "running") force(context, g, "destroy", whyDown(promise), now);
     return;
   }
-  setPhase(g, "suspended", `present without a claim; ${context.claimant.conflictOf(g.guest) ?? "claim in progress"}`);
+  const conflict = context.claimant.conflictOf(g.guest);
+  const code = conflict === undefined ? "UNCLAIMED_COPY" : "RESOURCE_TAKEN";
+  setPhase(g, "suspended", `present without a claim; ${conflict ?? "claim in progress"}`, code);
   if (runsElsewhere(context, g, now) || !awaitsReport(context, g, promise, now)) claimOrRead(context, g, promise, now);
 }
 
