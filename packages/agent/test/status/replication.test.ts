@@ -55,7 +55,7 @@ it("shows the progress of a resync on a third host", async () => {
     guests: [],
     peers: [],
     pending: [],
-    entries: [],
+    outages: [],
     jobs: [],
     explain: () => undefined,
     eventsOf: () => [],

@@ -1,6 +1,7 @@
 import { formatBytes } from "@berth/model";
 import { isStarting } from "../../status/findings/guest-findings.ts";
 import type { GuestItem } from "../../status/items/status-items.ts";
+import { memoizePerSnapshot } from "../../status/views/memoize.ts";
 import { actionSlot, bar, label, type Tone } from "./components.ts";
 import { compareNames, type DataTable, linkTo } from "./data-table.ts";
 import { counted, html, type Part } from "./markup.ts";
@@ -23,6 +24,13 @@ const protection = {
   unknown: ["warning", "unknown"],
 } as const;
 
+/** A request builds the table twice: to select the guests whose details it needs, and to show them. */
+const byUrgency = memoizePerSnapshot((copies: readonly GuestItem[]) =>
+  [...Map.groupBy(copies, (copy) => urgency[appearance(copy)[0]])]
+    .sort(([a], [b]) => a - b)
+    .flatMap(([, equals]) => equals.sort((a, b) => compareNames(a.name, b.name))),
+);
+
 /** Unless the user sorts the table, guests in trouble come first, so that they are on its first page. */
 export function guestTable(facts: PageFacts): DataTable<GuestItem> {
   const { query, survival } = facts;
@@ -32,9 +40,7 @@ export function guestTable(facts: PageFacts): DataTable<GuestItem> {
   };
   return {
     id: "guests",
-    rows: facts.copies.toSorted(
-      (a, b) => urgency[appearance(a)[0]] - urgency[appearance(b)[0]] || compareNames(a.name, b.name),
-    ),
+    rows: byUrgency(facts.copies),
     columns: [
       {
         title: "Name",

@@ -2,7 +2,7 @@ import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { GuestDetails } from "../../guests/guest-calls.ts";
 import type { DetailsItem } from "../../operations/fleet-details.ts";
 import { policyCauses } from "../../status/findings/policy-causes.ts";
-import type { TimelineEntry } from "../../status/incidents/outages.ts";
+import type { Outage } from "../../status/incidents/outages.ts";
 import type { JobItem } from "../../status/items/job-items.ts";
 import type { EventItem, ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { StatusWithFindings } from "../../status/views/status-item.ts";
@@ -13,8 +13,8 @@ export interface PageInput {
   readonly guests: readonly GuestItem[];
   readonly peers: readonly PeerItem[];
   readonly pending: readonly DeferredChange[];
-  /** Events from this host's event log and from those that peers shared. */
-  readonly entries: readonly TimelineEntry[];
+  /** The newest outages in this host's event log and in those that peers shared. */
+  readonly outages: readonly Outage[];
   readonly explain: (guest: string) => ExplanationItem | undefined;
   readonly query: URLSearchParams;
   readonly jobs: readonly JobItem[];

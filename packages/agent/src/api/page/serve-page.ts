@@ -1,7 +1,6 @@
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
-import { timelineEntries } from "../../status/incidents/incidents.ts";
 import { explainGuest } from "../../status/views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { peerItems } from "../../status/views/fleet-hosts.ts";
@@ -13,6 +12,7 @@ import { selectRows } from "./data-table.ts";
 import { guestTable } from "./guest-table.ts";
 import { pageScript, pageStyleGzip } from "./page-assets.ts";
 import { type PageFacts, type PageInput, pageFacts } from "./page-facts.ts";
+import { RecentOutages } from "./recent-outages.ts";
 import { statusPage } from "./status-page.ts";
 
 /** Allows only the page's own script and style sheet, no forms that post elsewhere, and no framing. */
@@ -26,6 +26,8 @@ const patience = { maxAgeMs: 5_000, waitMs: 600 };
 
 /** In a larger fleet, only the guests that are shown are asked for their use of CPU and memory. */
 const detailedMax = 100;
+
+const recentOutages = new RecentOutages();
 
 const style = `page-${digest(pageStyleGzip)}.css`;
 const script = `page-${digest(pageScript)}.js`;
@@ -103,7 +105,7 @@ function pageInput(agent: RunningAgent, snapshot: AgentSnapshot, query: URLSearc
       ),
       ...[...changesElsewhere(snapshot).values()].flat(),
     ],
-    entries: timelineEntries(snapshot, events, sinceMs),
+    outages: recentOutages.of(snapshot, events, sinceMs),
     explain: (guest) => explainWhereItIs(snapshot, guest),
   };
 }

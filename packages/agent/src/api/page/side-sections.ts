@@ -1,7 +1,7 @@
 import { awaitedDiskTag } from "../../converge/pass-report.ts";
 import { listed } from "../../status/findings/finding.ts";
 import { incidentItem, isIncident } from "../../status/incidents/incidents.ts";
-import { type Outage, outages } from "../../status/incidents/outages.ts";
+import type { Outage } from "../../status/incidents/outages.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
 import { bar, card, descriptions, heading, label, table } from "./components.ts";
@@ -9,14 +9,13 @@ import { counted, formatDuration, html, type Markup, type Part, prose } from "./
 import type { PageFacts } from "./page-facts.ts";
 
 const hourMs = 3_600_000;
-const limits = { stories: 8, beats: 20, grid: 12, rows: 20 };
+const limits = { beats: 20, grid: 12, rows: 20 };
 
 const more = (count: number) => count > 0 && html`<p>and ${count} more</p>`;
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
-export function recentIncidents({ entries, status }: PageFacts): Markup {
+export function recentIncidents({ outages: reported, status }: PageFacts): Markup {
   const nowMs = Date.parse(status.at);
-  const reported = outages(entries, limits.stories);
   const newest = reported.find((outage) => isIncident(outage) && nowMs - outage.endMs < hourMs);
   const stories = reported.map((outage) => renderOutage(outage, nowMs, outage === newest));
   return card(

@@ -15,7 +15,7 @@ import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { Failover } from "../items/status-items.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
-import { reachabilityByHost } from "./reachability.ts";
+import { type Reachability, reachabilityByHost } from "./reachability.ts";
 
 interface Subject {
   readonly guest: GuestId;
@@ -37,6 +37,22 @@ const hostsByClass = memoizePerSnapshot((snapshot: AgentSnapshot) => {
   return Map.groupBy(offers, ({ key }) => key);
 });
 
+const hostConditions = memoizePerSnapshot(({ advert }: Reachability) => advertisedConditions(advert));
+
+/** The guests for which any host reports an obstacle or a replica that Berth does not manage. */
+const guestsWithObstacles = memoizePerSnapshot(
+  ({ readiness, replication }: AgentSnapshot): ReadonlySet<GuestId> =>
+    new Set([
+      ...[...(readiness?.values() ?? [])].flatMap(({ obstacles }) => obstacles.map(({ guest }) => guest)),
+      ...[...(replication?.values() ?? [])].flatMap(({ replicas }) =>
+        replicas.filter(({ unmanaged }) => unmanaged !== undefined).map(({ guest }) => guest),
+      ),
+    ]),
+);
+
+/** All other guests of one class and owner share their result, so that a large fleet does not judge every pair. */
+const sharedResults = memoizePerSnapshot((_: AgentSnapshot) => new Map<string, Map<HostId | null, Failover>>());
+
 export function startObstacle(snapshot: AgentSnapshot, host: HostId, guest: GuestId): StartObstacle | undefined {
   return obstaclesByHost(snapshot).get(host)?.get(guest);
 }
@@ -49,14 +65,28 @@ export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean
 export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
   if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
   if (stoppedOf(snapshot, guest) !== undefined) return undefined;
+  const [key, owner] = [placementKey(promise.hostClass), claim?.claim.owner ?? null];
+  const failover = guestsWithObstacles(snapshot).has(guest)
+    ? judgeHosts(guest, key, owner, snapshot)
+    : sharedResult(guest, key, owner, snapshot);
+  const unchecked = snapshot.recordOf?.(guest)?.extension?.unchecked;
+  return unchecked ? { ...failover, unchecked } : failover;
+}
+
+function sharedResult(guest: GuestId, key: string, owner: HostId | null, snapshot: AgentSnapshot): Failover {
+  const byOwner = sharedResults(snapshot).get(key) ?? new Map<HostId | null, Failover>();
+  const failover = byOwner.get(owner) ?? judgeHosts(guest, key, owner, snapshot);
+  sharedResults(snapshot).set(key, byOwner.set(owner, failover));
+  return failover;
+}
+
+function judgeHosts(guest: GuestId, key: string, owner: HostId | null, snapshot: AgentSnapshot): Failover {
   const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
-  for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
-    const { host, isReachable, advert } = on;
-    if (host === claim?.claim.owner || !isReachable) continue;
-    const found =
-      startObstacle(snapshot, host, guest) ??
-      (claim?.claim.owner ? unmanagedReplica(snapshot, host, guest) : undefined);
-    const conditions = { ...advertisedConditions(advert), ...readinessConditions(found) };
+  for (const { on } of hostsByClass(snapshot).get(key) ?? []) {
+    const { host, isReachable } = on;
+    if (host === owner || !isReachable) continue;
+    const found = startObstacle(snapshot, host, guest) ?? (owner ? unmanagedReplica(snapshot, host, guest) : undefined);
+    const conditions = found ? { ...hostConditions(on), ...readinessConditions(found) } : hostConditions(on);
     const obstacle = obstacleTo("failover", conditions);
     if (obstacle === undefined) (found === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
     // A drain is brief, but a cordon may last. It is listed, so that a guest without failover is reported.
@@ -66,8 +96,7 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
     else if (obstacle !== "draining" && found)
       obstacles.push({ host, why: found.why, unknown: obstacle === "unknown" });
   }
-  const unchecked = snapshot.recordOf?.(guest)?.extension?.unchecked;
-  return { ready, unknown, obstacles, ...(unchecked && { unchecked }) };
+  return { ready, unknown, obstacles };
 }
 
 /** A replica that Berth does not manage can take the guest only while its peer is up. */

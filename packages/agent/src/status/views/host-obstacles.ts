@@ -21,6 +21,7 @@ import type { ExplainContext } from "./explain-context.ts";
 import { startObstacle } from "./failover.ts";
 import { freeMemory } from "./free-memory.ts";
 import { matchingHosts } from "./host-views.ts";
+import { memoizePerSnapshot } from "./memoize.ts";
 
 type Subject = Omit<ExplainContext, "reachability">;
 
@@ -51,13 +52,16 @@ export function conditionsOn({ snapshot, guest, known, on }: Subject): Condition
   };
 }
 
+/** An explanation has several steps for one subject. */
+const knownConditions = memoizePerSnapshot(conditionsOn);
+
 /** Returns a failed step of `berth explain` for the first of these obstacles that holds. */
 export function failedStep(
   subject: Subject,
   check: ExplainStep["check"],
   ...obstacles: Obstacle[]
 ): ExplainStep | undefined {
-  const conditions = conditionsOn(subject);
+  const conditions = knownConditions(subject);
   const obstacle = obstacles.find((each) => conditions[each]);
   return obstacle && { check, verdict: "no", text: describeObstacle(obstacle, subject) };
 }

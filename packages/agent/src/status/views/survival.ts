@@ -28,23 +28,25 @@ export function survivalJudge(status: SurvivalInput): (copy: GuestItem) => Survi
   const voters = status.lease.voters?.filter((voter) => hosts.get(voter)?.state === "up") ?? [];
   const pinned = new Set(status.guests.pinned?.map(({ name }) => name));
   const missing = new Map(status.guests.not_running?.map((guest) => [guest.name, guest]));
+  const votersWithout = (host: string | null) => voters.length - Number(voters.includes(host ?? ""));
   return ({ name, host, mode, failover, held_until }) => {
     const own = hosts.get(host ?? "");
     if (pinned.has(name)) return no("pin", "it is pinned to its host");
     if ((held_until ?? own?.held_until) !== undefined) return no("hold", "a hold suspends failover");
-    if (mode !== "gossip" && voters.filter((voter) => voter !== host).length < status.lease.voters_needed)
+    if (mode !== "gossip" && votersWithout(host) < status.lease.voters_needed)
       return no("quorum", "too few voters would remain");
     if (failover === undefined)
       return { verdict: "unknown", reason: "this host's policy does not say where it may run" };
-    const unknown = [...failover.unknown, ...failover.obstacles.flatMap((each) => (each.unknown ? each.host : []))];
-    if (failover.ready.length + unknown.length === 0)
-      return no("hosts", blockedText(failover) || "no other host may run it");
+    const { ready, obstacles } = failover;
+    const unknown =
+      ready.length > 0 ? [] : [...failover.unknown, ...obstacles.flatMap((each) => (each.unknown ? each.host : []))];
+    if (ready.length + unknown.length === 0) return no("hosts", blockedText(failover) || "no other host may run it");
     const lack = own?.no_room_for;
     if (lack?.largest === name || missing.get(name)?.lacks_memory)
       return no("memory", "no other host has enough memory");
     if (missing.get(name)?.needs_confirmation)
       return no("confirmation", "it starts only once its host is confirmed dead (disk_fence)");
-    if (failover.ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown, 1)}` };
+    if (ready.length === 0) return { verdict: "unknown", reason: `no answer from ${listed(unknown, 1)}` };
     if (lack !== undefined && lack.guests > 1) return { verdict: "unknown", reason: "the other hosts may lack memory" };
     return { verdict: "yes", reason: "" };
   };
