@@ -4,7 +4,7 @@ export * from "./definition-record.ts";
 export * from "./explain.ts";
 export { compareGuest, specRoot, statedText, withSync } from "./guest-comparison.ts";
 export { baselineFormat } from "./guest-definition.ts";
-export { canBeBuilt, volumePath } from "./guest-intent.ts";
+export { canBeBuilt, guestIntent, volumePath } from "./guest-intent.ts";
 export * from "./instance-request.ts";
 export * from "./plan.ts";
 export * from "./plan-check.ts";

@@ -1,12 +1,22 @@
 import type { GuestDisk } from "@berth/domain-xml";
 import type { Hypervisor, PollOptions, XmlResults } from "@berth/drivers/hypervisor";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { type EnvironmentPromise, type GuestType, hypervisorOf, type Ownership } from "@berth/model";
+import {
+  type EnvironmentPromise,
+  type GuestPromise,
+  type GuestType,
+  hypervisorOf,
+  isManagedType,
+  type Observation,
+  type Ownership,
+} from "@berth/model";
 import {
   checkPlan,
   defaultPlannerSettings,
+  guestIntent,
   neededXml,
   type OwnershipMap,
+  type PlanInput,
   type PlannerSettings,
   type PromisePlan,
   planIncrementally,
@@ -48,6 +58,8 @@ export interface PassInit {
   /** Leaves out the steps of the checked plan that another component performs. @default all steps */
   readonly restrict?: (item: PromisePlan) => PromisePlan;
 }
+
+type PlanSubject = Pick<PlanInput, "promises" | "ownership" | "observation" | "settings">;
 
 /**
  * Converges a set of mutually independent promises, with all hypervisor connections in parallel: observe, fetch what
@@ -125,7 +137,23 @@ export class Pass {
     hypervisor: Hypervisor,
     promises: readonly EnvironmentPromise[],
   ): Promise<readonly (readonly [EnvironmentPromise, PromiseReport])[]> {
-    const { planned, violations, redacted, found } = await this.#plan(hypervisor, promises);
+    const observation = await hypervisor.observe(this.#init.pollOptions);
+    const ownership = (this.#init.ownership ?? soleOwnership)(promises);
+    const absent = this.#init.explain ? new Set<GuestPromise>() : guestsElsewhere(promises, ownership, observation);
+    const settings = plannerSettings(this.#deps.config);
+    const kept = [...absent].map((promise) => {
+      const { here } = guestIntent(promise, ownership, settings);
+      return [promise, reportUnplanned(promise, "kept", "", undefined, here)] as const;
+    });
+    const own = promises.filter((promise) => promise.kind !== "guest" || !absent.has(promise));
+    return [...(await this.#apply(hypervisor, { promises: own, ownership, observation, settings })), ...kept];
+  }
+
+  async #apply(
+    hypervisor: Hypervisor,
+    subject: PlanSubject,
+  ): Promise<readonly (readonly [EnvironmentPromise, PromiseReport])[]> {
+    const { planned, violations, redacted, found } = await this.#plan(hypervisor, subject);
     const willPerform = !this.#init.dryRun && violations.length === 0;
     const { restrict = (item: PromisePlan) => item } = this.#init;
     const items = planned.items.map(restrict).map((item) => (willPerform ? failIfRedacted(item, redacted) : item));
@@ -176,10 +204,7 @@ export class Pass {
     return isOwn ? undefined : (obstacle ?? this.#init.diskObstacle?.(guest, disk));
   }
 
-  async #plan(hypervisor: Hypervisor, promises: readonly EnvironmentPromise[]) {
-    const observation = await hypervisor.observe(this.#init.pollOptions);
-    const ownership = (this.#init.ownership ?? soleOwnership)(promises);
-    const settings = plannerSettings(this.#deps.config);
+  async #plan(hypervisor: Hypervisor, { promises, ownership, observation, settings }: PlanSubject) {
     const texts = { hypervisor, applied: this.#deps.caches.applied, promises, observation };
     const needed = neededXml({ promises, ownership, observation, settings });
     const [inactive, networksInactive, networksActive, existingVolumes, volumeBytes, efiImages, capabilitiesXml] =
@@ -228,6 +253,26 @@ export class Pass {
     const found = { observation, definitions, guest: inactive.texts, network: networksInactive.texts };
     return { planned, redacted, found, violations: checkPlan(planned, { ownership, promises, observation }) };
   }
+}
+
+/**
+ * The guests that this host neither has nor may start, so that no step can concern them. The observation is that of
+ * this run. A name with several promises is left to the planner, which reports their conflict.
+ */
+function guestsElsewhere(
+  promises: readonly EnvironmentPromise[],
+  ownership: OwnershipMap,
+  { domains }: Observation,
+): ReadonlySet<GuestPromise> {
+  const planned = new Set(domains.map(({ name }) => name));
+  const absent = new Map<string, GuestPromise>();
+  for (const promise of promises) {
+    if (promise.kind !== "guest" || planned.has(promise.name)) continue;
+    const isElsewhere = ownership.get(promise.name)?.kind === "elsewhere" && !isManagedType(promise.type);
+    if (absent.delete(promise.name) || !isElsewhere) planned.add(promise.name);
+    else absent.set(promise.name, promise);
+  }
+  return new Set(absent.values());
 }
 
 async function readRequests(hypervisor: Hypervisor, requests: ReadonlyMap<string, string>) {

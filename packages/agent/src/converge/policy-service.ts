@@ -19,6 +19,7 @@ import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.t
 import { isMovable } from "../migration/context.ts";
 import { changedGuests } from "../policy/changed-guests.ts";
 import { currentCreationTag } from "../policy/current-creation-tag.ts";
+import { DiskIndex } from "../policy/disk-index.ts";
 import { type DefinitionSources, effectiveDefinition } from "../policy/effective-definition.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import type { PolicyLoad } from "../policy/policy-load-types.ts";
@@ -61,6 +62,7 @@ export class PolicyService implements Service {
   readonly #loader: PolicyLoader;
   readonly #pools: ReturnType<typeof poolVolumes>;
   #volumeGroups = listedGroups();
+  #index = new DiskIndex();
   #submitted = "";
   /** Initially undefined, because an earlier agent run may have written other names. */
   #persistedNames: string | undefined;
@@ -101,9 +103,12 @@ export class PolicyService implements Service {
     this.#pools.close();
   }
 
-  /** Loads the policy if any of its inputs has changed. Concurrent calls share one load. */
-  reload(): Promise<PolicyInForce> {
-    this.#loading ??= this.#reload();
+  /**
+   * Loads the policy if any of its inputs has changed. Concurrent calls share one load.
+   * @param checked the disks that the caller has just looked at for the new policy
+   */
+  reload(checked?: DiskIndex): Promise<PolicyInForce> {
+    this.#loading ??= this.#reload(checked);
     return this.#loading;
   }
 
@@ -111,8 +116,8 @@ export class PolicyService implements Service {
     return this.#loader.preview(policyPath);
   }
 
-  async tryReload(): Promise<void> {
-    await this.reload().catch((error: unknown) => this.#failed(error));
+  async tryReload(checked?: DiskIndex): Promise<void> {
+    await this.reload(checked).catch((error: unknown) => this.#failed(error));
   }
 
   submit(): void {
@@ -164,7 +169,7 @@ export class PolicyService implements Service {
     }, this.#batchMs);
   }
 
-  async #reload(): Promise<PolicyInForce> {
+  async #reload(checked: DiskIndex | undefined): Promise<PolicyInForce> {
     const { policy, events } = this.#deps;
     const before = policy.inForce;
     const loaded = await this.#loader.load(before).finally(() => {
@@ -172,6 +177,7 @@ export class PolicyService implements Service {
     });
     if (loaded !== undefined) {
       policy.inForce = loaded;
+      this.#index = checked ?? new DiskIndex();
       this.#logChange(before, loaded);
       await this.#refreshPools();
       await this.#warmCaches(loaded);
@@ -223,15 +229,13 @@ export class PolicyService implements Service {
 
   #context(): StartResourcesContext {
     const { config, home, domains, records } = this.#deps;
-    // The claims and two kinds of finding each need the identity of every disk.
-    const [disks, ids] = [diskHost(this.#pools.resolver), new Map<string, ReturnType<DiskHost["fileId"]>>()];
-    const fileId = (path: string) => (ids.has(path) ? ids : ids.set(path, disks.fileId(path))).get(path);
     return {
       hypervisorUp: home.hypervisor && domains.isReachable,
       isPolled: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
       recordOf: (guest) => records.get(guest),
-      disks: { ...disks, fileId },
+      disks: diskHost(this.#pools.resolver),
+      index: this.#index,
       identitySeed: config.identitySeed,
       managedUuid: (guest) => managedGuestUuid(guest, config),
     };
@@ -258,7 +262,9 @@ export class PolicyService implements Service {
       .join("\n");
     if (this.#conflicts?.promises !== promises || this.#conflicts.disks !== disks) {
       const { agent, home } = this.#deps;
-      const host = { ...storage, ...sources };
+      // Under the same policy the index may be old, and a disk that has changed must be compared with current ones.
+      const index = this.#conflicts?.promises === promises ? new DiskIndex() : this.#index;
+      const host = { ...storage, ...sources, index };
       const findings = [
         ...identityFindings(promises, host),
         ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
@@ -272,10 +278,10 @@ export class PolicyService implements Service {
     const { policy, eventLog } = this.#deps;
     const own = policy.inForce.diagnostics.filter(({ code }) => !fleetCodes.has(code));
     policy.inForce = { ...policy.inForce, diagnostics: [...own, ...findings] };
-    const lines = findings.map(({ position, message }) => `${formatPosition(position)}: ${message}`);
-    for (const text of lines.filter((line) => !this.#loggedFindings.has(line)))
-      eventLog.write({ level: "warning", code: "POLICY_FINDING", text });
-    this.#loggedFindings = new Set(lines);
+    // A finding that has only moved, as all do with each push, is not logged again.
+    for (const { position, message } of findings.filter((each) => !this.#loggedFindings.has(each.message)))
+      eventLog.write({ level: "warning", code: "POLICY_FINDING", text: `${formatPosition(position)}: ${message}` });
+    this.#loggedFindings = new Set(findings.map(({ message }) => message));
   }
 
   #persist(write: () => void): boolean {

@@ -44,11 +44,12 @@ function withoutPasswords(report: StepReport): StepReport {
 
 export function reportUnplanned(
   promise: EnvironmentPromise,
-  outcome: Extract<Outcome, "failed" | "skipped">,
+  outcome: Extract<Outcome, "failed" | "skipped" | "kept">,
   reason: string,
   failure?: FailureReport,
+  here = "",
 ): PromiseReport {
-  return { ...baseReport(promise, outcome, reason, failure), here: "", steps: [], pending: [], warnings: [] };
+  return { ...baseReport(promise, outcome, reason, failure), here, steps: [], pending: [], warnings: [] };
 }
 
 interface Classification {

@@ -1,4 +1,5 @@
 import type { EnvironmentPromise } from "@berth/model";
+import { isSamePromise } from "./unchanged-promises.ts";
 
 /** Returns the guests whose promises are new or differ. Undefined if a network differs, which any guest may use. */
 export function changedGuests(
@@ -6,21 +7,11 @@ export function changedGuests(
   after: readonly EnvironmentPromise[],
 ): readonly string[] | undefined {
   const isNetwork = ({ kind }: EnvironmentPromise) => kind === "network";
-  if (!isSameApartFromPositions(before.filter(isNetwork), after.filter(isNetwork))) return undefined;
-  const earlier = new Map(before.filter((promise) => !isNetwork(promise)).map((promise) => [promise.name, promise]));
+  const [had, has] = [before.filter(isNetwork), after.filter(isNetwork)];
+  if (had.length !== has.length || !has.every((network, index) => isSamePromise(had[index], network))) return undefined;
+  const earlier = new Map<string, EnvironmentPromise>();
+  for (const promise of before) if (promise.kind === "guest") earlier.set(promise.name, promise);
   return after
-    .filter((promise) => !isNetwork(promise) && !isSameApartFromPositions(earlier.get(promise.name), promise))
+    .filter((promise) => promise.kind === "guest" && !isSamePromise(earlier.get(promise.name), promise))
     .map(({ name }) => name);
-}
-
-/** Each push has another directory, so all positions change. Promises are plain data. */
-function isSameApartFromPositions(a: unknown, b: unknown): boolean {
-  if (!isObject(a) || !isObject(b)) return a === b;
-  if ("line" in a && "column" in a) return true;
-  const keys = Object.keys(a);
-  return keys.length === Object.keys(b).length && keys.every((key) => isSameApartFromPositions(a[key], b[key]));
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
 }

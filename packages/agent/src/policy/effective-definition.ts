@@ -3,7 +3,9 @@ import { exclusiveResources, type GuestDisk, guestDisks, isSeedPath, parseXml } 
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import type { DiskHost } from "@berth/storage";
+import type { DiskIndex } from "./disk-index.ts";
 import { type PromisedDefinition, promisedDefinition } from "./promised-definition.ts";
+import { originalOf } from "./unchanged-promises.ts";
 
 export interface DefinitionSources {
   readonly volumeDir?: string | undefined;
@@ -11,7 +13,10 @@ export interface DefinitionSources {
   readonly recordedXml?: ((guest: string) => string | undefined) | undefined;
 }
 
-export type CheckContext = DiskHost & DefinitionSources;
+export interface CheckContext extends DiskHost, DefinitionSources {
+  /** Without it, each check looks at the disks itself. */
+  readonly index?: DiskIndex;
+}
 
 type Devices = Pick<PromisedDefinition, "disks" | "exclusive">;
 
@@ -37,7 +42,7 @@ const ofTags: ParseCache = new WeakMap();
 const ofRecords: ParseCache = new WeakMap();
 
 function read(cache: ParseCache, promise: GuestPromise, xml: string): Devices {
-  const known = cache.get(promise);
+  const known = cache.get(originalOf(promise));
   if (known?.xml === xml) return known.devices;
   const parse = parseXml(xml);
   const devices = parse.ok
@@ -46,6 +51,6 @@ function read(cache: ParseCache, promise: GuestPromise, xml: string): Devices {
         exclusive: exclusiveResources(parse.root),
       }
     : { disks: [] };
-  cache.set(promise, { xml, devices });
+  cache.set(originalOf(promise), { xml, devices });
   return devices;
 }

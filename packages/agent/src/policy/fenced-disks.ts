@@ -1,10 +1,11 @@
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { classifyDisk, type DiskHost, type FencedDisk } from "@berth/storage";
+import type { CheckContext } from "./effective-definition.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 
-export function fencedDisk(disk: GuestDisk, host: DiskHost): FencedDisk {
-  return { ...classifyDisk(disk, host), isBlock: disk.type === "block" };
+export function fencedDisk(disk: GuestDisk, host: CheckContext): FencedDisk {
+  return { ...(host.index?.classify(disk, host) ?? classifyDisk(disk, host)), isBlock: disk.type === "block" };
 }
 
 /** The guest's exclusive disks from the policy and from its state record, which includes manually attached disks. */

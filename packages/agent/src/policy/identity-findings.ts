@@ -19,7 +19,7 @@ import {
   type SourcePosition,
 } from "@berth/model";
 import { addressBits } from "@berth/policy";
-import { classifyDisk, type DiskHost } from "@berth/storage";
+import { classifyDisk } from "@berth/storage";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { firstLink } from "./guest-links.ts";
 import { promisedDefinition } from "./promised-definition.ts";
@@ -131,8 +131,8 @@ function diskUses(promise: GuestPromise, host: CheckContext): readonly Use[] {
 }
 
 /** A disk without an identity here, such as a file that does not exist yet, is compared by its declared source. */
-function diskUse(disk: GuestDisk, host: DiskHost): Pick<Use, "what" | "key" | "isLocal"> {
-  const { identity, backend } = classifyDisk(disk, host);
+function diskUse(disk: GuestDisk, host: CheckContext): Pick<Use, "what" | "key" | "isLocal"> {
+  const { identity, backend } = host.index?.classify(disk, host) ?? classifyDisk(disk, host);
   const written = [disk.type, disk.protocol, disk.servers[0], disk.place].join(" ");
   const what = `writable disk, ${disk.place}`;
   return { what, key: identity ?? written, isLocal: !backend.shared };

@@ -14,6 +14,7 @@ import {
   type XmlParse,
 } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
+import { originalOf } from "./unchanged-promises.ts";
 
 /** The fields are empty where the policy does not specify them. */
 export interface PromisedDefinition {
@@ -26,25 +27,12 @@ export interface PromisedDefinition {
 }
 
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
-const copies = new WeakSet<PromisedDefinition>();
 
 export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): PromisedDefinition {
-  const found = known.get(promise) ?? read(promise, parse);
-  known.set(promise, found);
+  const original = originalOf(promise);
+  const found = known.get(original) ?? read(original, parse);
+  known.set(original, found);
   return found;
-}
-
-/** Spares the parsing of a definition that an earlier policy had as well. Returns false if it has changed. */
-export function reuseDefinition(promise: GuestPromise, earlier: GuestPromise | undefined): boolean {
-  const { spec, memoryKib } = promise.resources;
-  if (earlier?.type !== promise.type || earlier.resources.memoryKib !== memoryKib) return false;
-  if (earlier.resources.spec?.xml !== spec?.xml) return false;
-  const definition = promisedDefinition(earlier);
-  // Parsed strings can be slices of the earlier policy's whole text, which a copy does not keep alive.
-  const copy = copies.has(definition) ? definition : structuredClone(definition);
-  copies.add(copy);
-  known.set(promise, copy);
-  return true;
 }
 
 export function promisedMemoryKib(promise: GuestPromise): number | undefined {

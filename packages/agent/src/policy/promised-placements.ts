@@ -5,11 +5,14 @@ import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@bert
 import { dependenciesOf } from "@berth/policy";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { placementKey } from "./placement-key.ts";
+import { originalOf } from "./unchanged-promises.ts";
 
 type PlacementRules = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;
 type RulesByPromise = ReadonlyMap<GuestPromise, PlacementRules>;
 
 const cache = new WeakMap<PolicyInForce["promises"], RulesByPromise>();
+/** The rules that depend on no other promise. */
+const ownRules = new WeakMap<GuestPromise, PlacementRules>();
 
 /** Includes guests that are promised only on other hosts, so that every host makes the same plan. */
 export function promisedPlacements({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): RulesByPromise {
@@ -29,11 +32,9 @@ function computeRules(all: readonly EnvironmentPromise[]): RulesByPromise {
   for (const promise of all) {
     if (promise.kind !== "guest") continue;
     const after = new Set(byPromise.get(promise)?.flatMap(({ on }) => on.filter(isToRun).map(({ name }) => name)));
-    rules.set(promise, {
-      ...tagsOf(promise),
-      definition: digestOf(promise),
-      ...(after.size > 0 && { after: [...after] }),
-    });
+    const own = ownRules.get(originalOf(promise)) ?? { ...tagsOf(promise), definition: digestOf(promise) };
+    ownRules.set(originalOf(promise), own);
+    rules.set(promise, after.size > 0 ? { ...own, after: [...after] } : own);
   }
   return rules;
 }

@@ -1,11 +1,13 @@
-import { domainSize, guestUuid, parseXml } from "@berth/domain-xml";
+import { domainSize, type GuestDisk, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import { canBeBuilt, keptDisks } from "@berth/planner";
 import { hasRecordedDisks } from "@berth/records/former-disks";
 import type { StateRecord } from "@berth/records/state-record";
-import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
+import { type DiskHost, mayBeAcquired } from "@berth/storage";
+import type { DiskIndex } from "./disk-index.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { StartResources } from "./promised-guests.ts";
+import { originalOf } from "./unchanged-promises.ts";
 
 export interface StartResourcesContext {
   readonly hypervisorUp: boolean;
@@ -16,21 +18,14 @@ export interface StartResourcesContext {
   readonly identitySeed: string;
   readonly managedUuid: (guest: string) => string;
   readonly disks: DiskHost;
+  readonly index: DiskIndex;
 }
 
-/** `recorded` is the XML that the disk names came from. `expiresMs` is on the `performance.now()` clock. */
-interface CachedDiskNames {
-  readonly names: readonly string[];
-  readonly recorded: string | undefined;
-  readonly expiresMs: number;
-  /** Set if a disk is a pool volume or a device. */
-  readonly volumes: Pick<DiskHost, "resolveVolume" | "volumeGroups"> | undefined;
-}
-
-const namedDisks = new WeakMap<GuestPromise, CachedDiskNames>();
-
-/** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
-const missingRetryMs = 30_000;
+/** The exclusive disks of each promise, and the XML of the record that they were derived with. */
+const claimedDisks = new WeakMap<
+  GuestPromise,
+  { readonly disks: readonly GuestDisk[]; readonly recorded?: string | undefined }
+>();
 
 export function startResources(promise: GuestPromise, context: StartResourcesContext): StartResources {
   if (isManagedType(promise.type)) {
@@ -57,7 +52,7 @@ export function startResources(promise: GuestPromise, context: StartResourcesCon
       recorded?.uuid ??
       domain?.uuid ??
       guestUuid(promise.name, context.identitySeed),
-    disks: diskNames(promise, recorded, context.disks),
+    disks: diskNames(promise, recorded, context),
     ...(acquiresDisks && { acquiresDisks }),
     ...(hasRecordedDisks(recorded, known.uuid) && { hasRecordedDisks: true }),
     recordedXml: recorded?.xml,
@@ -73,28 +68,22 @@ export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefin
 function diskNames(
   promise: GuestPromise,
   record: Pick<StateRecord, "xml" | "policy"> | undefined,
-  host: DiskHost,
+  { disks: host, index }: StartResourcesContext,
 ): readonly string[] {
   const recorded = record?.xml;
-  const before = namedDisks.get(promise);
-  const nowMs = performance.now();
-  const { resolveVolume, volumeGroups } = host;
-  const known = before?.volumes;
-  const volumesChanged = known && (known.resolveVolume !== resolveVolume || known.volumeGroups !== volumeGroups);
-  if (before !== undefined && before.recorded === recorded && nowMs < before.expiresMs && !volumesChanged)
-    return before.names;
-  const { isStated, disks: promised } = promisedDefinition(promise);
-  const parse = isStated || recorded === undefined ? undefined : parseXml(recorded);
-  // The record of a stopped guest still has a detached disk, which another guest may have claimed.
-  const defined = parse?.ok === true ? keptDisks(promise, record?.policy?.stated, parse.root) : promised;
-  const disks = defined.filter(({ exclusive }) => exclusive);
-  const names = disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []);
-  // Add jitter so that the retries do not coincide.
-  const expiresMs =
-    names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingRetryMs * (1 + Math.random());
-  const volumes = disks.some(mayBeVolume) ? { resolveVolume, volumeGroups } : undefined;
-  namedDisks.set(promise, { names, recorded, expiresMs, volumes });
-  return names;
+  let known = claimedDisks.get(originalOf(promise));
+  if (known === undefined || known.recorded !== recorded) {
+    const { isStated, disks: promised } = promisedDefinition(promise);
+    const parse = isStated || recorded === undefined ? undefined : parseXml(recorded);
+    // The record of a stopped guest still has a detached disk, which another guest may have claimed.
+    const defined = parse?.ok === true ? keptDisks(promise, record?.policy?.stated, parse.root) : promised;
+    const disks = defined.filter(({ exclusive }) => exclusive);
+    // A new record follows a start or a change, which may have created or replaced a disk.
+    if (known !== undefined) index.forget(disks);
+    known = { disks, recorded };
+    claimedDisks.set(originalOf(promise), known);
+  }
+  return known.disks.flatMap((disk) => index.classify(disk, host).identity ?? []);
 }
 
 function memoryOf(xml: string | undefined): number | undefined {

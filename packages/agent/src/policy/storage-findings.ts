@@ -11,6 +11,7 @@ import { FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 import { type CheckContext, effectiveDefinition } from "./effective-definition.ts";
 import { fencedDisk } from "./fenced-disks.ts";
 import { guestRule } from "./promised-guests.ts";
+import { originalOf } from "./unchanged-promises.ts";
 import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "./write-protection.ts";
 
 export const storageFindingCodes: ReadonlySet<string> = new Set([
@@ -55,12 +56,22 @@ export function storageFindings(
       // An error would refuse a policy that release 0.3.0 accepts, since that checks only env_spec.
       if (spec === undefined)
         return [{ ...fault.finding, severity: "warning", guest: promise.name, position: promise.position }];
-      const placed = parseXmlWithOffsets(spec.xml);
-      const offset = (placed.ok ? guestDisks(placed.root)[fault.index]?.offset : undefined) ?? 0;
-      const position = positionInSpec(spec, offset, (file) => sources.get(file));
+      const position = positionInSpec(spec, diskOffsets(promise)[fault.index] ?? 0, (file) => sources.get(file));
       return [{ ...fault.finding, guest: promise.name, position }];
     });
   });
+}
+
+const offsets = new WeakMap<GuestPromise, readonly number[]>();
+
+/** Cached, because a finding such as DISK_NO_FENCE usually concerns every guest of a fleet. */
+function diskOffsets(promise: GuestPromise): readonly number[] {
+  const known = offsets.get(originalOf(promise));
+  if (known !== undefined) return known;
+  const placed = parseXmlWithOffsets(promise.resources.spec?.xml ?? "");
+  const found = placed.ok ? guestDisks(placed.root).map(({ offset }) => offset) : [];
+  offsets.set(originalOf(promise), found);
+  return found;
 }
 
 type Disks = readonly (FencedDisk & { readonly disk: GuestDisk })[];

@@ -2,12 +2,14 @@
  * Evaluates slow policies in a worker thread: commands can block and list expansion can be large, while the main thread
  * must keep running the protocol.
  */
+import { getPriority } from "node:os";
 import type { HostFacts, PolicyWorld } from "@berth/policy";
 import { diskHost, riskyMountOf } from "@berth/storage";
 import { beforeEachPath, stampOfStatus, statPath, unknownStamp } from "./path-stamps.ts";
 import { type EvaluationHooks, failedLoad } from "./policy-evaluation.ts";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 import type { EvaluationInputs } from "./policy-memo.ts";
+import { takeThread } from "./policy-worker.ts";
 
 /** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
 const mainThreadMaxMs = 250;
@@ -58,14 +60,8 @@ export interface WorkerResponse {
 
 export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): Promise<WorkerResponse> {
   const request: WorkerRequest = { init, facts };
-  // The worker's file is next to this one, both in the bundle and in the sources.
-  const file = import.meta.url.endsWith(".ts") ? "./policy-thread.ts" : "./policy-thread.mjs";
-  // Imported lazily: most policies never need a worker.
-  const { Worker } = await import("node:worker_threads");
-  const worker = new Worker(new URL(file, import.meta.url), {
-    workerData: request,
-    resourceLimits: { maxOldGenerationSizeMb: workerMaxMib, maxYoungGenerationSizeMb: 6 },
-  });
+  // The lower priority lets lease renewal come first when CPU is scarce.
+  const { worker, heapMib } = await takeThread({ heapMib: workerMaxMib, priority: Math.min(19, getPriority() + 10) });
   const { promise, resolve, reject } = Promise.withResolvers<WorkerResponse | "too-long">();
   const timer = setTimeout(() => resolve("too-long"), workerMaxMs);
   worker.on("message", (message: WorkerResponse | ProbeRequest) => {
@@ -73,15 +69,17 @@ export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): 
     else handleProbe(message).then((failed) => failed && resolve(failed), reject);
   });
   worker.once("error", reject);
+  worker.postMessage(request);
   try {
     const response = await promise;
     if (response === "too-long") return stopped(init, `it takes longer than ${workerMaxMs / 60_000} minutes`);
     return response;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;
-    return stopped(init, `it takes more than ${workerMaxMib} MiB of memory`);
+    return stopped(init, `it takes more than ${heapMib} MiB of memory`);
   } finally {
     clearTimeout(timer);
+    // The main thread is about to need memory for the result.
     await worker.terminate();
   }
 }

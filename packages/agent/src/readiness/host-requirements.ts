@@ -15,6 +15,7 @@ import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/stora
 import type { HostContext } from "../core/host-context.ts";
 import { taskOf } from "../core/tasks.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import { originalOf } from "../policy/unchanged-promises.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "home" | "policy" | "domains"> {
@@ -29,6 +30,8 @@ interface Subject {
   readonly requirements: readonly Requirement[];
   /** Grouping key: the network mounts that the guest's check may wait for, and whether it needs the storage pools. */
   readonly waitsFor: string;
+  /** The mount table from which `waitsFor` was derived. */
+  readonly mounts: string;
 }
 
 const pools = "\0pools";
@@ -78,10 +81,11 @@ export class HostRequirements implements RequirementPorts {
       );
     const own = defined.length === 0 ? undefined : await (await hypervisors.of(first)).domainXml(defined, "inactive");
     const [settings, host] = [{ ...defaultPlannerSettings, volumeDirectory: config.volumeDir }, diskHost()];
+    const mounts = host.mounts.map(({ id, point }) => id + point).join();
     const subjects = await mapInSlices(promises, (promise) => {
       const view = ownership.guest(promise.name);
-      return this.#subject(fit, host, {
-        promise,
+      return this.#subject(fit, host, mounts, {
+        promise: originalOf(promise),
         record: startCheck.recordToStart(promise.name),
         ownXml: own?.texts.get(promise.name),
         hasRunHere: startCheck.recordOf(promise.name)?.host === versionHost(this.#deps.home.self),
@@ -96,10 +100,10 @@ export class HostRequirements implements RequirementPorts {
     return { fit, subjects };
   }
 
-  #subject(fit: HostFit, host: DiskHost, basis: StartBasis): Subject {
+  #subject(fit: HostFit, host: DiskHost, mounts: string, basis: StartBasis): Subject {
     const known = this.#subjects.get(basis.promise);
     const keys = Object.keys(basis) as (keyof StartBasis)[];
-    if (known !== undefined && keys.every((key) => known.basis[key] === basis[key])) return known;
+    if (known?.mounts === mounts && keys.every((key) => known.basis[key] === basis[key])) return known;
     const requirements = guestRequirements(basis, fit);
     const paths = [
       ...requirements.flatMap((each) => (each.kind === "path" ? each.path : each.kind === "volume" ? pools : [])),
@@ -109,7 +113,7 @@ export class HostRequirements implements RequirementPorts {
       const mount = path.startsWith("/") ? locatePath(path, host)?.mount : undefined;
       return path === pools ? pools : mount !== undefined && isRemoteMount(mount) ? mount.point : [];
     });
-    const subject = { basis, requirements, waitsFor: [...new Set(slow)].sort().join("\n") };
+    const subject = { basis, requirements, mounts, waitsFor: [...new Set(slow)].sort().join("\n") };
     this.#subjects.set(basis.promise, subject);
     return subject;
   }

@@ -17,6 +17,7 @@ import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
 import { ReplicatedValue } from "../core/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import { originalOf } from "../policy/unchanged-promises.ts";
 import { GuestIo, type StoreUse } from "./guest-io.ts";
 import type { StateRecordStore } from "./records/state-record-store.ts";
 import { type Store, type StoreBasis, type StoredDisk, storedDisks } from "./store-disks.ts";
@@ -44,6 +45,8 @@ interface Probed {
 /** A store without running guests here is probed this many times less often, unless a host reports it as failing. */
 const standbyFactor = 3;
 const devicesMs = 60_000;
+/** All disks are located again this often, because a symbolic link can change without a change of the mounts. */
+const linksMs = 600_000;
 /** A scan visits every guest, so a large fleet collects its changes for longer. */
 const guestsPerSecond = 200;
 /** The least pause after a scan of a large fleet, as a multiple of its duration. */
@@ -68,7 +71,7 @@ export class StoreProber implements Service {
   #isStale = true;
   #hasDisks = false;
   #pauseMs = 0;
-  #lastScan = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
+  #lastScan = { atMs: 0, devicesMs: 0, allMs: 0, mounts: "", resolveVolume: undefined as unknown };
   #lostGuests: NoticeOf<"stores">["guests"] = [];
   #obstacles = "[]";
   #hadUsers = false;
@@ -168,7 +171,7 @@ export class StoreProber implements Service {
       const mayRun = runsHere || (classMatch && wanted !== "down");
       const record = mayRun ? startCheck.recordOf(guest) : undefined;
       if (!mayRun || promise === undefined || record?.disks.length === 0) return [];
-      if (this.#guests.get(guest)?.basis.promise !== promise && !this.#applies(promise)) return [];
+      if (this.#guests.get(guest)?.basis.promise.type !== promise.type && !this.#applies(promise)) return [];
       return [{ promise, record, runsHere, isWaived: startCheck.waiver(guest) !== undefined }];
     });
     const before = this.#guests;
@@ -198,8 +201,10 @@ export class StoreProber implements Service {
       host,
     ];
     const devices = nowMs - last.devicesMs >= devicesMs;
-    this.#lastScan = { atMs: nowMs, devicesMs: devices ? nowMs : last.devicesMs, mounts, resolveVolume };
-    return { all: mounts !== last.mounts || resolveVolume !== last.resolveVolume, devices };
+    const all = mounts !== last.mounts || resolveVolume !== last.resolveVolume || nowMs - last.allMs >= linksMs;
+    const allMs = all ? nowMs : last.allMs;
+    this.#lastScan = { atMs: nowMs, devicesMs: devices ? nowMs : last.devicesMs, allMs, mounts, resolveVolume };
+    return { all, devices };
   }
 
   #listStores(): void {
@@ -322,5 +327,10 @@ export class StoreProber implements Service {
 }
 
 function isSameBasis(a: StoreBasis, b: StoreBasis): boolean {
-  return a.promise === b.promise && a.record === b.record && a.runsHere === b.runsHere && a.isWaived === b.isWaived;
+  return (
+    originalOf(a.promise) === originalOf(b.promise) &&
+    a.record === b.record &&
+    a.runsHere === b.runsHere &&
+    a.isWaived === b.isWaived
+  );
 }

@@ -83,3 +83,14 @@ describe("a network", () => {
     expect(await networks()).toEqual(up);
   });
 });
+
+test("a guest of another host is planned as soon as it appears here, although its promise is unchanged", async () => {
+  const line = { name: "web1", type: "test", state: "running", resources: { env_memory: "65536" } };
+  const here = "unchanged, because its claim is not known yet";
+  expect(await fixture.run(line)).toMatchObject([{ name: "web1", outcome: "kept", here, steps: [] }]);
+  await fixture.prepare("web1", line);
+  await fixture.perform({ kind: "set-domain-autostart", domain: "web1", autostart: true });
+  expect(await fixture.run(line)).toMatchObject([
+    { outcome: "repaired", here, steps: [{ step: { kind: "set-domain-autostart", autostart: false } }] },
+  ]);
+});

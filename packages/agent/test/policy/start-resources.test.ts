@@ -2,6 +2,7 @@ import type { ObservedDomain } from "@berth/model";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { guestPromise } from "../../../../test/support/guest-promise.ts";
+import { DiskIndex } from "../../src/policy/disk-index.ts";
 import { type StartResourcesContext, startResources } from "../../src/policy/start-resources.ts";
 
 const domain = (name: string, persistent: boolean): ObservedDomain => ({
@@ -22,6 +23,7 @@ const context = (differences: Partial<StartResourcesContext> = {}): StartResourc
   identitySeed: "",
   managedUuid: () => "",
   disks: fakeHost(),
+  index: new DiskIndex(),
   ...differences,
 });
 const predefined = () => guestPromise("db1", { state: "running" });
@@ -92,7 +94,8 @@ test("a pool volume gets its identity as soon as its pool is known", () => {
   };
   const byVolume = promiseWith("type='volume'><source pool='tank' volume='a'/>");
   const byPath = startResources(promiseWith("type='file'><source file='/srv/a'/>"), context()).disks;
-  expect([startResources(byVolume, context()).disks, byPath]).toEqual([[], [expect.any(String)]]);
+  const index = new DiskIndex();
+  expect([startResources(byVolume, context({ index })).disks, byPath]).toEqual([[], [expect.any(String)]]);
   const disks = { ...fakeHost(), resolveVolume: () => ({ type: "file", place: "/srv/a", servers: [] }) };
-  expect(startResources(byVolume, context({ disks })).disks).toEqual(byPath);
+  expect(startResources(byVolume, context({ disks, index })).disks).toEqual(byPath);
 });

@@ -1,5 +1,4 @@
-import { getPriority, setPriority } from "node:os";
-import { parentPort } from "node:worker_threads";
+/** The part of `edit-worker.ts` that runs in the policy thread. */
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { type CheckedEdit, editNewest, type PolicyChange } from "./edit-newest.ts";
@@ -16,10 +15,7 @@ export type EditResponse =
   | CheckedEdit
   | { readonly code: AgentErrorCode; readonly message: string; readonly remedy?: string | undefined };
 
-// On Linux this lowers only this thread's priority, to that of an operator's command.
-setPriority(Math.max(0, getPriority()));
-
-parentPort?.on("message", async ({ config, guest, edit, hasClaims, ...change }: EditRequest) => {
+export function editInThread({ config, guest, edit, hasClaims, ...change }: EditRequest): Promise<EditResponse> {
   const [guests, key] = [edit.kind === "clone" ? [guest, edit.name] : [guest], JSON.stringify([guest, edit])];
   const editing = editNewest(
     {
@@ -32,9 +28,8 @@ parentPort?.on("message", async ({ config, guest, edit, hasClaims, ...change }: 
     config,
     hasClaims,
   );
-  const response: EditResponse = await editing.catch((error: unknown) => {
+  return editing.catch((error: unknown) => {
     const known = error instanceof AgentError ? error : undefined;
     return { code: known?.code ?? "OPERATION_FAILED", message: reasonOf(error), remedy: known?.remedy };
   });
-  parentPort?.postMessage(response);
-});
+}

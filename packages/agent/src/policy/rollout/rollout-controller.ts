@@ -18,6 +18,7 @@ import { type NoticeHandlers, retainMembers, type Service } from "../../core/ser
 import { FileWatch } from "../../membership/file-watch.ts";
 import { lockFleetFiles } from "../../membership/fleet-files.ts";
 import { diskHostFor } from "../disk-host.ts";
+import { DiskIndex } from "../disk-index.ts";
 import { identityFindings } from "../identity-findings.ts";
 import type { PolicyLoad } from "../policy-load-types.ts";
 import { storageFindings } from "../storage-findings.ts";
@@ -44,7 +45,10 @@ export interface RolloutDependencies extends Pick<HostContext, "config" | "agent
   /** A witness (`hypervisor: false`) relays pushed policies but follows none. */
   readonly home: { readonly hypervisor: boolean };
   readonly membership: Pick<Membership, "members">;
-  readonly policyService: { tryReload(): Promise<void>; preview(policyPath: string): Promise<PolicyLoad> };
+  readonly policyService: {
+    tryReload(checked?: DiskIndex): Promise<void>;
+    preview(policyPath: string): Promise<PolicyLoad>;
+  };
 }
 
 export class RolloutController implements Service {
@@ -240,10 +244,11 @@ export class RolloutController implements Service {
   async #tryActivate(document: PolicyDocument): Promise<void> {
     const { config, policyService } = this.#deps;
     const { number, digest, entry } = document;
+    const index = new DiskIndex();
     let why: string | undefined;
     try {
       const path = entry === null ? null : await unpackDocument(config.stateDir, { ...document, entry });
-      why = await this.#problemOf(path ?? config.policyPath);
+      why = await this.#problemOf(path ?? config.policyPath, index);
       // Unpacking takes seconds on a slow disk, and a policy that was withdrawn meanwhile must not be activated.
       if (this.#target()?.signature !== document.signature) return;
       if (why === undefined) {
@@ -261,7 +266,7 @@ export class RolloutController implements Service {
         : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + retryMs };
     if (why === undefined) {
       this.#log("info", "POLICY_PUSH", `${pushText(document)} is now in force`);
-      await policyService.tryReload();
+      await policyService.tryReload(index);
       await removeUnusedTrees(config.stateDir).catch((error: unknown) =>
         this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
       );
@@ -269,10 +274,10 @@ export class RolloutController implements Service {
     if (!isKnown) this.#broadcast();
   }
 
-  async #problemOf(policyPath: string): Promise<string | undefined> {
+  async #problemOf(policyPath: string, index: DiskIndex): Promise<string | undefined> {
     const { config, agent, policyService } = this.#deps;
     const load = await policyService.preview(policyPath);
-    const disks = await diskHostFor(load.promises, config);
+    const disks = Object.assign(await diskHostFor(load.promises, config), { index });
     const shared = [...identityFindings(load.promises, disks), ...storageFindings(load.promises, agent, true, disks)];
     const error = [...load.diagnostics, ...shared].find(
       ({ severity, harms }) => severity === "error" && harms !== "promise",
